@@ -5,7 +5,7 @@ mod processes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use checkers::history::Value;
 use tokio::process::Child;
@@ -31,7 +31,7 @@ const STEP_LIMIT: Duration = Duration::from_secs(30);
 const INSTALL_LIMIT: Duration = Duration::from_secs(300);
 /// How often it is asked who leads, and whether the guard agrees.
 const EVERY: Duration = Duration::from_secs(1);
-/// How long a node may take to say whether it leads.
+/// How long a node may take at least to say whether it leads; see [`Stage::leads`].
 const ROLE_LIMIT: Duration = Duration::from_secs(2);
 /// How long nodes that cannot be asked whether they have settled are given.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -46,6 +46,7 @@ pub(super) struct Operator {
     version: OnceLock<String>,
     /// Who leads, by name, as last heard.
     roles: Arc<Mutex<BTreeMap<String, bool>>>,
+    slowest_role: Arc<Mutex<Option<Duration>>>,
     /// Where the logs ended when the run began, by node and file.
     begun: Mutex<BTreeMap<(String, String), u64>>,
     /// What runs beside the load.
@@ -84,6 +85,8 @@ enum Said {
 #[derive(Clone)]
 struct Stage {
     shared: Arc<Shared>,
+    /// The longest that the step `leads` took to respond.
+    slowest_role: Arc<Mutex<Option<Duration>>>,
 }
 
 impl Stage {
@@ -217,10 +220,24 @@ impl Stage {
         }
     }
 
-    /// Whether a node leads. One that is paused must not keep the others from being heard.
+    /// Whether a node leads. A paused node must not hold up the others, and a slow machine must
+    /// not look like a paused node: so the limit is four times the slowest response so far.
     async fn leads(&self, step: &Step, node: &Node) -> Said {
-        let said = tokio::time::timeout(ROLE_LIMIT, self.ask(step, node)).await;
-        said.unwrap_or_else(|_| Said::Nothing("no answer in time".into()))
+        let slowest = *held(&self.slowest_role);
+        let usual = slowest.map(|slowest| (slowest * 4).clamp(ROLE_LIMIT, STEP_LIMIT));
+        let limit = step.timeout.or(usual).unwrap_or(STEP_LIMIT);
+        let begun = Instant::now();
+        let Ok(said) = tokio::time::timeout(limit, self.ask(step, node)).await else {
+            return Said::Nothing(format!(
+                "the step leads took more than {limit:.1?} on {}; give it a longer timeout",
+                node.name
+            ));
+        };
+        if !matches!(said, Said::Nothing(_)) {
+            let mut slowest = held(&self.slowest_role);
+            *slowest = (*slowest).max(Some(begun.elapsed()));
+        }
+        said
     }
 
     /// What a node holds, as the step says it.
@@ -267,11 +284,19 @@ impl Stage {
         })
     }
 
-    /// The node that says that it leads, by position.
-    async fn leader(&self, nodes: &[Node]) -> Option<usize> {
-        let leads = self.shared.options.steps.leads.as_ref()?;
+    /// The node that says that it leads, by position; or why there is none.
+    async fn leader(&self, nodes: &[Node]) -> Result<usize, String> {
+        let leads = self.shared.options.steps.leads.as_ref();
+        let leads = leads.ok_or("there is no step leads")?;
         let said = ask_all(nodes, async |node| self.leads(leads, node).await).await;
-        said.iter().position(|said| matches!(said, Said::Yes(_)))
+        let leader = said.iter().position(|said| matches!(said, Said::Yes(_)));
+        leader.ok_or_else(|| {
+            let why = said.iter().find_map(|said| match said {
+                Said::Nothing(why) => Some(format!(": {why}")),
+                Said::Yes(_) | Said::No => None,
+            });
+            format!("none says that it leads{}", why.unwrap_or_default())
+        })
     }
 }
 
@@ -288,6 +313,7 @@ impl Operator {
             directory,
             version: OnceLock::new(),
             roles: Arc::default(),
+            slowest_role: Arc::default(),
             begun: Mutex::default(),
             watches: Mutex::default(),
             promoted: Mutex::default(),
@@ -297,6 +323,7 @@ impl Operator {
     fn stage(&self) -> Stage {
         Stage {
             shared: Arc::clone(&self.shared),
+            slowest_role: Arc::clone(&self.slowest_role),
         }
     }
 
@@ -371,7 +398,7 @@ impl Operator {
         {
             return Some(at);
         }
-        stage.leader(nodes).await
+        stage.leader(nodes).await.ok()
     }
 
     /// The node that leads, or the first one where that is not known.
@@ -395,6 +422,7 @@ impl Operator {
             watches.push(tokio::spawn(async move {
                 let mut led = false;
                 loop {
+                    let asked = Instant::now();
                     let said = match stage.leads(&leads, &node).await {
                         Said::Yes(_) => Some(true),
                         Said::No => Some(false),
@@ -410,7 +438,9 @@ impl Operator {
                         directory.iter().for_each(|clients| clients.announce(at));
                     }
                     led = said.unwrap_or(led);
-                    tokio::time::sleep(EVERY).await;
+                    // A slow step must leave the processor to the system under test.
+                    let took = said.map_or(EVERY, |_| asked.elapsed());
+                    tokio::time::sleep(EVERY.max(took)).await;
                 }
             }));
         }
@@ -576,13 +606,7 @@ impl Db for Operator {
             let leader = match &steps.leads {
                 None => 0,
                 Some(_) => {
-                    let leads = || async {
-                        stage
-                            .leader(nodes)
-                            .await
-                            .ok_or_else(|| "none says that it leads".to_owned())
-                    };
-                    let leader = until(limit, leads).await;
+                    let leader = until(limit, || stage.leader(nodes)).await;
                     leader.map_err(|why| wrong("find the leader", "the nodes", why))?
                 }
             };

@@ -15,17 +15,20 @@ use crate::hosts::{Chosen, Db, DbError, Job, Members, Node, Processes};
 use crate::systems::host::{until, wrong};
 
 impl Operator {
-    /// The node that leads, or else one that answers, but not this one.
+    /// The node that leads, or else one that answers, but not this one. Waits for an election.
     async fn another(&self, nodes: &[Node], but: usize) -> Result<&Target, DbError> {
-        let leader = self.find_leader(nodes).await;
-        let others = (0..nodes.len()).filter(|at| *at != but && Some(*at) != leader);
-        for at in leader.filter(|at| *at != but).into_iter().chain(others) {
-            if self.stage().answers(&nodes[at]).await.is_ok() {
-                return Ok(&self.shared.targets[at]);
+        let find = || async {
+            let leader = self.find_leader(nodes).await;
+            let others = (0..nodes.len()).filter(|at| *at != but && Some(*at) != leader);
+            for at in leader.filter(|at| *at != but).into_iter().chain(others) {
+                if self.stage().answers(&nodes[at]).await.is_ok() {
+                    return Ok(&self.shared.targets[at]);
+                }
             }
-        }
-        let cause = "no other node answers";
-        Err(wrong("change the group", &nodes[but].name, cause))
+            Err("no other node answers".to_owned())
+        };
+        let found = until(self.ready_limit(), find).await;
+        found.map_err(|why| wrong("change the group", &nodes[but].name, why))
     }
 }
 
