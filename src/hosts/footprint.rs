@@ -65,7 +65,7 @@ home=/var/lib/schism
 ours() {
   {
     ls -l /proc/[0-9]*/exe /proc/[0-9]*/cwd | sed -n "s|.* /proc/\([0-9]*\)/[a-z]* -> $home[-/].*|\1|p"
-    grep -l "SCHISM_DEPLOYED=" /proc/[0-9]*/environ | cut -d/ -f3
+    grep -lz "^SCHISM_DEPLOYED=" /proc/[0-9]*/environ | cut -d/ -f3
   } 2>/dev/null | sort -u |
     while read -r one; do
       stat=$(cat "/proc/$one/stat" 2>/dev/null)
