@@ -57,6 +57,17 @@ def serve(client, fails=(), not_leader=(), clients=5):
             out.write(json.dumps(answer) + "\n")
             out.flush()
 
+    def drain(link, key):
+        taken = []
+        try:
+            for element in iter(lambda: link.dequeue(key), None):
+                taken.append(element)
+        except Exception as error:
+            if taken:  # it had an effect, so it must not count as failed
+                raise RuntimeError("drained %d elements, then: %r" % (len(taken), error)) from error
+            raise
+        return taken
+
     def act(links, ask):
         f, name, key, value = ask["f"], ask["node"], ask["key"], ask["value"]
         if name not in links:
@@ -70,7 +81,7 @@ def serve(client, fails=(), not_leader=(), clients=5):
         elif value is not None:
             arguments.append(value)
         if f == "drain" and not hasattr(client, "drain"):
-            return list(iter(lambda: links[name].dequeue(key), None))
+            return drain(links[name], key)
         method = f.replace("-", "_")
         if ask.get("final") and hasattr(client, "final_" + method):
             method = "final_" + method

@@ -106,6 +106,10 @@ pub enum Means {
 }
 
 impl Rule {
+    fn reads_body(&self) -> bool {
+        self.at.is_some() || self.is.is_some() || self.contains.is_some()
+    }
+
     fn fits(&self, status: u16, body: &Json) -> bool {
         let found = body.pointer(self.at.as_deref().unwrap_or_default());
         let is = |wanted: &Json| found == Some(wanted);
@@ -226,35 +230,70 @@ impl Http {
         status: u16,
         body: &Json,
     ) -> Answer {
-        let fits = |rule: &Option<Rule>| rule.as_ref().is_some_and(|rule| rule.fits(status, body));
+        let said = || format!("status {status}: {}", shortened(body));
+        let is_success = (200..300).contains(&status);
+        // A rule without conditions is for errors, not for every response.
+        let error = self.error.iter().find(|error| {
+            let rule = error.rule();
+            rule.fits(status, body) && !(is_success && rule == Rule::default())
+        });
+        // Proxies and some APIs send errors with status 200: then the status says nothing.
+        let is_odd = is_success && (error.is_some() || is_html(body) || has_field(body, &ERRORS));
+        let fits = |rule: &Option<Rule>| {
+            let rule = rule.as_ref();
+            rule.is_some_and(|rule| rule.fits(status, body) && (!is_odd || rule.reads_body()))
+        };
         if fits(&operation.absent) {
             return Answer::Ok(checkers::history::Value::Nil);
         }
-        let is_ok = match &operation.ok {
-            Some(rule) => rule.fits(status, body),
-            None => (200..300).contains(&status),
-        };
-        if is_ok {
-            let found = operation.value.as_ref().map(|place| find(body, place));
-            return match found.transpose() {
-                Ok(found) => Answer::of_json(found.unwrap_or(Json::Null)),
-                Err(reason) => Answer::Nonsense(reason),
-            };
+        if fits(&operation.ok) {
+            return operation.result(body);
         }
         if fits(&operation.fail) {
             return Answer::Fail(refused(request.f).unwrap_or("refused").into());
         }
-        let said = format!("status {status}: {}", shortened(body));
-        let rule = self
-            .error
-            .iter()
-            .find(|error| error.rule().fits(status, body));
-        match rule.map(|rule| rule.means) {
-            Some(Means::Fail) => Answer::Fail(said),
+        match error.map(|rule| rule.means) {
+            Some(Means::Fail) => Answer::Fail(said()),
             Some(Means::NotLeader) => Answer::NotLeader(None),
-            Some(Means::Info) | None => Answer::Unknown(said),
+            None if is_success && !is_odd && operation.ok.is_none() => operation.result(body),
+            Some(Means::Info) | None => Answer::Unknown(said()),
         }
     }
+}
+
+impl HttpOperation {
+    /// The result in a successful response. One that lacks it means "absent" only if it is plain
+    /// data, and the file names no other response for that.
+    fn result(&self, body: &Json) -> Answer {
+        let Some(place) = &self.value else {
+            return Answer::of_json(Json::Null);
+        };
+        let pointer = place.split('|').next().unwrap_or_default();
+        let is_data = matches!(body, Json::Object(_) | Json::Array(_) | Json::Null);
+        let may_lack = is_data && self.absent.is_none() && !has_field(body, &MESSAGES);
+        if body.pointer(pointer).is_none() && !may_lack {
+            let body = shortened(body);
+            return Answer::Unknown(format!("no {pointer} in the response: {body}"));
+        }
+        find(body, place).map_or_else(Answer::Nonsense, Answer::of_json)
+    }
+}
+
+/// The usual fields for an error.
+const ERRORS: [&str; 3] = ["error", "errors", "err"];
+/// The usual fields that explain why a response has no data.
+const MESSAGES: [&str; 6] = ["message", "msg", "detail", "reason", "status", "code"];
+
+/// Whether one of these fields is set.
+fn has_field(body: &Json, names: &[&str]) -> bool {
+    let mut fields = names.iter().filter_map(|name| body.get(name));
+    fields.any(|field| !["null", "false", "0", "", "[]", "{}"].contains(&&*plain(field)))
+}
+
+fn is_html(body: &Json) -> bool {
+    let text = body.as_str().unwrap_or_default().to_ascii_lowercase();
+    let tags = ["<!doctype html", "<html", "<body", "<h1"];
+    tags.iter().any(|tag| text.contains(tag))
 }
 
 fn shortened(body: &Json) -> String {
@@ -325,6 +364,40 @@ mod tests {
         assert_eq!(judge("cas", 500, refused), Answer::NotLeader(None));
         assert!(matches!(judge("cas", 503, json!("")), Answer::Fail(_)));
         assert!(matches!(judge("cas", 500, json!("")), Answer::Unknown(_)));
+    }
+
+    #[test]
+    fn a_response_that_is_not_understood_is_neither_absent_nor_ok() {
+        use serde_json::json;
+        let more = "write.path = '/'\ndequeue = { path = '/', value = '/v' }\n";
+        let store: Http =
+            settings::read(&format!("{more}{STORE}[[error]]\nmeans = 'info'")).unwrap();
+        let judge = |f: &'static str, body: Json| {
+            let request = Request {
+                f,
+                ..Request::default()
+            };
+            store.judge(store.of(&request).unwrap(), &request, 200, &body)
+        };
+        for f in ["read", "write", "cas", "dequeue"] {
+            for body in [
+                json!("<html>maintenance</html>"),
+                json!({ "error": "busy" }),
+            ] {
+                assert!(matches!(judge(f, body), Answer::Unknown(_)), "{f}");
+            }
+            assert_eq!(
+                judge(f, json!({ "error": "no leader" })),
+                Answer::NotLeader(None)
+            );
+        }
+        for body in [json!(""), json!("later"), json!({ "message": "later" })] {
+            assert!(matches!(judge("dequeue", body), Answer::Unknown(_)));
+        }
+        for body in [json!({ "header": {} }), json!({ "v": null, "error": null })] {
+            assert_eq!(judge("dequeue", body.clone()), Answer::Ok(Value::Nil));
+            assert_eq!(judge("write", body), Answer::Ok(Value::Nil));
+        }
     }
 
     #[test]

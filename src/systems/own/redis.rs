@@ -13,9 +13,10 @@ use super::template::{Places, Target, Transaction, described, pieces};
 use crate::systems::client::NoAnswer;
 
 /// So begin the errors with which a server refuses a command before it does anything.
-const REFUSALS: [&str; 10] = [
+const REFUSALS: [&str; 11] = [
     // A block with a command that was refused is thrown away.
     "EXECABORT",
+    "MOVED",
     "LOADING",
     "MASTERDOWN",
     "NOREPLICAS",
@@ -176,9 +177,7 @@ impl Redis {
 fn answer(request: &Request, reply: RedisReply) -> Answer {
     let begins = |error: &str, words: &[&str]| words.iter().any(|word| error.starts_with(word));
     match reply {
-        RedisReply::Error(error) if begins(&error, &["READONLY", "MOVED"]) => {
-            Answer::NotLeader(None)
-        }
+        RedisReply::Error(error) if begins(&error, &["READONLY"]) => Answer::NotLeader(None),
         // Reports count errors by their text up to the first colon.
         RedisReply::Error(error) if begins(&error, &REFUSALS) => {
             Answer::Fail(error.replacen(' ', ": ", 1))
