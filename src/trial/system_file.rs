@@ -207,11 +207,7 @@ impl Plan {
                 format!("{rate} operations a second")
             });
         let mut lines = vec![
-            format!(
-                "{} is attached: {} stay as they are",
-                own.name,
-                names.join(", ")
-            ),
+            format!("{} is attached: {}", own.name, names.join(", ")),
             format!(
                 "  load     {rate} for {:?} by {} clients, on keys that begin with schism-",
                 load.time, load.clients
@@ -245,7 +241,44 @@ impl Plan {
             "  after    the keys are read on every node, and deleted if the client can do that"
                 .into(),
         );
-        lines.push("  never    installs or wipes anything, or touches other keys".into());
+        let promotes = self
+            .faults
+            .iter()
+            .any(|fault| fault.promote_after.is_some());
+        let steps = &own.steps;
+        for (name, step, runs, place) in [
+            (
+                "prepare",
+                &steps.prepare,
+                true,
+                "on the leader, before the load",
+            ),
+            (
+                "start",
+                &steps.start,
+                self.has_fault(FaultKind::Kill),
+                "on each killed node",
+            ),
+            ("promote", &steps.promote, promotes, "on the new leader"),
+            (
+                "rejoin",
+                &steps.rejoin,
+                promotes,
+                "on all other nodes, after the faults",
+            ),
+            ("finish", &steps.finish, true, "on the leader, at the end"),
+        ] {
+            if let Some(step) = step.as_ref().filter(|_| runs) {
+                lines.push(format!("  step     {name} runs {place}:"));
+                lines.extend(
+                    step.run
+                        .trim()
+                        .lines()
+                        .map(|line| format!("             {line}")),
+                );
+            }
+        }
+        lines.push("  never    installs, wipes or touches other keys, unless your steps do".into());
         Some(lines.join("\n"))
     }
 
