@@ -386,9 +386,12 @@ fn counts_of_simulated_parts_are_added_up() {
     };
     assert_eq!(table(&merged), table(&whole));
     has(&place.run(0, &part("2/3")), &["was there already"]);
-    place.run(
-        0,
-        "sim sync-leader-killed --seeds 1..3 --into parts --partition 1/3",
+    let other = "sim sync-leader-killed --seeds 1..3 --partition 1/3 --into";
+    has(&place.run(3, &format!("{other} parts")), &["other trials"]);
+    place.run(0, &format!("{other} other"));
+    place.file(
+        "parts/sim-1-of-3.json",
+        &read(&place, "other/sim-1-of-3.json"),
     );
     has(&place.run(64, "merge parts"), &["is of another campaign"]);
 }

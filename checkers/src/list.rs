@@ -9,6 +9,7 @@ use crate::invariants::{
     Bank, CausalReverse, FencingTokens, GuardedResource, LeaderTerms, Locks, LongFork, Monotonic,
     OrderedIds, Overdraft, SequentialKeys, UniqueIds, WriteSkew,
 };
+use crate::survival::{NoCrash, Recovers};
 use crate::{
     Availability, Checker, Convergence, Counter, Guarantee, Isolation, Level, Linearizable, Log,
     Loss, PnCounter, Prefix, Queue, Resolver, Sessions, Set, SetFull, Stale,
@@ -80,6 +81,8 @@ checkers! {
     "strong-session-serializable" => Isolation::of(Level::StrongSessionSerializable),
     "strict-serializable" => Isolation::of(Level::StrictSerializable),
     "isolation" => Isolation::default(),
+    "no-crash" => NoCrash,
+    "recovers" => Recovers,
 }
 
 /// What is known of a checker without running it.

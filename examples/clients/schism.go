@@ -49,13 +49,10 @@ type Conn interface {
 }
 
 type answer struct {
-	ID       uint64   `json:"id,omitempty"`
-	Type     string   `json:"type"`
-	Value    any      `json:"value,omitempty"`
-	Error    string   `json:"error,omitempty"`
-	Protocol int      `json:"protocol,omitempty"`
-	Speaks   []string `json:"speaks,omitempty"`
-	Clients  int      `json:"clients,omitempty"`
+	ID    uint64 `json:"id,omitempty"`
+	Type  string `json:"type"`
+	Value any    `json:"value,omitempty"`
+	Error string `json:"error,omitempty"`
 }
 
 // refusal has a leader, which is null where nobody knows it.
@@ -65,6 +62,9 @@ type refusal struct {
 	Error  string  `json:"error"`
 	Leader *string `json:"leader"`
 }
+
+// Local names the reads that Do makes local if Op.Final is set. Nil means all of them.
+var Local []string
 
 // Serve answers until standard input ends. speaks names the operations that Do knows. An error of
 // open, and any that wraps ErrFail, means that the operation did not happen. After any other error
@@ -92,7 +92,7 @@ func Serve(speaks []string, open func(Node) (Conn, error)) error {
 	for _, node := range hello.Nodes {
 		nodes[node.Name] = node
 	}
-	say(answer{Type: "ready", Protocol: 1, Speaks: speaks, Clients: 10000})
+	say(map[string]any{"type": "ready", "protocol": 1, "speaks": speaks, "local": Local, "clients": 10000})
 	work := func(ops chan Op) {
 		links := map[string]Conn{}
 		for op := range ops {

@@ -3,6 +3,7 @@
 //   import { serve, Fail, NotLeader } from "./schism.mjs";
 //   serve({
 //     speaks: ["read", "write", "cas"],
+//     local: [],                                    // the reads that act() makes local if op.final
 //     open: async (node) => connection,             // an error: it did not happen
 //     act: async (connection, op) => result,        // op.f, op.key, op.value
 //     close: (connection) => {},
@@ -30,10 +31,10 @@ export class NotLeader extends Fail {
 /**
  * Answers until standard input ends. One process serves all clients.
  * @template C
- * @param {{ speaks: string[], open: (node: Node) => Promise<C> | C,
+ * @param {{ speaks: string[], local?: string[], open: (node: Node) => Promise<C> | C,
  *           act: (connection: C, op: Op) => Promise<any> | any, close?: (connection: C) => any }} client
  */
-export function serve({ speaks, open, act, close = () => {} }) {
+export function serve({ speaks, local, open, act, close = () => {} }) {
   console.log = console.error; // standard output is for answers
   const say = (answer) => process.stdout.write(JSON.stringify(answer) + "\n");
   const nodes = new Map();
@@ -74,7 +75,7 @@ export function serve({ speaks, open, act, close = () => {} }) {
     const message = JSON.parse(line);
     if (message.type === "hello") {
       for (const node of message.nodes) nodes.set(node.name, node);
-      say({ type: "ready", protocol: 1, speaks, clients: 10000 });
+      say({ type: "ready", protocol: 1, speaks, local, clients: 10000 });
     } else if (message.type === "invoke") {
       invoke(message);
     } else if (message.type === "close") {

@@ -122,7 +122,8 @@ def serve(client, fails=(), not_leader=(), clients=5):
     speaks = [f for f in OPERATIONS if hasattr(client, f.replace("-", "_"))]
     if "dequeue" in speaks and "drain" not in speaks:
         speaks.append("drain")
-    say({"type": "ready", "protocol": 1, "speaks": speaks, "clients": clients})
+    local = [f for f in speaks if hasattr(client, "final_" + f.replace("-", "_"))]
+    say({"type": "ready", "protocol": 1, "speaks": speaks, "local": local, "clients": clients})
     for line in sys.stdin:
         ask = json.loads(line)
         if ask["type"] == "close":

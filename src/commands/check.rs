@@ -9,12 +9,11 @@ use checkers::model::{Known, UnknownModel};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
-use super::expect::{self, Wanted};
 use super::{
     Console, Format, Found, Refused, campaign_end, find_recorded, json, json_line, verdict_in,
 };
 use crate::judge::{self, CheckRequest, CheckResult, Refusal};
-use crate::report::campaign::{missing_runs, summarise};
+use crate::report::campaign::{missing_runs, summarise, worse};
 use crate::report::html;
 use crate::report::recorded::Recorded;
 use crate::report::table::plain;
@@ -23,6 +22,7 @@ use crate::report::verdict::Status;
 use crate::store::{self, PLAN};
 use crate::suggest;
 use crate::trial::claim::Claim;
+use crate::trial::expect::Wanted;
 
 /// Flags of `schism check`.
 #[derive(Debug, Args)]
@@ -178,7 +178,16 @@ pub(crate) fn run(args: &CheckArgs, console: &Console) -> Result<u8, Refused> {
                 Found::Run(what) => std::slice::from_ref(what),
                 Found::Campaign(_, runs) => runs,
             });
-            return Ok(several(args, each, console));
+            let mut code = several(args, each, console);
+            for found in found {
+                if let Found::Campaign(directory, _) = found
+                    && let Some(why) = missing_runs(directory)
+                {
+                    console.warn(&format!("{}: runs are missing: {why}", directory.display()));
+                    code = worse(code, Status::NotValid.exit_code());
+                }
+            }
+            return Ok(code);
         }
     };
     let mut result = check(args, what, console)?;
@@ -197,12 +206,7 @@ pub(crate) fn run(args: &CheckArgs, console: &Console) -> Result<u8, Refused> {
         store::write_file(page, html::page(&recorded).as_bytes()).map_err(Refused::failed)?;
         console.warn(&format!("wrote {}", page.display()));
     }
-    let unmet = expect::unmet(&result.verdict, &args.expect);
-    let code = if args.expect.is_empty() {
-        result.verdict.exit_code
-    } else {
-        u8::from(!unmet.is_empty())
-    };
+    let (code, unmet) = result.verdict.expecting(&args.expect);
     match args.format {
         Format::Json => console.print(&json(&result.verdict)),
         Format::Human => {
@@ -226,13 +230,13 @@ fn found(named: &Path, args: &CheckArgs) -> Found {
 
 /// Judges the runs of a campaign by the expectations of their trials.
 fn campaign(args: &CheckArgs, directory: &Path, runs: &[PathBuf], console: &Console) -> u8 {
-    let (mut verdicts, mut missing, mut met) = (Vec::new(), missing_runs(directory), true);
+    let (mut verdicts, mut missing, mut code) = (Vec::new(), missing_runs(directory), 0);
     for run in runs {
         match check(args, run, console) {
             Ok(result) => {
-                let unmet = expect::unmet(&result.verdict, &args.expect);
+                let (own, unmet) = result.verdict.expecting(&args.expect);
                 warn_of(&unmet, run, console);
-                met &= unmet.is_empty();
+                code = worse(code, own);
                 verdicts.push(result.verdict.row());
             }
             Err(refusal) => {
@@ -241,12 +245,9 @@ fn campaign(args: &CheckArgs, directory: &Path, runs: &[PathBuf], console: &Cons
         }
     }
     let judged = summarise(verdicts, missing);
-    let code = match (args.expect.is_empty(), met, &judged.why) {
-        (true, ..) => judged.exit_code,
-        (false, false, _) => 1,
-        (false, true, Some(_)) => Status::NotValid.exit_code(),
-        (false, true, None) => 0,
-    };
+    if judged.why.is_some() {
+        code = worse(code, Status::NotValid.exit_code());
+    }
     match args.format {
         Format::Json => console.print(&json(&judged)),
         Format::Human => {
@@ -260,7 +261,7 @@ fn campaign(args: &CheckArgs, directory: &Path, runs: &[PathBuf], console: &Cons
 
 fn several<'w>(args: &CheckArgs, each: impl Iterator<Item = &'w PathBuf>, console: &Console) -> u8 {
     let mut results = Vec::new();
-    let mut met = true;
+    let mut code = 0;
     for what in each {
         let result = check(args, what, console);
         match (&result, args.format) {
@@ -269,24 +270,19 @@ fn several<'w>(args: &CheckArgs, each: impl Iterator<Item = &'w PathBuf>, consol
             (Err(refusal), Format::Json) => console.warn(&refusal.sentence),
             (_, Format::Human) => {}
         }
-        if let Ok(result) = &result {
-            let unmet = expect::unmet(&result.verdict, &args.expect);
-            warn_of(&unmet, what, console);
-            met &= unmet.is_empty();
-        }
+        let (own, unmet) = match &result {
+            Ok(result) => result.verdict.expecting(&args.expect),
+            Err(refusal) => (refusal.status.exit_code(), Vec::new()),
+        };
+        warn_of(&unmet, what, console);
+        code = worse(code, own);
         results.push((what.clone(), result));
     }
     if args.format == Format::Human {
         let table = judge::table(&results, console.width, console.charset);
         console.print(&plain(&table, console.charset));
     }
-    let unread = results.iter().find_map(|(_, result)| result.as_ref().err());
-    match (args.expect.is_empty(), met, unread) {
-        (true, ..) => judge::exit_code(&results),
-        (false, false, _) => 1,
-        (false, true, Some(refusal)) => refusal.code,
-        (false, true, None) => 0,
-    }
+    code
 }
 
 fn check(args: &CheckArgs, what: &Path, console: &Console) -> Result<CheckResult, Refusal> {

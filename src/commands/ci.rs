@@ -7,21 +7,22 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use checkers::Verdict;
 use clap::Args;
 
-use super::expect::{self, Wanted};
 use super::{Refused, run_directory, runs_in};
 use crate::report::campaign::{missing_runs, worse};
 use crate::report::escape::{lines, output};
+use crate::report::html::verdict_of_ci;
 use crate::report::junit::{self, Suite, Undecided};
 use crate::report::known::{IssueStatus, KnownFile};
 use crate::report::markdown::{self, Context};
 use crate::report::recorded::Recorded;
 use crate::report::table::{Charset, plain};
-use crate::report::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
+use crate::report::verdict::decision::{Decision, Terms};
+use crate::report::verdict::{Finding, RunVerdict, Status};
 use crate::report::{ci, fingerprint, terminal, timeline};
 use crate::store;
+use crate::trial::expect::Wanted;
 
 /// Flags of `schism ci`.
 #[derive(Debug, Args)]
@@ -88,23 +89,43 @@ pub(crate) fn run(
     let (mut worst, mut fine, mut findings) = (0, 0, 0);
     // The status of the run that decides the exit code.
     let mut decisive = None;
-    if let Some(why) = missing {
-        decisive = Some(Status::NotValid);
-        worst = Status::NotValid.exit_code();
-        text += &format!("runs are missing: {why}   exit {worst}\n");
-        failing.push(("runs are missing".to_owned(), why));
-    }
     let mut suites = junit::Suites::new(match args.undecided {
         OnUndecided::Fail => Undecided::Error,
         OnUndecided::Skip | OnUndecided::Pass => Undecided::Skipped,
     });
+    if let Some(why) = &missing {
+        decisive = Some(Status::NotValid);
+        worst = Status::NotValid.exit_code();
+        text += &format!("runs are missing: {why}   exit {worst}\n");
+        failing.push(("runs are missing".to_owned(), why.clone()));
+        let verdict = RunVerdict {
+            name: "missing-runs".to_owned(),
+            status: Status::NotValid,
+            why: Some(format!("runs are missing: {why}")),
+            ..RunVerdict::default()
+        };
+        let suite = Suite {
+            verdict: &verdict,
+            decision: &verdict.decide(&Terms::default()),
+            system: "schism".to_owned(),
+            workload: "campaign".to_owned(),
+            seconds: 0.0,
+            directory: place.to_string(),
+        };
+        suites.add(&suite, |_| String::new());
+        summary += &markdown::run(&verdict, &context, |_| String::new());
+    }
+    let mut result = String::new();
     // Only rows of all runs are kept: a campaign may have thousands.
     let mut rows: Vec<RunVerdict> = Vec::with_capacity(runs.len());
     for run in &runs {
         let run = Recorded::read(run);
         let verdict = &run.verdict;
         context.workload = run.planned("load.workload").unwrap_or_default();
-        let (code, sentences) = judge(args, verdict, &context);
+        let decision = decide(args, verdict, &context);
+        let (code, sentences) = (decision.code(), reasons(verdict, &decision, &context));
+        result = decision.sentence();
+        verdict_of_ci::put(&run.directory, &result).map_err(Refused::failed)?;
         fine += usize::from(code == 0);
         // Of a campaign the table has the runs that are fine.
         if runs.len() == 1 || code != 0 {
@@ -131,6 +152,7 @@ pub(crate) fn run(
         failing.extend(sentences);
         let suite = Suite {
             verdict,
+            decision: &decision,
             system: run.planned("system").unwrap_or_else(|| "system".into()),
             workload: (run.planned("load.workload")).unwrap_or_else(|| "workload".into()),
             seconds: run.length() as f64 / 1e9,
@@ -143,6 +165,17 @@ pub(crate) fn run(
         let table = terminal::campaign(&rows, 120, Charset::Unicode);
         summary.insert_str(0, &markdown::campaign(fine, rows.len(), &table));
     }
+    if runs[0] != directory {
+        let word = if worst == 0 { "Passed" } else { "Failed" };
+        let missing = missing.map_or("", |_| ", and runs are missing");
+        result = format!(
+            "{word}, exit {worst}: {fine} of {} runs passed{missing}.",
+            rows.len()
+        );
+        verdict_of_ci::put(&directory, &result).map_err(Refused::failed)?;
+    }
+    let below_title = summary.find('\n').unwrap_or(0);
+    summary.insert_str(below_title, &format!("\n\n**{}**", markdown::line(&result)));
     let junit = suites.into_text();
     for (name, text) in [("junit.xml", &junit), ("summary.md", &summary)] {
         store::write_file(&directory.join(name), text.as_bytes()).map_err(Refused::failed)?;
@@ -202,96 +235,50 @@ fn context(args: &CiArgs) -> Result<Context, Refused> {
     })
 }
 
-/// The exit code of a run, and why it fails: titles and sentences.
-fn judge(args: &CiArgs, verdict: &RunVerdict, context: &Context) -> (u8, Vec<(String, String)>) {
-    if let Some(why) = unusable(verdict) {
-        let code = match verdict.status {
-            Status::NothingToCheck => verdict.status.exit_code(),
-            _ => Status::NotValid.exit_code(),
-        };
-        return (code, vec![(verdict.name.clone(), why)]);
-    }
-    if !args.expect.is_empty() {
-        let unmet = expect::unmet(verdict, &args.expect).into_iter();
-        let unmet: Vec<_> = unmet
-            .map(|sentence| (verdict.name.clone(), sentence))
-            .collect();
-        return (u8::from(!unmet.is_empty()), unmet);
-    }
-    // What a trial with expectations does not name may have any verdict, as for `schism run`.
-    let is_permitted = |claim: &ClaimVerdict| verdict.has_expectations() && claim.as_expected;
-    let mut failing = Vec::new();
-    for claim in verdict.claims.iter().filter(|claim| !is_permitted(claim)) {
-        match claim.verdict {
-            Verdict::Violated => failing.extend(violations(verdict, claim, context)),
-            Verdict::Held if !claim.as_expected => {
-                let sentence = "it held, and the plan expects a violation".to_owned();
-                failing.push((claim.claim.clone(), sentence));
-            }
-            Verdict::Held | Verdict::Undecided => {}
-        }
-    }
-    if !failing.is_empty() {
-        return (1, failing);
-    }
-    let is_open =
-        |claim: &ClaimVerdict| claim.verdict == Verdict::Undecided && !is_permitted(claim);
-    let open = verdict.status == Status::Undecided || verdict.claims.iter().any(is_open);
-    let is_met = |claim: &ClaimVerdict| claim.verdict == Verdict::Held && claim.as_expected;
-    let decided = verdict
-        .claims
-        .iter()
-        .any(|claim| is_met(claim) || is_permitted(claim));
-    // A build cannot rely on a run that decided nothing.
-    let fails = open && (args.undecided != OnUndecided::Pass || !decided);
-    (if fails { 2 } else { 0 }, failing)
+fn decide<'v>(args: &CiArgs, verdict: &'v RunVerdict, context: &Context) -> Decision<'v> {
+    let mut kinds = fingerprint::kinds(verdict, &context.workload);
+    kinds.retain(|print, _| {
+        matches!(
+            context.known.status(print, &context.today),
+            IssueStatus::Known(_)
+        )
+    });
+    let known: Vec<_> = kinds
+        .into_values()
+        .map(|kind| (kind.claim, kind.anomaly))
+        .collect();
+    verdict.decide(&Terms {
+        expect: &args.expect,
+        known: &known,
+        passes_undecided: args.undecided == OnUndecided::Pass,
+    })
 }
 
-/// The findings against a claim that fail a build: those that are not known.
-fn violations(
+/// Why a run fails: titles and sentences, one for each kind of finding.
+fn reasons(
     verdict: &RunVerdict,
-    claim: &ClaimVerdict,
+    decision: &Decision<'_>,
     context: &Context,
 ) -> Vec<(String, String)> {
-    let mut kinds = fingerprint::kinds(verdict, &context.workload);
-    let ids = claim.findings.iter().filter_map(|id| verdict.finding(id));
-    let against: Vec<(&str, &str)> = ids
-        .map(|finding| (finding.claim.as_str(), finding.anomaly.as_str()))
-        .collect();
-    kinds.retain(|_, kind| against.contains(&(kind.claim.as_str(), kind.anomaly.as_str())));
-    if kinds.is_empty() {
-        let sentence = "it is violated, and the findings that say how are missing".to_owned();
-        return vec![(claim.claim.clone(), sentence)];
+    let kinds = fingerprint::kinds(verdict, &context.workload);
+    let mut reasons = Vec::new();
+    for test in decision.failing() {
+        if test.findings.is_empty() {
+            reasons.push((verdict.name.clone(), test.why.clone()));
+        }
+        for (print, kind) in &kinds {
+            let mut findings = test.findings.iter();
+            if let Some(first) =
+                findings.find(|one| one.claim == kind.claim && one.anomaly == kind.anomaly)
+            {
+                let (last, state) = (
+                    first.argument.last().map_or("", String::as_str),
+                    context.state(print),
+                );
+                let title = format!("{}: {}", test.name, kind.anomaly);
+                reasons.push((title, format!("{last}, fingerprint {print}{state}")));
+            }
+        }
     }
-    let is_known = |print: &str| {
-        let status = context.known.status(print, &context.today);
-        matches!(status, IssueStatus::Known(_))
-    };
-    kinds.retain(|print, _| !is_known(print));
-    let sentence = |(print, kind): (String, fingerprint::Kind)| {
-        let last = verdict
-            .finding(&kind.first)
-            .and_then(|finding| finding.argument.last());
-        let (last, state) = (last.map_or("", String::as_str), context.state(&print));
-        let title = format!("{}: {}", claim.claim, kind.anomaly);
-        (title, format!("{last}, fingerprint {print}{state}"))
-    };
-    kinds.into_iter().map(sentence).collect()
-}
-
-/// Why a recorded verdict decides nothing: it says so itself, or it is not understood in full.
-fn unusable(verdict: &RunVerdict) -> Option<String> {
-    let why = match verdict.status {
-        Status::NotValid | Status::NothingToCheck => {
-            let why = verdict.why.clone();
-            return Some(why.unwrap_or_else(|| "no claim was judged".into()));
-        }
-        Status::Unknown => "its status is not known",
-        Status::Violated if !verdict.refutes() => "it is violated, and names no claim that is",
-        Status::Held if verdict.count(Verdict::Held) == 0 => {
-            "it is held, and names no claim that is"
-        }
-        Status::Held | Status::Violated | Status::Undecided => verdict.unclear.first()?,
-    };
-    Some(format!("its verdict.json cannot be used: {why}"))
+    reasons
 }

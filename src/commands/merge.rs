@@ -160,9 +160,7 @@ pub(super) fn conclude(
 fn table(places: &[PathBuf], runs: &[RunVerdict], console: &Console) -> Result<String, Refused> {
     let plan = |place: &PathBuf| -> Result<Plan, Refused> {
         let plan = Plan::load(&place.join(store::PLAN));
-        let mut plan = plan.map_err(|error| Refused::usage(error.to_string()))?;
-        plan.count_claims();
-        Ok(plan)
+        plan.map_err(|error| Refused::usage(error.to_string()))
     };
     let plans = places.iter().map(plan).collect::<Result<Vec<_>, _>>()?;
     let results = Results::group(&plans, runs);

@@ -5,7 +5,6 @@ pub(crate) mod ci;
 pub(crate) mod clean;
 pub(crate) mod convert;
 pub(crate) mod diff;
-pub(crate) mod expect;
 pub(crate) mod explain;
 pub(crate) mod explore;
 pub(crate) mod export;

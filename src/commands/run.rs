@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::expect::{self, Wanted};
 use super::image::{self, ImagesArgs};
 use super::levels::{self, LevelsArgs};
 use super::matrix::{MatrixArgs, OnHosts};
@@ -20,7 +19,7 @@ use super::{Console, Format, Refused, campaign_commands, campaign_end, json, mat
 use crate::hosts::inventory::Host;
 use crate::hosts::lab::{self, Entered, LabError, LabSpec, UserNamespace};
 use crate::hosts::remote::quote;
-use crate::report::campaign::{CampaignVerdict, Part, RunList, directory_of, summarise};
+use crate::report::campaign::{CampaignVerdict, Part, RunList, directory_of, summarise, worse};
 use crate::report::html::REPORT;
 use crate::report::results::{COLUMNS, Results, rows};
 use crate::report::table::plain;
@@ -32,8 +31,9 @@ use crate::run::live::Screen;
 use crate::run::progress::Mode;
 use crate::store;
 use crate::suites::{select, with_seeds};
-use crate::trial::Plan;
+use crate::trial::expect::Wanted;
 use crate::trial::family::{built_in, load};
+use crate::trial::{Plan, digest};
 
 /// The exit code after Ctrl-C.
 const INTERRUPTED: u8 = 130;
@@ -153,6 +153,10 @@ impl Common {
     /// Whether the run is shown on the whole screen, where no line of the log may be printed.
     pub(crate) fn is_watched(&self) -> bool {
         self.live || self.progress == Mode::Live
+    }
+
+    fn node_binary(&self) -> PathBuf {
+        self.node_binary.clone().unwrap_or_else(beside_this_program)
     }
 
     /// The defaults, except for where runs are recorded and what is deployed.
@@ -351,7 +355,12 @@ fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> Result<u8, R
             )));
         }
     }
-    let mut list = RunList::new(&job.plans, &job.command);
+    let equipped = image::equip(&mut job.plans, &common.images, console.stderr);
+    let digest = digest::of(&job.plans, &common.node_binary());
+    let mut list = RunList::new(&job.plans, &job.command, digest);
+    if let Some(directory) = &common.into {
+        list.continues(directory).map_err(Refused::not_valid)?;
+    }
     let is_shared = common.into.is_some() && common.partition.is_some();
     if let Some(part) = common.partition {
         list.parts = part.of;
@@ -359,7 +368,6 @@ fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> Result<u8, R
         let mut place = 0..;
         (job.plans).retain(|_| place.next().is_some_and(|place| part.has(place)));
     }
-    let equipped = image::equip(&mut job.plans, &common.images, console.stderr);
     let directory = match &common.into {
         Some(directory) => store::make(directory).map(|()| directory.clone()),
         None => store::new_run(&common.runs, job.name),
@@ -455,10 +463,7 @@ async fn run_campaign(
         console.clone(),
     ));
     let context = RunContext {
-        node_binary: common
-            .node_binary
-            .clone()
-            .unwrap_or_else(beside_this_program),
+        node_binary: common.node_binary(),
         program: console.program.clone(),
         progress,
         stop: Arc::clone(&stop),
@@ -467,7 +472,7 @@ async fn run_campaign(
     let report = |verdict: &RunVerdict| {
         done += 1;
         if all > 1 && common.format == Format::Human {
-            let unexpected = if verdict.as_expected() {
+            let unexpected = if verdict.as_expected() || !verdict.has_expectations() {
                 ""
             } else {
                 "   NOT AS EXPECTED"
@@ -483,23 +488,34 @@ async fn run_campaign(
         .run(lab_hosts, &context, report)
         .await
         .map_err(|error| Refused::not_valid(error.to_string()))?;
+    if let earlier @ 1.. = verdict.runs.len() - done {
+        let place = campaign.directory.display();
+        console.warn(&format!(
+            "{earlier} of {all} runs were in {place} already, and did not run again"
+        ));
+    }
     if let Some(summary) = job.summary {
         let (text, code) = summary(&verdict.runs, campaign.directory)?;
         console.print(&text);
         return Ok(code);
     }
-    let unmet = verdict.runs.iter().flat_map(|run| {
-        let unmet = expect::unmet(run, &common.expect).into_iter();
-        unmet.map(|unmet| format!("{}: {unmet}", run.name))
-    });
-    let unmet: Vec<String> = unmet.collect();
-    let code = if stop.load(Ordering::Relaxed) {
-        INTERRUPTED
-    } else if common.expect.is_empty() {
-        verdict.exit_code
-    } else {
-        u8::from(!unmet.is_empty())
-    };
+    let mut code = verdict
+        .why
+        .as_ref()
+        .map_or(0, |_| Status::NotValid.exit_code());
+    let mut unmet = Vec::new();
+    for run in &verdict.runs {
+        let (own, sentences) = run.expecting(&common.expect);
+        code = worse(code, own);
+        unmet.extend(
+            sentences
+                .iter()
+                .map(|unmet| format!("{}: {unmet}", run.name)),
+        );
+    }
+    if stop.load(Ordering::Relaxed) {
+        code = INTERRUPTED;
+    }
     if !campaign.is_single && !campaign.is_shared {
         let place = |run: &RunVerdict| PathBuf::from(directory_of(&run.name, run.seed));
         let places: Vec<PathBuf> = verdict.runs.iter().map(place).collect();
@@ -610,9 +626,7 @@ fn print_verdict(
         }
         (Format::Human, _) => {
             let table = if tally {
-                let mut plans = campaign.plans.to_vec();
-                plans.iter_mut().for_each(Plan::count_claims);
-                let results = Results::group(&plans, &verdict.runs);
+                let results = Results::group(campaign.plans, &verdict.runs);
                 console.table(&COLUMNS, &rows(&results))
             } else {
                 terminal::campaign(&verdict.runs, width, charset)

@@ -11,7 +11,7 @@ use super::merge::conclude;
 use super::{Console, Refused};
 use crate::commands::ranges::{SeedRange, partition, seed_range};
 use crate::hosts::remote::quote;
-use crate::report::campaign::Part;
+use crate::report::campaign::{Part, worse};
 use crate::report::results::{ClaimCount, Counts, Results, number, word};
 use crate::report::table::plain;
 use crate::report::verdict::Status;
@@ -19,7 +19,7 @@ use crate::run::simulate::{judge, simulate};
 use crate::settings;
 use crate::store;
 use crate::suites::{named, with_seeds};
-use crate::trial::Plan;
+use crate::trial::{Plan, digest};
 
 /// Flags of `schism sim`.
 #[derive(Debug, Args)]
@@ -50,6 +50,9 @@ pub(crate) struct SimArgs {
 struct Counted {
     /// The command that runs all parts, but for its directory and its part.
     command: String,
+    /// Of the trials and this program; empty if an earlier release wrote the counts.
+    #[serde(default)]
+    digest: String,
     part: Part,
     trials: Vec<Counts>,
 }
@@ -59,7 +62,7 @@ const BATCH: usize = 1000;
 
 /// Runs the trials and counts the verdicts on each claim over the seeds; returns the table and the
 /// exit code: 0 if every claim that must hold held with every seed and every claim that must be
-/// violated was violated with at least one, else 1, and 3 if a run was not valid.
+/// violated was violated with at least one, else 1; 2 if that is undecided, and 3 if a run was not valid.
 pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Refused> {
     let part = args.partition.unwrap_or(Part { number: 1, of: 1 });
     let command = command(args, &console.program);
@@ -67,8 +70,26 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
         let name = format!("sim-{}-of-{}.json", part.number, part.of);
         directory.join(name)
     });
+    let mut trials = Vec::new();
+    for word in &args.trials {
+        trials.extend(named(word).map_err(Refused::usage)?);
+    }
+    let mut digest = String::new();
+    if let Some(directory) = &args.into {
+        // The simulated nodes are part of this program.
+        digest = digest::of(&trials, &std::env::current_exe().map_err(Refused::failed)?);
+        let mut parts = files_in(directory).into_iter().flat_map(|file| read(&file));
+        if parts.any(|part| !part.digest.is_empty() && part.digest != digest) {
+            return Err(Refused::not_valid(format!(
+                "{} has counts of other trials, or of another build of schism: choose another \
+                 directory with --into",
+                directory.display()
+            )));
+        }
+    }
     if let Some(file) = &file
         && let Ok(counted) = read(file)
+        && counted.digest == digest
         && counted.command == command
     {
         let (text, code) = table(&counted.trials, console);
@@ -77,11 +98,6 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
             code,
         ));
     }
-    let mut trials = Vec::new();
-    for word in &args.trials {
-        trials.extend(named(word).map_err(Refused::usage)?);
-    }
-    trials.iter_mut().for_each(Plan::count_claims);
     let begun = Instant::now();
     let mut place = 0..;
     let mut counts = Vec::new();
@@ -99,6 +115,7 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
         store::make(directory).map_err(Refused::failed)?;
         let counted = Counted {
             command,
+            digest,
             part,
             trials: counts.clone(),
         };
@@ -107,10 +124,8 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
     let runs: usize = counts.iter().map(|trial| trial.runs).sum();
     let (text, code) = table(&counts, console);
     let rate = runs as f64 / took.max(f64::EPSILON);
-    Ok((
-        format!("{text}, in {took:.1} s: {rate:.0} runs a second"),
-        code,
-    ))
+    let speed = format!(" operations, in {took:.1} s: {rate:.0} runs a second");
+    Ok((text.replacen(" operations", &speed, 1), code))
 }
 
 /// Runs a trial with each of its seeds; none if it has none in this part.
@@ -143,8 +158,8 @@ fn count(args: &SimArgs, plans: &[Plan]) -> Result<Option<Counts>, Refused> {
     Ok(counts)
 }
 
-/// Adds up the counts in a directory; none if there are none.
-pub(super) fn merge(directory: &Path, console: &Console) -> Result<Option<(String, u8)>, Refused> {
+/// The files with counts in a directory.
+fn files_in(directory: &Path) -> Vec<PathBuf> {
     let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let is_counted = |name: &str| name.starts_with("sim-") && name.ends_with(".json");
     let mut files: Vec<PathBuf> = files
@@ -152,6 +167,12 @@ pub(super) fn merge(directory: &Path, console: &Console) -> Result<Option<(Strin
         .map(|file| file.path())
         .collect();
     files.sort();
+    files
+}
+
+/// Adds up the counts in a directory; none if there are none.
+pub(super) fn merge(directory: &Path, console: &Console) -> Result<Option<(String, u8)>, Refused> {
+    let files = files_in(directory);
     let mut parts: Vec<Counted> = Vec::new();
     for file in &files {
         let counted = read(file)
@@ -162,7 +183,9 @@ pub(super) fn merge(directory: &Path, console: &Console) -> Result<Option<(Strin
         return Ok(None);
     };
     let (command, of) = (first.command.clone(), first.part.of);
-    let is_other = |part: &Counted| part.command != command || part.part.of != of;
+    let is_other = |part: &Counted| {
+        part.command != command || part.digest != first.digest || part.part.of != of
+    };
     if let Some(place) = parts.iter().position(is_other) {
         return Err(Refused::usage(format!(
             "{} is of another campaign than {}: remove one of them",
@@ -234,7 +257,16 @@ fn table(trials: &[Counts], console: &Console) -> (String, u8) {
             text += &format!("\n  {not_valid} were not valid; the first, {why}");
             Status::NotValid.exit_code()
         }
-        None => u8::from(!trials.iter().all(Counts::as_expected)),
+        None => {
+            for trial in trials
+                .iter()
+                .filter(|trial| trial.code() == Status::Undecided.exit_code())
+            {
+                let why = trial.undecided.as_deref().unwrap_or("it has no verdict");
+                text += &format!("\n  {} is undecided: {why}", trial.trial);
+            }
+            trials.iter().map(Counts::code).fold(0, worse)
+        }
     };
     (plain(&text, console.charset), code)
 }

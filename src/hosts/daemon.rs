@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::hosts::footprint::{IS_GONE, as_user};
+use crate::hosts::footprint::{CHILDREN, IS_GONE, as_user};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 
@@ -74,7 +74,7 @@ impl Daemon {
 
     /// Shell text that sets `pid` to the id of the running process or ends with status 8. The
     /// program is compared, since an id may have been given to something else.
-    fn find(&self) -> String {
+    pub(crate) fn find(&self) -> String {
         let (pid_file, program) = (quote(&self.pid_file()), quote(&self.program));
         let found = match &self.found {
             Found::Kept => format!(
@@ -155,7 +155,7 @@ impl Daemon {
     /// [`DbError`] when it was not running, or is still there after two seconds.
     pub async fn kill(&self, node: &Node) -> Result<String, DbError> {
         // Stopped first, it has no more children.
-        let script = self.find() + "kill -STOP $pid || exit 1\n" + KILL + IS_GONE + GONE;
+        let script = self.find() + STOP + KILL + IS_GONE + GONE;
         run(node, script).await
     }
 
@@ -177,8 +177,7 @@ impl Daemon {
             "{find}umask 022; mkdir -p {directory} && cd {directory} || exit 1\n\
              setsid sh -c {later} </dev/null >/dev/null 2>&1 &\n\
              echo $! $pid > {paused}\n\
-             kill -STOP $pid || exit 1\n\
-             for child in $(children); do kill -STOP $child; done 2>/dev/null\n{stopped}",
+             {STOP}{stopped}",
             find = self.find(),
             directory = quote(&self.directory),
             later = quote(&later),
@@ -278,12 +277,6 @@ impl Daemon {
     }
 }
 
-/// Shell text: `children` prints those of process `$pid`. Some systems are a process a
-/// connection, and each of them can still write.
-const CHILDREN: &str = "children() {\n\
-     grep -l \"^PPid:[[:space:]]*$pid\\$\" /proc/[0-9]*/status 2>/dev/null | cut -d/ -f3\n\
-     }\n";
-
 /// Shell text: sets `pid` to the process that runs `$program`, but not its children.
 const BY_PROGRAM: &str = r#"
 pid=
@@ -297,10 +290,17 @@ done
 [ -n "$pid" ] || { echo "no process runs $program" >&2; exit 8; }
 "#;
 
-/// Shell text: kills `$pid`, which was stopped, and its children.
-const KILL: &str = "kids=$(children)\n\
-     for kid in $kids; do kill -9 $kid; done 2>/dev/null\n\
-     kill -9 $pid || exit 1\n";
+/// Shell text: stops `$pid` and its descendants, `$kids`, which can fork until they are stopped.
+const STOP: &str = "kill -STOP $pid || exit 1\n\
+     kids=\n\
+     for round in 1 2 3 4 5; do\n\
+     before=$kids kids=$(children)\n\
+     [ \"$kids\" != \"$before\" ] || break\n\
+     kill -STOP $kids 2>/dev/null\n\
+     done\n";
+
+/// Shell text: kills `$pid` and `$kids`, which were stopped.
+const KILL: &str = "kill -9 $kids $pid 2>/dev/null\n";
 
 /// Shell text: lets `$pid` and its children go on.
 const CONTINUE: &str = "for child in $(children); do kill -CONT $child; done 2>/dev/null\n\

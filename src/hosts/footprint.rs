@@ -57,6 +57,16 @@ pub const IS_GONE: &str = "is_gone() {\n\
      [ $# -le 1 ]\n\
      }\n";
 
+/// Shell text: `children` prints all descendants of process `$pid`. A server can run behind
+/// wrappers, and can have a process for each connection.
+pub(crate) const CHILDREN: &str = r#"
+children() {
+  parents=$pid
+  while parents=$(grep -lE "^PPid:[[:space:]]*($(echo $parents | tr ' ' '|'))\$" /proc/[0-9]*/status 2>/dev/null |
+    cut -d/ -f3) && [ -n "$parents" ]; do echo "$parents"; done
+}
+"#;
+
 /// Shell text: `remove_all` ends all processes of schism, and removes its rules and its files but
 /// for the node programs. Processes are known by their program, their directory or their [`MARK`].
 /// The shell of a person who looks around there has a terminal and is spared.
@@ -92,7 +102,7 @@ no_rules() {
 continue_all() {
   for file in $home/*/paused; do
     read -r timer pid 2>/dev/null <"$file" && [ -n "$pid" ] || continue
-    kill -CONT $pid $(grep -l "^PPid:[[:space:]]*$pid\$" /proc/[0-9]*/status | cut -d/ -f3) 2>/dev/null
+    kill -CONT $pid $(children) 2>/dev/null
     rm -f "$file"
   done
 }
@@ -243,7 +253,7 @@ impl Run {
 
     async fn take(&self, nodes: &[Node]) -> Result<Vec<Login>, DbError> {
         let script = format!(
-            "nonce={}\nname={}\n{IS_GONE}{REMOVE_ALL}{OCCUPY}{LOGIN}",
+            "nonce={}\nname={}\n{IS_GONE}{CHILDREN}{REMOVE_ALL}{OCCUPY}{LOGIN}",
             self.nonce,
             quote(&self.name),
         );
@@ -271,7 +281,7 @@ impl Run {
     /// [`DbError`] when a host refuses; the others were left.
     pub async fn leave(&self, nodes: &[Node]) -> Result<(), DbError> {
         let script = format!(
-            "{IS_GONE}{REMOVE_ALL}\
+            "{IS_GONE}{CHILDREN}{REMOVE_ALL}\
              read -r held rest 2>/dev/null <$home/run && [ \"$held\" = {} ] || exit 0\n\
              remove_all; failed=$?; rm -f $home/run; exit $failed\n",
             self.nonce
@@ -341,7 +351,8 @@ pub async fn remove(node: &Node) -> Result<(), DbError> {
         node.network.run(&command).await?;
         return Ok(());
     }
-    let script = format!("{IS_GONE}{REMOVE_ALL}remove_all\nrm -f $home/run\nexit $failed\n");
+    let script =
+        format!("{IS_GONE}{CHILDREN}{REMOVE_ALL}remove_all\nrm -f $home/run\nexit $failed\n");
     as_root(node, script).await.map(drop)
 }
 

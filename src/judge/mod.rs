@@ -29,7 +29,7 @@ use crate::report::words::many;
 use crate::store::{self, Loaded, Recording};
 use crate::trial::Plan;
 use crate::trial::claim::Claim;
-use crate::trial::validity::{self, Doubt};
+use crate::trial::evidence::{Evidence, Source};
 use workload::Workload;
 
 /// Why there is no certificate with flags that say more than the history does.
@@ -135,7 +135,7 @@ impl CheckRequest {
                 ..not_valid(not_a_run(what))
             });
         }
-        let plan = Plan::load(&plan).map_err(|error| not_valid(error.to_string()))?;
+        let mut plan = Plan::load(&plan).map_err(|error| not_valid(error.to_string()))?;
         let recording = Recording::File(what.join(store::HISTORY));
         let loaded = Loaded {
             format: None,
@@ -144,18 +144,17 @@ impl CheckRequest {
         // Only the run itself could see its hosts, whether the nodes became equal, and a disk that
         // refused the history.
         let seen = match campaign::read(what) {
-            Ok(AnyVerdict::Run(verdict)) => Some(*verdict),
-            Ok(AnyVerdict::Campaign(_)) | Err(_) => None,
+            Ok(AnyVerdict::Run(verdict)) => *verdict,
+            Ok(AnyVerdict::Campaign(_)) | Err(_) => RunVerdict::default(),
         };
-        let Some(seen) = seen else {
-            let doubt = validity::doubt(&plan, &loaded.calls);
-            return Ok(self.judge(&plan, what, loaded, Recovery::default(), doubt));
-        };
+        if seen.has_inserted_any() {
+            plan.expect.clear();
+        }
         // Of a run that was ended early its history says all.
         let is_told = seen.status == Status::NotValid && !seen.cut_short;
-        let why = seen.why.filter(|_| is_told);
-        let doubt = validity::doubt(&plan, &loaded.calls).or(why.map(Doubt::NotValid));
-        let mut result = self.judge(&plan, what, loaded, seen.recovery, doubt);
+        let (trouble, unequal) = (seen.why.filter(|_| is_told), seen.recovery.unequal());
+        let evidence = Evidence::of(&plan, &loaded.calls, Source::Stored, trouble, unequal);
+        let mut result = self.judge(&plan, what, loaded, seen.recovery, evidence);
         if !seen.environment.system.is_empty() {
             result.verdict.environment = seen.environment;
         }
@@ -167,13 +166,8 @@ impl CheckRequest {
         plan.name = what.display().to_string();
         let recording = Recording::named(what).map_err(|error| failed(&error))?;
         let loaded = recording.load().map_err(|error| failed(&error))?;
-        // A history without a plan expects no faults, so it can always refute a claim.
-        let doubt = validity::doubt(&plan, &loaded.calls).map(|doubt| match doubt {
-            Doubt::NotValid(why) | Doubt::Partial(why) | Doubt::CutShort(why) => {
-                Doubt::Partial(why)
-            }
-        });
-        let mut result = self.judge(&plan, what, loaded, Recovery::default(), doubt);
+        let evidence = Evidence::of(&plan, &loaded.calls, Source::File, None, None);
+        let mut result = self.judge(&plan, what, loaded, Recovery::default(), evidence);
         // No one says which system it was.
         result.verdict.environment = Environment::default();
         Ok(result)
@@ -185,7 +179,7 @@ impl CheckRequest {
         what: &Path,
         loaded: Loaded,
         recovery: Recovery,
-        doubt: Option<Doubt>,
+        evidence: Evidence,
     ) -> CheckResult {
         let Loaded {
             mut calls,
@@ -194,8 +188,12 @@ impl CheckRequest {
         } = loaded;
         let mut notes = self.settle(&mut calls);
         let workload = self.workload(&calls);
-        let checkers = self.checkers(plan, &calls, workload.as_ref());
-        let mut reports = self.judged(&checkers, &calls);
+        let checkers = self.checkers(workload.as_ref());
+        let is_asked = !self.claims.is_empty() || self.model.is_some();
+        let mut reports = match !is_asked && calls.has_phases() {
+            true => self.within_budget(|budget| plan.check(&calls, budget)),
+            false => self.judged(&checkers, &calls),
+        };
         let refuted = reports.iter().any(|r| r.verdict == Verdict::Violated);
         if refuted && self.initial.is_none() && !calls.has_phases() {
             let initial = calls.find_initial();
@@ -206,6 +204,9 @@ impl CheckRequest {
         }
         if let Some(others) = self.otherwise(&calls, &reports) {
             reports = others;
+        } else if !is_asked && !calls.has_phases() && evidence.holds().is_err() {
+            // Its final reads disagree.
+            reports.extend(self.judged(&[Claim::CONVERGENCE.judge()], &calls));
         }
         let linearizable = reports.iter().find(|r| r.checker == "linearizable");
         let of_level = |report: &&Report| {
@@ -220,20 +221,17 @@ impl CheckRequest {
                     false => Err(AS_RECORDED.to_owned()),
                 }),
         };
-        let mut verdict = RunVerdict::new(plan, &calls, &reports, recovery);
+        let mut verdict = RunVerdict::new(plan, &calls, &reports, recovery, evidence);
         let nothing = match workload {
             Some(Workload::Nothing(why)) => Some(why),
             _ if calls.is_empty() && calls.nemesis().is_empty() => Some("the history is empty"),
             _ => None,
         };
-        if let Some(why) = nothing {
+        if let Some(why) = nothing.filter(|_| verdict.status != Status::NotValid) {
             verdict.status = Status::NothingToCheck;
             verdict.exit_code = verdict.status.exit_code();
             verdict.claims.clear();
             verdict.why = Some(why.to_owned());
-        }
-        if let Some(doubt) = doubt {
-            verdict.limit(doubt);
         }
         notes.extend(self.nil_reads(&calls, verdict.status));
         notes.extend(self.weaker(&calls, &reports));
@@ -300,22 +298,14 @@ impl CheckRequest {
         (!asked).then(|| Workload::of(calls)).flatten()
     }
 
-    /// The checkers: those of the claims in the request; for a run of schism, those of its
-    /// workload; for other histories the claim that fits them, or linearizability.
-    fn checkers(
-        &self,
-        plan: &Plan,
-        calls: &Calls,
-        workload: Option<&Workload>,
-    ) -> Vec<Box<dyn Checker>> {
+    /// The checkers: those of the claims in the request, or the claim that fits the history, or
+    /// linearizability.
+    fn checkers(&self, workload: Option<&Workload>) -> Vec<Box<dyn Checker>> {
         match workload {
             Some(Workload::Judged(claim)) => return vec![claim.judge()],
             Some(Workload::Transactions) => return vec![Box::new(Isolation::default())],
             Some(Workload::Nothing(_)) => return Vec::new(),
             None => {}
-        }
-        if self.claims.is_empty() && self.model.is_none() && calls.has_phases() {
-            return vec![plan.workload().checker];
         }
         if self.claims.is_empty() {
             return vec![Box::new(self.linearizable())];
@@ -503,15 +493,6 @@ fn row(verdict: &RunVerdict) -> [String; 3] {
         decided_by(verdict).unwrap_or_default(),
         evidence.unwrap_or_default(),
     ]
-}
-
-/// The exit code of several results: a violation counts more than anything else.
-pub(crate) fn exit_code(results: &[(PathBuf, Result<CheckResult, Refusal>)]) -> u8 {
-    let codes = results.iter().map(|(_, result)| match result {
-        Ok(result) => result.verdict.exit_code,
-        Err(refusal) => refusal.status.exit_code(),
-    });
-    codes.fold(0, campaign::worse)
 }
 
 fn rank(status: Status) -> u8 {

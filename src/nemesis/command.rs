@@ -55,6 +55,10 @@ impl Commands {
         }
     }
 
+    pub(super) fn kind(&self) -> FaultKind {
+        self.kind
+    }
+
     /// Those of the user, which an order has.
     pub(super) fn of(order: &Invocation) -> Self {
         let part = |name| order.value.get(name).and_then(Value::as_str);
@@ -311,10 +315,12 @@ pub(super) async fn undo(
          {{ echo 'it was undone before its time' >&2; exit 1; }}\n\
          for file; do\n\
          number=${{file#undo.}}; kill -- -$(cat timer.$number)\n\
+         [ {kind} != command ] || sh proof.$number >/dev/null 2>&1 || early=1\n\
          sh $file >/dev/null || {{ echo 'what undoes it failed' >&2; exit 1; }}\n\
          ! sh proof.$number >/dev/null 2>&1 || {{ echo 'its proof still succeeds' >&2; exit 1; }}\n\
          rm -f *.$number\n\
-         done\n",
+         done\n\
+         [ -z \"$early\" ] || {{ echo 'its proof failed before it was undone' >&2; exit 1; }}\n",
         kind = kind.as_str()
     );
     let command = Command::shell(script).timeout(TIMEOUT).as_root();

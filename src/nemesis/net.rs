@@ -1,12 +1,13 @@
 //! Network partitions and their proof. Each host gets an nftables table of schism, so that healing
 //! removes only rules of schism.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::NemesisError;
 use super::partition::Grudge;
+use super::{NemesisError, addresses};
 use crate::hosts::footprint::{CUTS, LOSS};
 use crate::hosts::remote::{Command, on_all};
 use crate::hosts::{Cluster, Node};
@@ -17,38 +18,55 @@ const PROBE: &str = "0.4";
 const PROBE_LIMIT: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Packets from some nodes: the name of their counter, the nodes, a further condition, and what
+/// becomes of them.
+type Group = (&'static str, Vec<usize>, String, &'static str);
+
+/// The counter of dropped packets that were not probes.
+const OF_SYSTEM: &str = "system";
+
 /// The rules of one node: whose packets it drops, and whose it only counts because that node has
 /// stopped receiving it, and the counter proves that its packets still arrive.
-fn rules(cluster: &Cluster, grudge: &Grudge, node: usize, limit: Duration) -> Option<String> {
+fn rules(cluster: &Cluster, grudge: &Grudge, node: usize) -> Vec<Group> {
     let dropped = grudge.drops.get(&node).cloned().unwrap_or_default();
     let counted: Vec<usize> = (0..cluster.nodes.len())
         .filter(|other| !grudge.receives(*other, node) && grudge.receives(node, *other))
         .collect();
-    if dropped.is_empty() && counted.is_empty() {
-        return None;
-    }
-    let groups = [
-        ("dropped", &*dropped, "counter drop"),
-        ("counted", &*counted, "counter"),
+    let no_probe = "meta l4proto { tcp, udp } th dport != @probes th sport != @probes";
+    let mut groups = vec![
+        (OF_SYSTEM, dropped.clone(), no_probe.to_owned(), ""),
+        ("dropped", dropped, String::new(), "drop"),
+        ("counted", counted, String::new(), ""),
     ];
-    Some(table(cluster, CUTS, &groups, limit))
+    groups.retain(|(_, nodes, ..)| !nodes.is_empty());
+    groups
 }
 
-/// A table for what arrives from some nodes: a name, the nodes, and what becomes of their packets. After
+/// A table for what arrives from some nodes, also if the host only forwards it to a container. After
 /// `limit` it holds for no address any more.
 fn table(
     cluster: &Cluster,
+    addresses: &[Vec<IpAddr>],
     name: &str,
-    groups: &[(&str, &[usize], &str)],
+    groups: &[Group],
     limit: Duration,
 ) -> String {
+    if groups.is_empty() {
+        return removed(name);
+    }
     let seconds = limit.as_secs() + 1;
-    let (mut sets, mut chain) = (String::new(), String::new());
-    for (group, nodes, verdict) in groups {
+    // Other faults are proven by packets to the discard port.
+    let ports = cluster.nodes.iter().map(|node| node.ssh_port).chain([9]);
+    let ports: BTreeSet<String> = ports.map(|port| port.to_string()).collect();
+    let ports = Vec::from_iter(ports).join(", ");
+    let mut sets =
+        format!("  set probes {{\n    type inet_service; elements = {{ {ports} }}\n  }}\n");
+    let mut chain = String::new();
+    for (group, nodes, condition, verdict) in groups {
         for (family, kind, is_this) in FAMILIES {
             let addresses: Vec<String> = nodes
                 .iter()
-                .map(|n| cluster.nodes[*n].address)
+                .flat_map(|n| addresses[*n].iter().copied())
                 .filter(is_this)
                 .map(|address| format!("{address} timeout {seconds}s"))
                 .collect();
@@ -58,14 +76,14 @@ fn table(
                 sets += &format!(
                     "  set {set} {{\n    type {kind}; flags timeout; elements = {{ {elements} }}\n  }}\n"
                 );
-                chain += &format!("    {family} saddr @{set} {verdict}\n");
+                chain += &format!("    {family} saddr @{set} {condition} counter {verdict}\n");
             }
         }
     }
-    // All of it is one transaction.
+    // All of it is one transaction. The chain comes before destination NAT.
     format!(
         "{}table {name} {{\n{sets}  chain input {{\n    \
-         type filter hook input priority -10; policy accept;\n{chain}  }}\n}}\n",
+         type filter hook prerouting priority -110; policy accept;\n    iif lo accept\n{chain}  }}\n}}\n",
         removed(name)
     )
 }
@@ -92,9 +110,14 @@ pub async fn lose(
     let is_meant = |n: &usize| from.is_empty() || from.contains(&cluster.nodes[*n].name);
     let others = (0..cluster.nodes.len()).filter(|n| *n != node);
     let others: Vec<usize> = others.filter(is_meant).collect();
-    let lost = format!("numgen random mod 100 < {percent} counter drop");
-    let groups = [("sent", &*others, "counter"), ("lost", &*others, &*lost)];
-    let command = Command::args(["nft", "-f", "-"]).stdin(table(cluster, LOSS, &groups, limit));
+    let lost = format!("numgen random mod 100 < {percent}");
+    let groups = [
+        ("sent", others.clone(), String::new(), ""),
+        ("lost", others.clone(), lost, "drop"),
+    ];
+    let addresses = addresses::of(cluster, "lose packets").await?;
+    let rules = table(cluster, &addresses, LOSS, &groups, limit);
+    let command = Command::args(["nft", "-f", "-"]).stdin(rules);
     let receiver = &cluster.nodes[node];
     run(receiver, &command, "lose packets").await?;
     // So many that about sixty are lost.
@@ -113,9 +136,7 @@ pub async fn lose(
         )
         .await?;
         let listed = run(receiver, &listing(LOSS), "lose packets").await?;
-        if let [all, dropped] = *self::packets(&listed).as_slice() {
-            (lost, sent) = (dropped, all);
-        }
+        [lost, sent] = ["lost", "sent"].map(|group| self::packets(&listed, group));
         if sent >= packets {
             break;
         }
@@ -184,13 +205,30 @@ pub async fn cut(
     limit: Duration,
 ) -> Result<String, NemesisError> {
     let nodes: Vec<usize> = (0..cluster.nodes.len()).collect();
+    let addresses = addresses::of(cluster, "partition").await?;
     on_all(&nodes, async |node| {
-        let rules = rules(cluster, grudge, *node, limit).unwrap_or_else(|| removed(CUTS));
+        let rules = table(
+            cluster,
+            &addresses,
+            CUTS,
+            &rules(cluster, grudge, *node),
+            limit,
+        );
         let command = Command::args(["nft", "-f", "-"]).stdin(rules);
         run(&cluster.nodes[*node], &command, "partition").await
     })
     .await?;
-    prove(cluster, grudge).await
+    let proof = prove(cluster, grudge).await?;
+    // In containers the probes used the system's own port, whose packets count from now on.
+    let flush = Command::args(["nft", "-f", "-"]).stdin(format!("flush set {CUTS} probes\n"));
+    let counts =
+        |node: &usize| !cluster.nodes[*node].is_taken && !rules(cluster, grudge, *node).is_empty();
+    let containers: Vec<usize> = nodes.into_iter().filter(counts).collect();
+    on_all(&containers, |node| {
+        run(&cluster.nodes[*node], &flush, "partition")
+    })
+    .await?;
+    Ok(proof)
 }
 
 /// Ends a cut everywhere and proves that all nodes reach each other. May be called at any time,
@@ -201,6 +239,14 @@ pub async fn cut(
 /// As [`cut`], and [`NemesisError::EndedEarly`] when a host did not drop packets as `cut` says any
 /// more.
 pub async fn heal(cluster: &Cluster, cut: &Grudge) -> Result<String, NemesisError> {
+    Ok(heal_and_count(cluster, cut).await?.0)
+}
+
+/// As [`heal`], with the number of the system's own packets that the partition dropped.
+pub(super) async fn heal_and_count(
+    cluster: &Cluster,
+    cut: &Grudge,
+) -> Result<(String, u64), NemesisError> {
     let nodes: Vec<usize> = (0..cluster.nodes.len()).collect();
     let script = format!("nft list table {CUTS} 2>/dev/null; exec nft -f -");
     let command = Command::shell(script).stdin(removed(CUTS));
@@ -215,7 +261,10 @@ pub async fn heal(cluster: &Cluster, cut: &Grudge) -> Result<String, NemesisErro
         addresses.any(|address| !drops(&tables[**node], address))
     };
     match nodes.iter().find(is_open) {
-        None => Ok(proof),
+        None => Ok((
+            proof,
+            tables.iter().map(|table| packets(table, OF_SYSTEM)).sum(),
+        )),
         Some(node) => Err(NemesisError::EndedEarly {
             fault: "partition",
             evidence: format!(
@@ -242,7 +291,11 @@ pub async fn prove_open(cluster: &Cluster) -> Result<String, NemesisError> {
     prove(cluster, &Grudge::default()).await
 }
 
-async fn run(node: &Node, command: &Command, fault: &str) -> Result<String, NemesisError> {
+pub(super) async fn run(
+    node: &Node,
+    command: &Command,
+    fault: &str,
+) -> Result<String, NemesisError> {
     let command = command.clone().timeout(TIMEOUT).as_root();
     let output = node.network.run(&command).await;
     output
@@ -312,7 +365,7 @@ async fn compare(cluster: &Cluster, grudge: &Grudge, fault: &str) -> Result<Seen
 /// direction is cut: every node with a rule must have seen packets of the others.
 async fn prove_counters(cluster: &Cluster, grudge: &Grudge) -> Result<(), NemesisError> {
     let nodes: Vec<usize> = (0..cluster.nodes.len())
-        .filter(|node| rules(cluster, grudge, *node, TIMEOUT).is_some())
+        .filter(|node| !rules(cluster, grudge, *node).is_empty())
         .collect();
     let list = listing(CUTS);
     let tables = on_all(&nodes, async |node| {
@@ -320,8 +373,8 @@ async fn prove_counters(cluster: &Cluster, grudge: &Grudge) -> Result<(), Nemesi
     })
     .await?;
     for (node, table) in nodes.iter().zip(tables) {
-        let counted = packets(&table);
-        if counted.is_empty() || counted.contains(&0) {
+        let is_unused = |(group, ..): &Group| *group != OF_SYSTEM && packets(&table, group) == 0;
+        if rules(cluster, grudge, *node).iter().any(is_unused) {
             let evidence = format!(
                 "no packet arrived at a rule on {}",
                 cluster.nodes[*node].name
@@ -335,12 +388,14 @@ async fn prove_counters(cluster: &Cluster, grudge: &Grudge) -> Result<(), Nemesi
     Ok(())
 }
 
-/// The numbers behind `counter packets` in a listing.
-fn packets(table: &str) -> Vec<u64> {
-    let after = table.split("counter packets ").skip(1);
+/// How many packets the rules of a group have counted, from a listing.
+fn packets(table: &str, group: &str) -> u64 {
+    let set = format!("@{group}_");
+    let rules = table.lines().filter(|line| line.contains(&set));
+    let after = rules.filter_map(|rule| rule.split("counter packets ").nth(1));
     after
-        .filter_map(|rest| rest.split_whitespace().next()?.parse().ok())
-        .collect()
+        .filter_map(|rest| rest.split_whitespace().next()?.parse::<u64>().ok())
+        .sum()
 }
 
 /// Which other nodes a TCP connection from this node reaches.
@@ -407,9 +462,12 @@ mod tests {
 
     #[test]
     fn counters_are_read() {
-        let table = "chain input {\n ip saddr { 1.2.3.4 } counter packets 12 bytes 720 drop\n \
-                     ip saddr 1.2.3.5 counter packets 0 bytes 0\n}";
-        assert_eq!(packets(table), [12, 0]);
-        assert!(packets("").is_empty());
+        let table = "ip saddr @dropped_ip counter packets 12 bytes 720 drop\n\
+                     ip6 saddr @dropped_ip6 counter packets 3 bytes 9 drop\n\
+                     ip saddr @counted_ip counter packets 0 bytes 0\n";
+        assert_eq!(
+            ["dropped", "counted"].map(|group| packets(table, group)),
+            [15, 0]
+        );
     }
 }

@@ -45,6 +45,9 @@ const RUNS: &str = "campaign.toml";
 pub(crate) struct RunList {
     /// The command that resumes the campaign, but for its directory and its part.
     pub command: String,
+    /// Of the trials, programs and uploads; empty if an earlier release wrote the list.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub digest: String,
     /// Into how many parts it is divided.
     pub parts: usize,
     /// The only part that belongs in this directory, if the others have directories of their own.
@@ -71,7 +74,7 @@ pub(crate) fn directory_of(name: &str, seed: u64) -> String {
 
 impl RunList {
     /// The list of these runs, undivided.
-    pub(crate) fn new(plans: &[Plan], command: &str) -> Self {
+    pub(crate) fn new(plans: &[Plan], command: &str, digest: String) -> Self {
         let mut trials: Vec<Seeds> = Vec::new();
         for plan in plans {
             match trials.last_mut() {
@@ -89,6 +92,7 @@ impl RunList {
         }
         Self {
             command: command.to_owned(),
+            digest,
             parts: 1,
             part: None,
             trials,
@@ -121,6 +125,35 @@ impl RunList {
         store::write_file(&directory.join(RUNS), text.as_bytes())
     }
 
+    /// Checks that this campaign continues the one in a directory: the same work, and no fewer seeds.
+    pub(crate) fn continues(&self, directory: &Path) -> Result<(), String> {
+        let Some(earlier) = Self::read(directory)? else {
+            return Ok(());
+        };
+        let is_kept = |old: &Seeds| {
+            self.trials
+                .iter()
+                .any(|new| new.name == old.name && new.first <= old.first && old.last <= new.last)
+        };
+        let what = if !earlier.trials.iter().all(is_kept) {
+            "other trials or seeds"
+        } else if earlier.digest.is_empty() {
+            tracing::warn!(
+                "{} has no digest: only its trials are compared, not their programs",
+                directory.display()
+            );
+            return Ok(());
+        } else if earlier.digest != self.digest {
+            "another version of the trials, programs or uploads"
+        } else {
+            return Ok(());
+        };
+        Err(format!(
+            "{} has a campaign of {what}: choose another directory with --into",
+            directory.display()
+        ))
+    }
+
     /// Adds the runs of another list.
     pub(crate) fn add(&mut self, other: Self) {
         let new = other.trials.into_iter();
@@ -129,6 +162,7 @@ impl RunList {
         self.parts = self.parts.max(other.parts);
         self.part = None;
         if self.command.is_empty() {
+            self.digest = other.digest;
             self.command = other.command;
         }
     }
@@ -197,7 +231,7 @@ impl RunList {
 
 /// What the directory of a campaign has of a run.
 pub(crate) enum Earlier {
-    /// Nothing, or what a run left that was ended early.
+    /// Nothing, or what a run left that was ended early, or was not valid and found nothing.
     Unfinished,
     /// Its verdict.
     Finished(Box<RunVerdict>),
@@ -216,7 +250,11 @@ pub(crate) fn earlier(campaign: &Path, plan: &Plan) -> Earlier {
         Ok(_) | Err(_) => return Earlier::Other,
     }
     match read(&place) {
-        Ok(AnyVerdict::Run(run)) if !run.cut_short => Earlier::Finished(run),
+        Ok(AnyVerdict::Run(run))
+            if !run.cut_short && (run.status != Status::NotValid || run.refutes()) =>
+        {
+            Earlier::Finished(run)
+        }
         Ok(_) | Err(_) => Earlier::Unfinished,
     }
 }

@@ -11,13 +11,36 @@ use super::words::{capital, many, micros, permille, spaced};
 use crate::systems::{Promise, SystemName};
 use crate::trial::claim::Claim;
 
-/// The most important result, in one sentence.
+/// The most important result in one sentence, and what must be read with it.
 pub(crate) fn headline(verdict: &RunVerdict) -> String {
+    result(verdict) + &caveats(verdict)
+}
+
+/// Sentences that no headline may leave out, each after a blank.
+pub(crate) fn caveats(verdict: &RunVerdict) -> String {
+    let mut text = String::new();
+    if let Some(differ) = verdict.differing() {
+        text += &format!(" In the end {differ}.");
+    }
+    if verdict.status == Status::NotValid && verdict.refutes() {
+        text += " The run is not valid otherwise.";
+    }
+    if verdict.is_without_faults() && verdict.is_judged() {
+        text += " No fault was injected.";
+    }
+    text
+}
+
+fn result(verdict: &RunVerdict) -> String {
     let violated = |claim: &&ClaimVerdict| claim.verdict == Verdict::Violated;
     let mut violated: Vec<&ClaimVerdict> = verdict.claims.iter().filter(violated).collect();
     if violated.len() > 3 {
         // The weakest of them say it all: whatever implies them is refuted, too.
-        let weakest = |claim: &&ClaimVerdict| verdict.standing.refuted.contains(&claim.claim);
+        let weakest = |claim: &&ClaimVerdict| {
+            verdict.standing.refuted.contains(&claim.claim)
+                || claim.claim == Claim::NO_LOST_WRITES
+                || Claim::is_of_every_run(&claim.claim)
+        };
         if violated.iter().any(weakest) {
             violated.retain(weakest);
         }
@@ -62,6 +85,16 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             let were = if stale == 1 { "was" } else { "were" };
             format!("{} {were} stale{worst}", many(stale, "read"))
         }
+        "no-crash" => {
+            let crashes = claim
+                .findings
+                .iter()
+                .filter_map(|id| verdict.finding(id)?.key.as_deref());
+            let nodes: BTreeSet<&str> = crashes.map(|node| node.trim_matches('"')).collect();
+            let noun = if nodes.len() > 1 { "nodes" } else { "node" };
+            format!("{noun} {} crashed", Vec::from_iter(nodes).join(", "))
+        }
+        "recovers" => "no write succeeded after healing".into(),
         other => format!("the claim “{}” is violated", spaced(other)),
     }
 }
@@ -107,8 +140,9 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
         ));
     }
     if sentences.is_empty() {
-        sentences.push(headline(verdict));
+        sentences.push(result(verdict));
     }
+    sentences[0] += &caveats(verdict);
     if is_violated(Claim::LINEARIZABLE) {
         sentences.push("The history is not linearizable.".into());
     }
@@ -279,7 +313,10 @@ pub(crate) fn claim_rows(verdict: &RunVerdict) -> Vec<Vec<String>> {
             claim.claim.clone(),
             sign(claim.verdict).to_owned(),
             checked(verdict, &claim.claim),
-            evidence.or(claim.why.clone()).unwrap_or_default(),
+            // A reason that concerns the whole run stands above the table.
+            evidence
+                .or(claim.why.clone().filter(|_| claim.why != verdict.why))
+                .unwrap_or_default(),
         ]
     };
     verdict.claims.iter().map(row).collect()

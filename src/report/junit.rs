@@ -2,9 +2,8 @@
 
 use std::collections::HashMap;
 
-use checkers::Verdict;
-
-use super::verdict::{ClaimVerdict, Finding, RunVerdict};
+use super::verdict::decision::{Decision, Mark, Test};
+use super::verdict::{Finding, RunVerdict};
 
 /// How an undecided claim is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +19,8 @@ pub(crate) enum Undecided {
 pub(crate) struct Suite<'t> {
     /// The verdict.
     pub verdict: &'t RunVerdict,
+    /// Its tests.
+    pub decision: &'t Decision<'t>,
     /// The name of the system.
     pub system: String,
     /// The name of the workload.
@@ -71,17 +72,14 @@ impl Suites {
             1 => String::new(),
             run => format!("@r{run}"),
         };
-        let tests = verdict.claims.iter().map(|claim| {
-            let outcome = outcome(verdict, claim, self.undecided, &describe);
-            (claim.claim.as_str(), outcome)
+        let tests = suite.decision.0.iter();
+        let tests = tests.map(|test| {
+            (
+                &*test.name,
+                outcome(verdict, test, self.undecided, &describe),
+            )
         });
-        let mut tests: Vec<(&str, Outcome)> = tests.collect();
-        if tests.is_empty() {
-            let why = verdict.why.as_deref().unwrap_or("no claim was judged");
-            let (status, why) = (verdict.status.name(), xml(why));
-            let error = format!("<error type=\"{status}\" message=\"{why}\"/>");
-            tests.push(("run", Outcome::Error(error)));
-        }
+        let tests: Vec<(&str, Outcome)> = tests.collect();
         let mut own = Counts::default();
         let class = xml(&parts.join("."));
         let directory = xml(&suite.directory);
@@ -149,38 +147,31 @@ impl std::fmt::Display for Counts {
 
 fn outcome(
     verdict: &RunVerdict,
-    claim: &ClaimVerdict,
+    test: &Test<'_>,
     undecided: Undecided,
     describe: &impl Fn(&Finding) -> String,
 ) -> Outcome {
-    // A mode may promise nothing; then a violation is expected.
-    let is_met = claim.expected.is_some() && claim.as_expected;
-    match claim.verdict {
-        Verdict::Held if claim.as_expected => Outcome::Passed,
-        Verdict::Violated if is_met => Outcome::Passed,
-        Verdict::Undecided => {
-            let why = xml(claim.why.as_deref().unwrap_or("no reason is given"));
-            if undecided == Undecided::Error && !is_met {
-                let error = format!("<error type=\"undecided\" message=\"undecided: {why}\"/>");
-                return Outcome::Error(error);
-            }
-            Outcome::Skipped(format!("<skipped message=\"undecided: {why}\"/>"))
+    let claim = verdict.claims.iter().find(|claim| claim.claim == test.name);
+    let reason = claim.and_then(|claim| claim.why.as_ref());
+    let why = xml(&reason.map_or(test.why.clone(), |reason| format!("undecided: {reason}")));
+    let error = |kind: &str| Outcome::Error(format!("<error type=\"{kind}\" message=\"{why}\"/>"));
+    match test.mark {
+        Mark::Passed => Outcome::Passed,
+        Mark::NotValid => error("not-valid"),
+        Mark::NothingToCheck => error("nothing-to-check"),
+        Mark::Undecided if undecided == Undecided::Error || claim.is_none() => error("undecided"),
+        Mark::Undecided | Mark::Tolerated => {
+            Outcome::Skipped(format!("<skipped message=\"{why}\"/>"))
         }
-        Verdict::Held | Verdict::Violated => {
-            let first = verdict.first_finding(claim);
+        Mark::Failed => {
+            let first = test.findings.first().copied();
             let kind = first.map_or("unexpected", |finding| &finding.anomaly);
-            let message = first.and_then(|finding| finding.argument.last().cloned());
-            let message = message.unwrap_or_else(|| {
-                let verdict = if claim.verdict == Verdict::Held {
-                    "held"
-                } else {
-                    "violated"
-                };
-                format!("{}: {verdict}, the plan expects otherwise", claim.claim)
-            });
+            let message = first
+                .and_then(|finding| finding.argument.last())
+                .unwrap_or(&test.why);
             let text = first.map_or(String::new(), describe);
             let text = format!("{text}{}", verdict.reproduce.join("\n"));
-            let [kind, message, text] = [kind, &message, &text].map(xml);
+            let [kind, message, text] = [kind, message, &text].map(xml);
             Outcome::Failed(format!(
                 "<failure type=\"{kind}\" message=\"{message}\">{text}</failure>"
             ))
@@ -211,8 +202,10 @@ fn xml(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::verdict::Status;
+    use crate::report::verdict::decision::Terms;
+    use crate::report::verdict::{ClaimVerdict, Status};
     use crate::trial::claim::Expected;
+    use checkers::Verdict;
 
     fn claim(name: &str, verdict: Verdict, expected: Option<Expected>) -> ClaimVerdict {
         ClaimVerdict {
@@ -231,10 +224,10 @@ mod tests {
             status: Status::Violated,
             seed: 7,
             claims: vec![
-                claim("linearizable", Verdict::Violated, None),
+                claim("linearizable", Verdict::Violated, Some(Expected::Held)),
                 claim("no-stale-reads", Verdict::Violated, Some(Expected::Any)),
                 claim("no-lost-writes", Verdict::Held, None),
-                claim("causal", Verdict::Undecided, None),
+                claim("causal", Verdict::Undecided, Some(Expected::Held)),
             ],
             findings: vec![Finding {
                 id: "F1".into(),
@@ -251,6 +244,7 @@ mod tests {
         for verdict in verdicts {
             let suite = Suite {
                 verdict,
+                decision: &verdict.decide(&Terms::default()),
                 system: "kv".into(),
                 workload: "mixed".into(),
                 seconds: 1.5,

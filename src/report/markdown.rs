@@ -167,7 +167,7 @@ fn fenced(language: &str, code: &str) -> String {
 }
 
 /// Text in one line and without markup.
-fn line(text: &str) -> String {
+pub(crate) fn line(text: &str) -> String {
     let mut out = String::new();
     for c in text.chars().take(400) {
         match c {

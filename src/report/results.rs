@@ -35,6 +35,9 @@ pub(crate) struct Counts {
     /// Why the first of them does not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// Why the first undecided run is undecided.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undecided: Option<String>,
     /// The number of runs that hide that the nodes differ for good.
     pub unsound: usize,
     /// The verdicts on each claim.
@@ -49,6 +52,7 @@ impl Counts {
         self.not_valid += other.not_valid;
         self.unsound += other.unsound;
         self.why = self.why.take().or(other.why);
+        self.undecided = self.undecided.take().or(other.undecided);
         for claim in other.claims {
             match self.claims.iter_mut().find(|own| own.claim == claim.claim) {
                 None => self.claims.push(claim),
@@ -64,9 +68,26 @@ impl Counts {
         (self.claims.iter_mut()).for_each(|claim| claim.as_expected = claim.is_expected(runs));
     }
 
-    /// Whether every run proves something and every claim is as expected.
-    pub(crate) fn as_expected(&self) -> bool {
-        self.unsound == 0 && self.claims.iter().all(|claim| claim.as_expected)
+    /// The exit code, if all runs are valid.
+    pub(crate) fn code(&self) -> u8 {
+        let fails = |claim: &ClaimCount| match claim.expected {
+            Expected::Held => claim.violated > 0,
+            Expected::Violated => claim.violated == 0 && claim.held > 0,
+            Expected::Any => false,
+        };
+        let status = if self.claims.iter().any(fails) {
+            Status::Violated
+        } else if self.unsound > 0
+            || self
+                .claims
+                .iter()
+                .any(|claim| !claim.is_expected(self.runs))
+        {
+            Status::Undecided
+        } else {
+            Status::Held
+        };
+        status.exit_code()
     }
 }
 
@@ -96,7 +117,7 @@ impl ClaimCount {
         match self.expected {
             Expected::Held => self.held == runs,
             Expected::Violated => self.violated > 0,
-            Expected::Any => true,
+            Expected::Any => self.held + self.violated == runs,
         }
     }
 }
@@ -121,7 +142,8 @@ impl<'a> Results<'a> {
         trials
     }
 
-    /// Counts the verdicts on each claim of which the trial expects something.
+    /// Counts the verdicts on each claim of which the trial expects something. Without expectations
+    /// every claim must hold.
     #[must_use]
     pub fn claims(&self) -> Vec<ClaimCount> {
         let count = |claim, verdict| {
@@ -132,7 +154,19 @@ impl<'a> Results<'a> {
             run.claim(claim)
                 .is_some_and(|claim| claim.verdict == Verdict::Violated)
         };
-        let expected = self.plan.expect.iter().map(|(&claim, &expected)| {
+        let mut expected = self.plan.expect.clone();
+        let mut unnamed = Claim::OF_EVERY_RUN.to_vec();
+        unnamed.retain(|claim| count(*claim, Verdict::Violated) > 0);
+        if expected
+            .keys()
+            .all(|claim| Claim::OF_EVERY_RUN.contains(claim))
+        {
+            unnamed.extend(self.plan.claims());
+        }
+        for claim in unnamed {
+            expected.entry(claim).or_insert(Expected::Held);
+        }
+        let expected = expected.into_iter().map(|(claim, expected)| {
             let refuted = self.runs.iter().filter(|run| is_refuted(run, claim));
             let mut count = ClaimCount {
                 claim,
@@ -151,10 +185,22 @@ impl<'a> Results<'a> {
 
     /// The same in numbers.
     pub(crate) fn counts(&self, operations: i64) -> Counts {
-        let unjudged = || self.runs.iter().filter(|run| run.claims.is_empty());
+        let unjudged = || self.runs.iter().filter(|run| !run.is_judged());
         let why = unjudged().next().map(|first| {
             let why = first.why.as_deref().unwrap_or("nothing succeeded");
             format!("{} with seed {}: {why}", first.name, first.seed)
+        });
+        let mut open = self
+            .runs
+            .iter()
+            .filter(|run| run.outcome() == Status::Undecided.exit_code());
+        let undecided = open.find_map(|run| {
+            let of_claims = run.claims.iter().filter_map(|claim| claim.why.as_ref());
+            Some(format!(
+                "seed {}: {}",
+                run.seed,
+                run.why.iter().chain(of_claims).next()?
+            ))
         });
         Counts {
             trial: self.plan.name.clone(),
@@ -162,6 +208,7 @@ impl<'a> Results<'a> {
             operations,
             not_valid: unjudged().count(),
             why,
+            undecided,
             unsound: self.runs.iter().filter(|run| !run.is_sound()).count(),
             claims: self.claims(),
         }
@@ -232,7 +279,9 @@ pub(crate) fn rows(trials: &[Results<'_>]) -> Vec<Vec<String>> {
         let about = about(trial);
         for count in trial.claims() {
             let claims = trial.runs.iter().filter_map(|run| run.claim(count.claim));
-            let met = claims.filter(|claim| claim.as_expected).count();
+            let met = claims
+                .filter(|claim| count.expected.met_by(claim.verdict))
+                .count();
             let invalid = match trial.not_valid().count() {
                 0 => String::new(),
                 invalid => format!(" ({invalid} not valid)"),

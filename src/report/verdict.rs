@@ -3,6 +3,8 @@
 //! It is read leniently, as another version of schism may have written it: unknown fields are
 //! ignored, missing ones have their default, and `unclear` names what could not be understood.
 
+pub(crate) mod decision;
+
 use std::collections::BTreeMap;
 
 use checkers::calls::Calls;
@@ -19,7 +21,7 @@ use crate::hosts::facts::HostFacts;
 use crate::settings;
 use crate::systems::Promise;
 use crate::trial::claim::{Claim, Expected};
-use crate::trial::validity::Doubt;
+use crate::trial::evidence::{Doubt, EVIDENCE, Evidence, replicas};
 use crate::trial::{Label, Plan};
 
 /// The version of the schema; it changes when a reader of the old one would go wrong.
@@ -213,7 +215,8 @@ fn is_false(value: &bool) -> bool {
 }
 
 /// The figures of a run that a campaign keeps, by checker.
-const ROW_FIGURES: [(&str, &[&str]); 3] = [
+const ROW_FIGURES: [(&str, &[&str]); 4] = [
+    (EVIDENCE, &["differ", "may_differ"]),
     ("loss", &["acknowledged", "lost"]),
     ("stale", &["reads_judged", "stale_reads", "behind_max_us"]),
     (
@@ -294,6 +297,21 @@ pub struct Recovery {
     pub nodes: BTreeMap<String, Value>,
 }
 
+impl Recovery {
+    /// The nodes that did not become equal, in words.
+    pub(crate) fn unequal(&self) -> Option<String> {
+        // The status of a reference node has its role, too.
+        let states = self
+            .nodes
+            .iter()
+            .map(|(node, state)| (node.as_str(), state.get("state").unwrap_or(state)));
+        (self.equal == Some(false)).then(|| {
+            replicas::difference(states)
+                .unwrap_or_else(|| "the nodes have not caught up with each other".to_owned())
+        })
+    }
+}
+
 /// How operations ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "kebab-case")]
@@ -361,9 +379,15 @@ impl RunVerdict {
         verdict.filter(|verdict| verdict.schema == SCHEMA)
     }
 
-    /// The verdict on a history, from the reports of the checkers.
-    pub(crate) fn new(plan: &Plan, calls: &Calls, reports: &[Report], recovery: Recovery) -> Self {
-        let mut verdict = Self::unjudged(plan, Status::Held, None, recovery);
+    /// The verdict on a history, from the reports of the checkers. Only here a claim becomes held.
+    pub(crate) fn new(
+        plan: &Plan,
+        calls: &Calls,
+        reports: &[Report],
+        recovery: Recovery,
+        evidence: Evidence,
+    ) -> Self {
+        let mut verdict = Self::unjudged(plan, Status::Unknown, None, recovery);
         verdict.faults = faults(calls.nemesis());
         verdict.coverage = coverage(calls);
         verdict.notes.extend(standstill(calls.nemesis()));
@@ -386,17 +410,24 @@ impl RunVerdict {
         verdict.status = match verdict.claims.iter().map(|claim| claim.verdict).max() {
             Some(Verdict::Held) if some_ok => Status::Held,
             Some(Verdict::Undecided) if some_ok => Status::Undecided,
-            Some(Verdict::Violated) if some_ok => Status::Violated,
+            Some(Verdict::Violated) => Status::Violated,
             _ => Status::NothingToCheck,
         };
-        if verdict.status == Status::Held && verdict.recovery.equal == Some(false) {
-            verdict.status = Status::Undecided;
-            verdict.why = Some(
-                "the nodes did not become equal after all faults were healed, though no claim \
-                 is refuted; see recovery in verdict.json"
-                    .into(),
-            );
+        if let Err(doubt) = evidence.holds() {
+            verdict.limit(doubt);
         }
+        if evidence.differ.is_some() {
+            verdict.recovery.equal = Some(false);
+        }
+        if evidence.differ.is_some() || evidence.is_without_faults {
+            let figures = json!({
+                "differ": evidence.differ,
+                "may_differ": evidence.may_differ,
+                "without_faults": evidence.is_without_faults,
+            });
+            verdict.figures.insert(EVIDENCE.to_owned(), figures);
+        }
+        verdict.notes.extend(evidence.notes);
         verdict.exit_code = verdict.outcome();
         verdict
     }
@@ -439,7 +470,7 @@ impl RunVerdict {
             return;
         };
         if self.status == Status::Violated {
-            self.why.get_or_insert(why);
+            self.why = Some(why);
         } else if self.status != Status::NotValid {
             self.status = Status::NotValid;
             self.exit_code = self.status.exit_code();
@@ -508,24 +539,23 @@ impl RunVerdict {
         }
     }
 
-    /// Withdraws verdicts that the run does not support.
-    pub(crate) fn limit(&mut self, doubt: Doubt) {
+    /// Withdraws verdicts that the run does not support. A violation is a proof, and stays.
+    fn limit(&mut self, doubt: Doubt) {
         self.cut_short = matches!(doubt, Doubt::CutShort(_));
         match doubt {
             Doubt::NotValid(why) => {
                 self.status = Status::NotValid;
                 self.why = Some(why);
-                self.claims.clear();
-                self.findings.clear();
-                self.standing = Standing::default();
+                self.claims
+                    .retain(|claim| claim.verdict == Verdict::Violated);
+                self.standing.stands.clear();
             }
             Doubt::Partial(why) | Doubt::CutShort(why) => {
                 for claim in &mut self.claims {
                     if claim.verdict == Verdict::Held {
                         claim.verdict = Verdict::Undecided;
                         claim.why = Some(why.clone());
-                        let met = |expected: Expected| expected.met_by(Verdict::Undecided);
-                        claim.as_expected = claim.expected.is_none_or(met);
+                        claim.as_expected = claim.expected.is_none();
                     }
                 }
                 self.standing.stands.clear();
@@ -535,51 +565,72 @@ impl RunVerdict {
                 self.why = Some(why);
             }
         }
-        self.exit_code = self.outcome();
     }
 
     /// Whether every claim came out as the trial expects; if it expects nothing, whether all held.
     pub(crate) fn as_expected(&self) -> bool {
-        self.is_sound()
-            && if self.has_expectations() {
-                self.claims.iter().all(|claim| claim.as_expected)
-            } else {
-                self.status == Status::Held
-            }
+        self.outcome() == 0
     }
 
-    /// The exit code of the run: the expectations of the trial decide, and if there are none, the
-    /// status.
+    /// The exit code of the run, if no flag has a say.
     pub(crate) fn outcome(&self) -> u8 {
-        if self.as_expected() {
-            0
-        } else if self.is_judged() && self.claims.iter().any(|claim| !claim.as_expected) {
-            Status::Violated.exit_code()
-        } else {
-            // A verdict that holds without a claim that does proves nothing.
-            match self.status {
-                Status::Held => Status::NotValid.exit_code(),
-                status => status.exit_code(),
-            }
-        }
+        self.decide(&decision::Terms::default()).code()
     }
 
     /// The status in capitals with its sign, and whether a violation was expected.
     pub(crate) fn headword(&self) -> String {
-        let is_expected = self.refutes() && self.has_expectations() && self.as_expected();
-        let expected = if is_expected { ", as expected" } else { "" };
-        format!("{}{expected}", self.status.words())
+        let words = self.status.words();
+        if !self.refutes() || !self.as_expected() {
+            return words.to_owned();
+        }
+        match self.unforeseen() {
+            None => format!("{words}, as expected"),
+            Some(claims) => format!("{words}, not in [expect]: {claims}"),
+        }
+    }
+
+    /// The violated claims that the trial does not name.
+    pub(crate) fn unforeseen(&self) -> Option<String> {
+        let violated = self
+            .claims
+            .iter()
+            .filter(|claim| claim.verdict == Verdict::Violated);
+        let unnamed = violated.filter(|claim| claim.expected.is_none());
+        let names: Vec<&str> = unnamed.map(|claim| claim.claim.as_str()).collect();
+        match names.len() {
+            0 => None,
+            1..=3 => Some(names.join(", ")),
+            all => Some(format!("{} and {} more", names[..2].join(", "), all - 2)),
+        }
     }
 
     /// Whether there is a claim with a verdict, and everything was understood.
-    fn is_judged(&self) -> bool {
+    pub(crate) fn is_judged(&self) -> bool {
         let judged = [Status::Held, Status::Violated, Status::Undecided];
         judged.contains(&self.status) && !self.claims.is_empty() && self.unclear.is_empty()
     }
 
-    /// Whether something was judged, and no claim hides that the nodes differ for good.
+    /// Whether something was judged, and the replicas are equal or need not be.
     pub(crate) fn is_sound(&self) -> bool {
-        self.is_judged() && (self.refutes() || self.recovery.equal != Some(false))
+        // Verdicts of earlier releases do not say whether they may differ: any violation allowed it.
+        let may_differ = self
+            .evidence("may_differ")
+            .map_or(self.refutes(), |may| may == true);
+        self.is_judged() && (may_differ || self.recovery.equal != Some(false))
+    }
+
+    /// The replicas that differ in the end, in words.
+    pub(crate) fn differing(&self) -> Option<&str> {
+        self.evidence("differ")?.as_str()
+    }
+
+    /// Whether it is of a run whose trial has no fault.
+    pub(crate) fn is_without_faults(&self) -> bool {
+        self.evidence("without_faults").is_some_and(|is| is == true)
+    }
+
+    fn evidence(&self, name: &str) -> Option<&Value> {
+        self.figures.get(EVIDENCE)?.get(name)
     }
 
     /// Whether a claim is violated.
@@ -593,9 +644,27 @@ impl RunVerdict {
         self.claims.iter().filter(same).count()
     }
 
-    /// Whether the trial expects something of a claim.
+    /// Whether the trial expects something of a claim. To excuse a crash excuses nothing else.
     pub(crate) fn has_expectations(&self) -> bool {
-        self.claims.iter().any(|claim| claim.expected.is_some())
+        let expects = |claim: &ClaimVerdict| match claim.expected {
+            Some(Expected::Any) => !Claim::is_of_every_run(&claim.claim),
+            expected => expected.is_some(),
+        };
+        self.claims.iter().any(expects)
+    }
+
+    /// Whether `sim` of an earlier release kept this run, and wrote `any` for every claim because
+    /// the trial expected nothing.
+    pub(crate) fn has_inserted_any(&self) -> bool {
+        self.claim(Claim::NO_CRASH).is_none()
+            && self
+                .reproduce
+                .get(1)
+                .is_some_and(|again| again.starts_with("schism sim "))
+            && self
+                .claims
+                .iter()
+                .all(|claim| claim.expected == Some(Expected::Any))
     }
 
     /// The verdict on a claim, if it was judged.

@@ -163,6 +163,18 @@ impl Interpreter {
         self.next_process - 1
     }
 
+    /// Replaces every client, since a connection that the server has closed fails at its next use.
+    pub(crate) fn reconnect(&mut self) {
+        for slot in 0..self.slots.len() {
+            self.slots[slot].process = self.reserve_process();
+        }
+        self.free = self
+            .slots
+            .iter()
+            .map(|slot| Process::Client(slot.process))
+            .collect();
+    }
+
     /// Runs until both generators are done and nothing is open.
     ///
     /// # Errors

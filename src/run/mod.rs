@@ -23,30 +23,30 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, SystemTime};
 
 use checkers::calls::Calls;
-use checkers::compose::side_by_side;
 use checkers::faults::FaultKind;
 use checkers::history::Value;
-use checkers::{Budget, Report};
 
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
 use crate::hosts::remote::{Command, on_all};
 use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState};
-use crate::nemesis::hosts::Hosts;
+use crate::nemesis::witness::{Seen, Witness};
+use crate::nemesis::witnessed::Witnessed;
 use crate::nemesis::{Faults, NemesisError, net};
 use crate::report::ledger;
 use crate::report::terminal::{self, Summary};
-use crate::report::verdict::{Recovery, RunVerdict};
+use crate::report::verdict::RunVerdict;
 use crate::report::{dot, html, table::Charset, timeline};
 use crate::run::interpreter::{Recorder, Seeds, World};
 use crate::run::offsets::Offsets;
-use crate::run::phases::{READY_LIMIT, Recorded, RunError, Testbed};
+use crate::run::phases::{Observable, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::run::real_time::RealTime;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
 use crate::systems::System;
+use crate::systems::client::{AnyConnect, Connect};
+use crate::systems::own::LEFT;
 use crate::trial::Plan;
-use crate::trial::claim::Claim;
 
 /// What a run needs besides its plan.
 pub struct RunContext {
@@ -80,9 +80,13 @@ pub(crate) async fn run(
         Ok(System { db, clients }) => {
             let cluster = Arc::new(Cluster { nodes, db });
             let targets = Seeds::new(plan.seed).source("targets");
-            let faults = Faults::new(Hosts::new(Arc::clone(&cluster)), targets);
+            let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.service()));
+            let injector = Witnessed::new(Arc::clone(&cluster), Arc::clone(&witness));
+            let faults = Faults::new(injector, targets);
             let mut testbed = HostTestbed {
-                world: RealTime::new(clients, plan.load.clients, faults),
+                world: RealTime::new(clients.clone(), plan.load.clients, faults),
+                clients,
+                witness,
                 cluster,
                 run: Run::new(&plan.name),
                 is_in_place: false,
@@ -130,6 +134,11 @@ pub(crate) async fn run(
         format!("{program} check {place}"),
         format!("{program} run {place}/{PLAN}"),
     ];
+    if directory.join(LEFT).exists() {
+        verdict.notes.push(format!(
+            "the keys in {LEFT} are still on the system; `schism clean` tries again to delete them"
+        ));
+    }
     verdict.environment.version = version;
     verdict.environment.hosts = hosts;
     verdict.environment.began = Some(began);
@@ -143,8 +152,10 @@ pub(crate) async fn run(
 
 /// The hosts of a run, their clients and their faults.
 struct HostTestbed {
-    world: RealTime<'static, Faults<Hosts>>,
+    world: RealTime<'static, Faults<Witnessed>>,
     cluster: Arc<Cluster>,
+    clients: AnyConnect,
+    witness: Arc<Witness>,
     run: Run,
     /// Whether the hosts belong to this run. Until then they may be those of another one.
     is_in_place: bool,
@@ -160,7 +171,7 @@ struct HostTestbed {
 }
 
 impl Testbed for HostTestbed {
-    type World = RealTime<'static, Faults<Hosts>>;
+    type World = RealTime<'static, Faults<Witnessed>>;
 
     fn world(&mut self) -> &mut Self::World {
         &mut self.world
@@ -196,6 +207,7 @@ impl Testbed for HostTestbed {
             // In containers only the system itself listens.
             net::prove_open(&self.cluster).await?;
         }
+        self.witness.begin().await;
         if self.moves_clocks || !self.shares_clock {
             self.offsets = Some(Offsets::watch(Arc::clone(&self.cluster), self.moves_clocks));
         }
@@ -221,12 +233,29 @@ impl Testbed for HostTestbed {
 
     async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError> {
         let Cluster { nodes, db } = &*self.cluster;
-        db.await_equal(nodes, limit).await
+        self.witness.around(db.await_equal(nodes, limit)).await
     }
 
     async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError> {
         let Cluster { nodes, db } = &*self.cluster;
         db.node_states(nodes).await
+    }
+}
+
+impl Observable for HostTestbed {
+    async fn statuses(&mut self) -> Option<Value> {
+        let statuses = self.cluster.db.statuses(&self.cluster.nodes)?;
+        Some(statuses.await.unwrap_or_default())
+    }
+
+    fn reads_locally(&self, f: &str) -> bool {
+        self.clients.reads_locally(f)
+    }
+
+    async fn seen(&mut self) -> Seen {
+        // A kill that is under way must not look like a crash.
+        self.world.nemesis().await;
+        self.witness.conclude().await
     }
 }
 
@@ -298,27 +327,6 @@ fn local_name(file: &str, place: &Path) -> String {
 
 pub(crate) fn json(value: &Value) -> serde_json::Value {
     serde_json::to_value(value).expect("values have a form in JSON")
-}
-
-/// Judges a history with the checkers of the plan's workload, within the limits of `schism check`: a
-/// search that would need more leaves its claim undecided, instead of ending the program.
-pub(crate) fn judge_calls(plan: &Plan, calls: &Calls, recovery: Recovery) -> RunVerdict {
-    let budget = Budget::unlimited().with_max_bytes(2 << 30);
-    budget.run_for(Duration::from_secs(60), |budget| {
-        judge_within(plan, calls, recovery, budget)
-    })
-}
-
-fn judge_within(plan: &Plan, calls: &Calls, recovery: Recovery, budget: &Budget) -> RunVerdict {
-    let mut reports = plan.workload().checker.judge(calls, budget).flatten();
-    let judged = reports.iter();
-    let judged = judged.filter_map(|report| Claim::of_checker(&report.checker));
-    let judged: Vec<Claim> = judged.collect();
-    let expected = plan.expect.keys().copied();
-    let others: Vec<Claim> = expected.filter(|claim| !judged.contains(claim)).collect();
-    let others = side_by_side(&Claim::judges(&others), calls, budget);
-    reports.extend(others.into_iter().flat_map(Report::flatten));
-    RunVerdict::new(plan, calls, &reports, recovery)
 }
 
 /// Writes every finding into a file of its own. An error is only a warning.

@@ -3,26 +3,31 @@
 //! A run on hosts and a simulated run go through the same code; what they run on is a
 //! [`Testbed`].
 
+mod recovery;
+mod settling;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::history::{Columns, Op, Value};
-use workloads::finals;
-use workloads::generator::{self, Context, Generator, Next, rate, time_limit};
+use workloads::generator::{Context, Generator, Next, rate, time_limit};
 
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::schedule::Timeline;
+use crate::nemesis::witness::Seen;
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::interpreter::{
     InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World,
 };
+use crate::run::json;
 use crate::run::progress::Display;
-use crate::run::{json, judge_calls};
+use crate::settings;
 use crate::trial::Plan;
-use crate::trial::validity::{DONE, Doubt, INTERRUPTED, doubt};
+use crate::trial::evidence::{DONE, EVIDENCE, Evidence, INTERRUPTED, Observed, Source};
+use checkers::Budget;
 
 /// How long a cluster gets to form.
 pub(crate) const READY_LIMIT: Duration = Duration::from_secs(15);
@@ -30,10 +35,6 @@ pub(crate) const READY_LIMIT: Duration = Duration::from_secs(15);
 const OBSERVE_EVERY: Duration = Duration::from_millis(200);
 /// A run in which schism recorded nothing for longer than this says so.
 const LATE: Duration = Duration::from_millis(20);
-/// How long a final read may take: there is no other load.
-const FINAL_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a final read without an answer is tried.
-const FINAL_ROUNDS: usize = 4;
 
 /// The nodes of a run: hosts or the simulated cluster.
 pub trait Testbed {
@@ -67,6 +68,18 @@ pub trait Testbed {
     fn node_states(&mut self) -> impl Future<Output = Result<Vec<NodeState>, DbError>>;
 }
 
+/// A testbed that gathers evidence.
+pub(crate) trait Observable: Testbed {
+    /// The status of each node that answers; none if nodes have no roles.
+    async fn statuses(&mut self) -> Option<Value>;
+
+    /// See [`Connect::reads_locally`](crate::systems::client::Connect::reads_locally).
+    fn reads_locally(&self, f: &str) -> bool;
+
+    /// Looks at the nodes a last time; returns all that was seen of them.
+    async fn seen(&mut self) -> Seen;
+}
+
 /// Why a run proves nothing.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
@@ -98,7 +111,7 @@ pub struct Recorded {
 }
 
 /// Runs a trial. Faults are undone after any error; the history is in `recorder`.
-pub(crate) async fn run<T: Testbed>(
+pub(crate) async fn run<T: Observable>(
     plan: &Plan,
     testbed: &mut T,
     recorder: &mut Recorder,
@@ -114,6 +127,10 @@ pub(crate) async fn run<T: Testbed>(
         stopped: None,
     };
     let result = phases.run().await;
+    if result.is_err() {
+        // A crash may be the cause.
+        phases.note_evidence(Observed::default()).await;
+    }
     let stopped = phases.stopped;
     // The first error is the one that is reported.
     let healed = testbed.heal().await.map_err(RunError::from);
@@ -150,7 +167,7 @@ struct Phases<'a, T> {
     stopped: Option<String>,
 }
 
-impl<T: Testbed> Phases<'_, T> {
+impl<T: Observable> Phases<'_, T> {
     async fn run(&mut self) -> Result<Recovery, RunError> {
         let load = &self.plan.load;
         self.display.phase("set up");
@@ -164,15 +181,17 @@ impl<T: Testbed> Phases<'_, T> {
             self.recorder.watch();
         }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
-        let operations = &mut *paced(self.plan);
-        let loaded = self.interpret(
-            &mut interpreter,
-            operations,
-            &mut schedule,
-            load.timeout,
-            observe,
-        );
-        let late = Duration::from_nanos(loaded.await?.late);
+        let mut workload = self.plan.workload().generator;
+        let loaded = self
+            .interpret(
+                &mut interpreter,
+                &mut *paced(self.plan, &mut *workload),
+                &mut schedule,
+                load.timeout,
+                observe,
+            )
+            .await?;
+        let late = Duration::from_nanos(loaded.late);
         if late > LATE {
             let ms = i64::try_from(late.as_millis()).unwrap_or(i64::MAX);
             self.note("late", Value::map([("by-ms", Value::Int(ms))]));
@@ -188,29 +207,23 @@ impl<T: Testbed> Phases<'_, T> {
         let healed = self.testbed.heal().await?;
         self.note("heal", healed);
         self.begin("recover");
-        let equal = self.testbed.await_equal(load.recovery).await?;
+        let healed_at = self.testbed.world().now();
+        // A load that reached nothing leaves nothing to wait for.
+        let patience = if loaded.ok > 0 {
+            load.recovery
+        } else {
+            Duration::ZERO
+        };
+        let equal = self.testbed.await_equal(patience).await?;
 
         self.begin("final");
-        let names = self.testbed.names();
-        let mut reads = finals::final_ops(self.recorder.finals().keys(), &names);
-        for round in 0..FINAL_ROUNDS {
-            let unanswered = self.recorder.finals().unanswered(&reads);
-            // Nodes that answered nothing for a whole round are not asked on.
-            let is_vain = round > 0 && unanswered.len() == reads.len();
-            reads = unanswered;
-            if reads.is_empty() || is_vain || self.stop.load(Ordering::Relaxed) {
-                break;
-            }
-            let mut operations = generator::list(reads.clone());
-            self.interpret(
-                &mut interpreter,
-                &mut operations,
-                &mut NoFaults,
-                FINAL_TIMEOUT,
-                None,
-            )
-            .await?;
-        }
+        // Nodes that did not become equal have had their time.
+        let limit = if equal.reached {
+            patience
+        } else {
+            Duration::ZERO
+        };
+        let settling = self.settle(&mut interpreter, limit).await?;
         let wanted = wanted_node_states(self.plan);
         if !wanted.is_empty() {
             let process = interpreter.reserve_process();
@@ -221,6 +234,21 @@ impl<T: Testbed> Phases<'_, T> {
                 }
             }
         }
+        let writes = self
+            .try_writes(
+                &mut interpreter,
+                &mut *workload,
+                healed_at,
+                patience,
+                &settling,
+            )
+            .await?;
+        self.note_evidence(Observed {
+            settling: Some(settling),
+            writes: Some(writes),
+            ..Observed::default()
+        })
+        .await;
         let is_interrupted = self.stop.load(Ordering::Relaxed);
         self.begin(if is_interrupted { INTERRUPTED } else { DONE });
         let states = equal.states.into_iter();
@@ -250,6 +278,27 @@ impl<T: Testbed> Phases<'_, T> {
         Ok(interpreter.run(world, self.recorder, script).await?)
     }
 
+    /// Runs operations without faults; returns their events instead of recording them.
+    async fn unrecorded(
+        &mut self,
+        interpreter: &mut Interpreter,
+        load: &mut dyn Generator,
+        timeout: Duration,
+    ) -> Result<Vec<Op>, RunError> {
+        let history = std::mem::replace(self.recorder, Recorder::new(None));
+        let done = self
+            .interpret(interpreter, load, &mut NoFaults, timeout, None)
+            .await;
+        let (events, _) = std::mem::replace(self.recorder, history).finish();
+        done.map(|_| events.ops())
+    }
+
+    async fn note_evidence(&mut self, mut observed: Observed) {
+        observed.seen = self.testbed.seen().await;
+        let value = serde_json::from_value(settings::to_data(&observed));
+        self.note(EVIDENCE, value.expect("evidence has no fractions"));
+    }
+
     fn begin(&mut self, phase: &'static str) {
         self.note("phase", Value::str(phase));
         self.display.phase(phase);
@@ -262,8 +311,8 @@ impl<T: Testbed> Phases<'_, T> {
 }
 
 /// The plan's operations, at its rate and for its time.
-fn paced(plan: &Plan) -> Box<dyn Generator> {
-    let operations = plan.workload().generator;
+fn paced<'g>(plan: &Plan, operations: &'g mut dyn Generator) -> Box<dyn Generator + 'g> {
+    let operations = Lent(operations);
     match plan.load.rate {
         Some(per_s) => Box::new(time_limit(plan.load.time, rate(per_s, operations))),
         None => Box::new(time_limit(plan.load.time, operations)),
@@ -282,6 +331,19 @@ fn wanted_node_states(plan: &Plan) -> Vec<&'static str> {
     let needed = |(checker, _): &(&str, _)| claims.iter().any(|claim| claim.checker() == *checker);
     let needs = needs.into_iter().filter(needed);
     needs.map(|(_, f)| f).collect()
+}
+
+/// A generator that is used again afterwards.
+struct Lent<'g>(&'g mut dyn Generator);
+
+impl Generator for Lent<'_> {
+    fn next(&mut self, ctx: &mut Context<'_>) -> Next {
+        self.0.next(ctx)
+    }
+
+    fn update(&mut self, ctx: &Context<'_>, op: &Op) {
+        self.0.update(ctx, op);
+    }
 }
 
 /// A schedule without faults.
@@ -310,11 +372,11 @@ pub(crate) fn judge(plan: &Plan, recorded: Recorded, calls: Result<&Calls, Strin
             return RunVerdict::unjudged(plan, Status::NotValid, why, recovery);
         }
     };
-    let mut verdict = judge_calls(plan, calls, recovery);
+    // The limits of `schism check`: a search that needs more leaves its claim undecided.
+    let budget = Budget::unlimited().with_max_bytes(2 << 30);
+    let reports = budget.run_for(Duration::from_secs(60), |budget| plan.check(calls, budget));
+    let evidence = Evidence::of(plan, calls, Source::Run, trouble, recovery.unequal());
+    let mut verdict = RunVerdict::new(plan, calls, &reports, recovery, evidence);
     verdict.note_stopped(stopped);
-    let doubt = trouble.map(Doubt::NotValid).or_else(|| doubt(plan, calls));
-    if let Some(doubt) = doubt {
-        verdict.limit(doubt);
-    }
     verdict
 }

@@ -25,19 +25,19 @@ use crate::nemesis::faults::{Faults, Injector};
 use crate::nemesis::partition::Grudge;
 use crate::nemesis::schedule::{AtStep, Change, Delay};
 use crate::nemesis::task::NemesisTask;
+use crate::nemesis::witness::{Crash, Seen};
 use crate::report::verdict::RunVerdict;
 use crate::run::interpreter::{Event, InterpretError, Recorder, Seeds, World, nanos};
-use crate::run::phases::{self, READY_LIMIT, Recorded, RunError, Testbed};
+use crate::run::phases::{self, Observable, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::systems::reference::{Ended, NETWORK, Simulated};
 use crate::trial::Plan;
+use crate::trial::evidence::SIMULATED;
 
 /// Starting an operation takes this long, so no two begin at the same time.
 const START_TAKES: Nanos = 5_000;
 /// How often statuses are asked for while the nodes are waited for.
 const POLL: Nanos = 10_000_000;
-/// What proves a change: in memory nothing else can have happened.
-const PROOF: &str = "simulated";
 
 /// Carries out a plan in memory.
 ///
@@ -74,6 +74,7 @@ pub(crate) fn record(plan: &Plan, mut recorder: Recorder) -> Recorded {
     let mut testbed = VirtualTime {
         nodes,
         nemesis: NemesisTask::new(faults),
+        is_healed: false,
     };
     let mut display = Display::new(Mode::None, &plan.name);
     let stop = AtomicBool::new(false);
@@ -106,6 +107,7 @@ pub fn judge(plan: &Plan, mut recorded: Recorded) -> RunVerdict {
 struct VirtualTime {
     nodes: Rc<Nodes>,
     nemesis: NemesisTask<'static, Faults<Rc<Nodes>>>,
+    is_healed: bool,
 }
 
 /// The simulated cluster, shared between the event loop and the nemesis.
@@ -202,7 +204,9 @@ impl Testbed for VirtualTime {
     }
 
     async fn heal(&mut self) -> Result<Value, NemesisError> {
-        self.nemesis.idle().await.recover().await
+        let healed = self.nemesis.idle().await.recover().await;
+        self.is_healed = healed.is_ok();
+        healed
     }
 
     async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError> {
@@ -212,6 +216,35 @@ impl Testbed for VirtualTime {
 
     async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError> {
         Ok(self.nodes.cluster.borrow().node_states())
+    }
+}
+
+impl Observable for VirtualTime {
+    async fn statuses(&mut self) -> Option<Value> {
+        self.nodes.cluster.borrow().observe()
+    }
+
+    fn reads_locally(&self, _: &str) -> bool {
+        true
+    }
+
+    async fn seen(&mut self) -> Seen {
+        if !self.is_healed {
+            return Seen::default();
+        }
+        let mut cluster = self.nodes.cluster.borrow_mut();
+        let names = self.nodes.names.iter().enumerate();
+        let down = names.filter(|(node, _)| !cluster.nodes().is_up(*node));
+        let crashes = down.map(|(_, name)| Crash {
+            node: name.to_string(),
+            how: "it is down after healing".to_owned(),
+            log: Vec::new(),
+        });
+        Seen {
+            nodes: self.nodes.names.len(),
+            crashes: crashes.collect(),
+            ..Seen::default()
+        }
     }
 }
 
@@ -232,12 +265,12 @@ impl Injector for Rc<Nodes> {
                 cluster.nodes().cut(*from, *node);
             }
         }
-        Ok(PROOF.into())
+        Ok(SIMULATED.into())
     }
 
     async fn heal(&self, _: &Grudge) -> Result<String, NemesisError> {
         self.cluster.borrow_mut().nodes().heal();
-        Ok(PROOF.into())
+        Ok(SIMULATED.into())
     }
 
     async fn change(&self, node: usize, change: Change) -> Result<String, String> {
@@ -284,7 +317,7 @@ impl Injector for Rc<Nodes> {
             }
             _ => return Err("this fault is for hosts alone".to_owned()),
         }
-        Ok(PROOF.into())
+        Ok(SIMULATED.into())
     }
 
     async fn fail_at_step(
@@ -300,7 +333,7 @@ impl Injector for Rc<Nodes> {
             _ => Action::Kill,
         };
         (self.cluster.borrow_mut()).fail_at(nodes, step, action, at.within);
-        Ok((taken(&self.failed).await?, PROOF.into()))
+        Ok((taken(&self.failed).await?, SIMULATED.into()))
     }
 
     async fn promote(&self, reachable: &[usize]) -> Result<Value, String> {

@@ -181,6 +181,12 @@ impl Cell {
             cost: format!("p99 {p99} ms, writable {writable}"),
             link: None,
             lost: self.lost,
+            is_safe: self.not_valid == 0
+                && self.claims.iter().any(|claim| {
+                    claim.claim == Claim::NO_LOST_WRITES
+                        && claim.held > 0
+                        && claim.violated + claim.undecided == 0
+                }),
             acknowledged: self.acknowledged,
             write_p50_us: self.write_p50_us,
         }

@@ -105,6 +105,12 @@ pub trait Connect: Send + Sync {
     fn trouble(&self) -> Option<&str> {
         None
     }
+
+    /// Whether the final read for the read `f` returns a node's own state. Otherwise it is the same
+    /// request as `f`, and counts as one.
+    fn reads_locally(&self, _f: &str) -> bool {
+        true
+    }
 }
 
 /// A client of any system.
@@ -131,6 +137,7 @@ impl<C: Client> Boxed for C {
 trait Opens: Send + Sync {
     fn open_any(&self, worker: usize, process: u32) -> AnyClient;
     fn trouble(&self) -> Option<&str>;
+    fn reads_locally(&self, f: &str) -> bool;
 }
 
 impl<C: Connect> Opens for C {
@@ -140,6 +147,10 @@ impl<C: Connect> Opens for C {
 
     fn trouble(&self) -> Option<&str> {
         Connect::trouble(self)
+    }
+
+    fn reads_locally(&self, f: &str) -> bool {
+        Connect::reads_locally(self, f)
     }
 }
 
@@ -160,6 +171,10 @@ impl Connect for AnyConnect {
 
     fn trouble(&self) -> Option<&str> {
         self.0.trouble()
+    }
+
+    fn reads_locally(&self, f: &str) -> bool {
+        self.0.reads_locally(f)
     }
 }
 

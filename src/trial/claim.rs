@@ -42,6 +42,19 @@ impl Claim {
     pub const NO_LOST_WRITES: Self = Self::of("loss");
     /// No read misses a write that was certainly there before it began.
     pub const NO_STALE_READS: Self = Self::of("stale");
+    /// No node ends without a fault to explain it.
+    pub(crate) const NO_CRASH: Self = Self::of("no-crash");
+    /// A write succeeds after healing.
+    pub(crate) const RECOVERS: Self = Self::of("recovers");
+    /// All replicas are equal in the end.
+    pub(crate) const CONVERGENCE: Self = Self::of("convergence");
+    /// Every run checks these, and a violation fails it unless the trial names the claim.
+    pub(crate) const OF_EVERY_RUN: [Self; 2] = [Self::NO_CRASH, Self::RECOVERS];
+
+    /// Whether the claim of that name is one [of every run](Self::OF_EVERY_RUN).
+    pub(crate) fn is_of_every_run(name: &str) -> bool {
+        Self::OF_EVERY_RUN.iter().any(|claim| claim.checker == name)
+    }
 
     const fn of(checker: &'static str) -> Self {
         Self {
@@ -160,7 +173,9 @@ impl Claim {
 }
 
 /// What a checker had to judge: its name, a figure of its, and what that counts.
-const MEASURES: [(&str, &str, &str); 23] = [
+const MEASURES: [(&str, &str, &str); 25] = [
+    ("no-crash", "nodes", "node"),
+    ("recovers", "attempts", "write"),
     ("linearizable", "ops_checked", "operation"),
     ("loss", "acknowledged", "acknowledged write"),
     ("stale", "reads_judged", "read"),
@@ -289,12 +304,12 @@ pub enum Expected {
 }
 
 impl Expected {
-    /// Whether this is what must come out. An undecided claim meets only [`Expected::Any`].
+    /// Whether this is what must come out. An undecided claim meets no expectation.
     pub(crate) fn met_by(self, verdict: Verdict) -> bool {
         match self {
             Self::Held => verdict == Verdict::Held,
             Self::Violated => verdict == Verdict::Violated,
-            Self::Any => true,
+            Self::Any => verdict != Verdict::Undecided,
         }
     }
 }

@@ -129,6 +129,7 @@ fn trial(settings: &Table, mode: &Part, mut case: Part, path: &Path) -> Result<T
     let mut plan = plan.map_err(|wrong| named(&wrong.reason))?;
     if let Some(file) = file {
         plan.load_system(&file, path)?;
+        plan.allow_real_recovery(&settings);
     }
     let plan = plan.checked(path).map_err(|error| match error {
         PlanError::Meaning { reason, .. } => named(&reason),

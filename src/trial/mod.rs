@@ -1,9 +1,11 @@
 //! All that one run needs, as a value: written as TOML, printed, saved, loaded again.
 
 pub mod claim;
+pub(crate) mod digest;
+pub(crate) mod evidence;
+pub(crate) mod expect;
 pub mod family;
 pub(crate) mod system_file;
-pub(crate) mod validity;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -31,6 +33,7 @@ use crate::systems::client::Route;
 use crate::systems::reference::Switches;
 use crate::systems::{Promise, System, SystemOptions, own};
 use crate::trial::claim::{Claim, Expected};
+use crate::trial::evidence::WAIVERS;
 
 pub use crate::systems::SystemName;
 
@@ -188,7 +191,8 @@ pub struct Load {
     pub keys: usize,
     /// A register is retired after so many writes, and a fresh one takes its place.
     pub writes_per_key: u32,
-    /// How long the nodes get, after the faults are healed, to become equal.
+    /// How long the nodes get, after the faults are healed, to settle and take a write. By
+    /// default 10 s for the reference nodes, and 60 s for other systems.
     #[serde(with = "humantime_serde")]
     #[schemars(with = "String")]
     pub recovery: Duration,
@@ -274,6 +278,7 @@ impl Plan {
         let mut plan: Self = read_toml(&text, path)?;
         if let Some(file) = file {
             plan.load_system(&file, path)?;
+            plan.allow_real_recovery(&text.parse().unwrap_or_default());
         }
         plan.checked(path)
     }
@@ -624,7 +629,12 @@ impl Plan {
 
     /// Options of a system that is not tested would be without effect.
     fn validate_system(&self) -> Result<(), String> {
-        if let Some(name) = self.options.keys().next() {
+        self.validate_waivers()?;
+        if let Some(name) = self
+            .options
+            .keys()
+            .find(|name| !WAIVERS.contains(&name.as_str()))
+        {
             return Err(format!(
                 "{name} stands under [options], which is for systems that a file describes; the \
                  table of {0} is [{0}]",

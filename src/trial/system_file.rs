@@ -1,9 +1,11 @@
 //! Trials of a system of the user's own: `system = "orders.toml"` names the file that describes it.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::Deserialize;
 
+use super::evidence::WAIVERS;
 use super::{Plan, PlanError, read_text, read_toml};
 use crate::hosts::footprint::MARGIN;
 use crate::hosts::inventory::{self, Host, Via};
@@ -14,6 +16,8 @@ use crate::systems::{SystemName, own};
 
 /// So many operations a second an attached system gets, unless the trial says otherwise.
 const RATE: u32 = 200;
+/// The default of `load.recovery`. Sentinel alone takes ten seconds to demote an old primary.
+const RECOVERY: Duration = Duration::from_secs(60);
 
 /// The trial with `system = "own"` where it names a file, and the file.
 ///
@@ -177,7 +181,10 @@ impl Plan {
 
     /// Takes the system with what the trial chooses of it.
     fn adopt(&mut self, mut own: own::Options, trial: &Path) -> Result<(), PlanError> {
-        let chosen = own.choose(std::mem::take(&mut self.options));
+        let options = std::mem::take(&mut self.options).into_iter();
+        let (waivers, options) = options.partition(|(name, _)| WAIVERS.contains(&name.as_str()));
+        self.options = waivers;
+        let chosen = own.choose(options);
         chosen.map_err(|reason| PlanError::Meaning {
             path: trial.to_owned(),
             reason,
@@ -187,6 +194,17 @@ impl Plan {
         }
         self.own = own;
         Ok(())
+    }
+
+    /// Gives a real system more time to recover, unless these settings of the trial have a limit.
+    pub(super) fn allow_real_recovery(&mut self, settings: &toml::Table) {
+        if settings
+            .get("load")
+            .and_then(|load| load.get("recovery"))
+            .is_none()
+        {
+            self.load.recovery = RECOVERY;
+        }
     }
 
     /// Whether the system was there before the run, and stays.

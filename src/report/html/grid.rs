@@ -43,6 +43,8 @@ pub(crate) struct Square {
     /// A relative path to the run.
     pub(crate) link: Option<String>,
     pub(crate) lost: i64,
+    /// Whether `no-lost-writes` was checked, and held.
+    pub(crate) is_safe: bool,
     pub(crate) acknowledged: i64,
     pub(crate) write_p50_us: Option<i64>,
 }
@@ -69,37 +71,45 @@ pub(crate) fn results<'c>(
 
 /// What the modes kept and lost, in a sentence.
 pub(crate) fn headline(squares: &[Square]) -> String {
-    let mut modes: Vec<(&str, bool)> = Vec::new();
+    // Each mode, whether some run lost writes, and whether all are known to have lost none.
+    let mut modes: Vec<(&str, bool, bool)> = Vec::new();
     for square in squares {
         let is_lossy = square.lost > 0;
-        match modes.iter_mut().find(|(mode, _)| *mode == square.mode) {
-            Some((_, lossy)) => *lossy |= is_lossy,
-            None => modes.push((&square.mode, is_lossy)),
+        match modes.iter_mut().find(|(mode, ..)| *mode == square.mode) {
+            Some((_, lossy, safe)) => {
+                (*lossy, *safe) = (*lossy || is_lossy, *safe && square.is_safe)
+            }
+            None => modes.push((&square.mode, is_lossy, square.is_safe)),
         }
     }
-    let named = |lossy: bool| {
-        let modes = modes.iter().filter(|mode| mode.1 == lossy);
-        modes.map(|mode| mode.0).collect::<Vec<_>>()
+    let lossy: Vec<&str> = modes
+        .iter()
+        .filter(|mode| mode.1)
+        .map(|mode| mode.0)
+        .collect();
+    let safe: Vec<&str> = modes
+        .iter()
+        .filter(|mode| mode.2)
+        .map(|mode| mode.0)
+        .collect();
+    let named = |names: &[&str]| match names.len() {
+        0..=6 => names.join(", "),
+        count => format!("{count} of {} modes", modes.len()),
     };
-    match (named(true).as_slice(), named(false).as_slice()) {
-        ([], _) => "No acknowledged write was lost.".into(),
-        (all, []) if all.len() == 1 => "Acknowledged writes were lost.".into(),
-        (_, []) => "Every mode lost acknowledged writes.".into(),
-        (lossy, safe) if lossy.len() <= 6 => {
-            let others = if safe.len() <= 6 {
-                safe.join(", ")
-            } else {
-                "the others".into()
-            };
-            format!(
-                "Acknowledged writes were lost with {}, and none with {others}.",
-                lossy.join(", ")
-            )
-        }
-        (lossy, safe) => format!(
-            "Acknowledged writes were lost with {} of {} modes.",
-            lossy.len(),
-            lossy.len() + safe.len()
+    match (lossy.len(), safe.len()) {
+        (0, 0) => "These runs do not show whether acknowledged writes can be lost.".into(),
+        (0, all) if all == modes.len() => "No acknowledged write was lost.".into(),
+        (0, _) => format!(
+            "No acknowledged write was lost with {}; the others have no verdict on that.",
+            named(&safe)
+        ),
+        (1, _) if modes.len() == 1 => "Acknowledged writes were lost.".into(),
+        (all, _) if all == modes.len() => "Every mode lost acknowledged writes.".into(),
+        (_, 0) => format!("Acknowledged writes were lost with {}.", named(&lossy)),
+        _ => format!(
+            "Acknowledged writes were lost with {}, and none with {}.",
+            named(&lossy),
+            named(&safe)
         ),
     }
 }
@@ -225,7 +235,10 @@ pub(crate) fn table(squares: &[Square]) -> Markup {
 /// largest share of acknowledged writes that a fault took.
 pub(crate) fn trade_off(squares: &[Square]) -> Markup {
     let mut modes: BTreeMap<&str, (i64, f64)> = BTreeMap::new();
-    for square in squares {
+    for square in squares
+        .iter()
+        .filter(|square| square.is_safe || square.lost > 0)
+    {
         let Some(latency) = square.write_p50_us.filter(|us| *us > 0) else {
             continue;
         };
@@ -341,6 +354,7 @@ mod tests {
         let square = |mode: &str, lost| Square {
             mode: mode.into(),
             lost,
+            is_safe: lost == 0,
             ..Square::default()
         };
         let said = |squares: &[Square]| headline(squares);
@@ -349,6 +363,12 @@ mod tests {
             said(&[square("async", 0), lossy.clone(), safe.clone()]),
             "Acknowledged writes were lost with async, and none with sync."
         );
+        let unchecked = Square {
+            is_safe: false,
+            ..safe.clone()
+        };
+        assert!(said(&[unchecked, safe.clone()]).starts_with("These runs do not show"));
+        assert!(said(&[]).starts_with("These runs do not show"));
         assert_eq!(said(&[safe]), "No acknowledged write was lost.");
         assert_eq!(said(&[lossy]), "Acknowledged writes were lost.");
     }

@@ -9,6 +9,7 @@ use super::markup::{Cell, Markup, number, table, text};
 use super::{Story, figure};
 use crate::report::table::thousands;
 use crate::report::words::{capital, millis, spaced};
+use crate::trial::claim::Claim;
 
 /// So many lost ids are in the page.
 const IDS: usize = 500;
@@ -36,9 +37,12 @@ pub(crate) fn ledger(story: &Story<'_>) -> Markup {
         );
     };
     let figure = |name: &str| loss.get(name).and_then(Value::as_i64);
+    let claim = story.recorded.verdict.claim(Claim::NO_LOST_WRITES);
+    let is_decided = claim.is_some_and(|claim| claim.verdict != checkers::Verdict::Undecided);
     let rows = FATES.iter().filter_map(|(fate, meaning, is_wrong)| {
         let count = figure(fate)?;
         let judgement = match count {
+            0 if *fate == "lost" && !is_decided => text("not known"),
             0 => text("none"),
             _ if *is_wrong => Cell::Markup(Markup::of(r#"<span class="tag bad">wrong</span>"#)),
             _ if *fate == "undecided" => text("open"),

@@ -23,6 +23,7 @@ mod method;
 mod overview;
 pub mod pages;
 mod staleness;
+pub(crate) mod verdict_of_ci;
 mod windows;
 
 use std::path::{Path, PathBuf};

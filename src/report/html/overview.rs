@@ -132,6 +132,9 @@ fn result(verdict: &RunVerdict) -> String {
         return String::new();
     }
     let expected = match verdict.has_expectations() {
+        true if verdict.as_expected() && verdict.unforeseen().is_some() => {
+            "; the trial does not name every violated claim"
+        }
         true if verdict.as_expected() => "; as expected",
         true => "; not as expected",
         false => "",

@@ -12,6 +12,7 @@ use crate::report::table::thousands;
 use crate::report::trend;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::{many, micros, spaced};
+use crate::trial::claim::Claim;
 
 /// A page with this title and content.
 fn page(title: &str, content: &Markup) -> String {
@@ -151,6 +152,9 @@ fn square(directory: &str, run: &RunVerdict) -> Square {
         cost: cost.collect::<Vec<_>>().join(", "),
         link: Some(format!("{}/report.html", path(directory))),
         lost,
+        is_safe: run
+            .claim(Claim::NO_LOST_WRITES)
+            .is_some_and(|claim| claim.verdict == Verdict::Held),
         acknowledged: figure("loss", "acknowledged").unwrap_or(0),
         write_p50_us: figure("availability", "write_p50_us"),
     }

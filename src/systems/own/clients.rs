@@ -173,6 +173,17 @@ impl Connect for Clients {
     fn trouble(&self) -> Option<&str> {
         self.shared.trouble.get().map(String::as_str)
     }
+
+    fn reads_locally(&self, f: &str) -> bool {
+        let client = &self.shared.options.client;
+        if let Some(programs) = &self.shared.programs {
+            return client.chooses || programs.reads_locally(f);
+        }
+        f == "read"
+            && (client.http.iter().any(|http| http.final_read.is_some())
+                || client.sql.iter().any(|sql| sql.final_read.is_some())
+                || client.redis.iter().any(|redis| redis.final_read.is_some()))
+    }
 }
 
 /// So begin the refusals that only a leader can give.

@@ -33,8 +33,8 @@ const INSTALL_LIMIT: Duration = Duration::from_secs(300);
 const EVERY: Duration = Duration::from_secs(1);
 /// How long a node may take at least to say whether it leads; see [`Stage::leads`].
 const ROLE_LIMIT: Duration = Duration::from_secs(2);
-/// How long nodes that cannot be asked whether they have settled are given.
-const SETTLE: Duration = Duration::from_secs(2);
+/// How long a promoted node may take to lead. Hosts end the fault by themselves soon after.
+const PROMOTION_LIMIT: Duration = Duration::from_secs(8);
 /// After so many keys in a row that cannot be deleted the others are left, too.
 const ATTEMPTS: usize = 3;
 /// So much of each log is kept.
@@ -648,9 +648,6 @@ impl Db for Operator {
                 None => stage.answers(node).await,
             };
             let states = ask_all(nodes, async |node| until(limit, || settled(node)).await).await;
-            if steps.settled.is_none() {
-                tokio::time::sleep(SETTLE).await;
-            }
             let word = |state: &Result<(), String>| match state {
                 Ok(()) if steps.settled.is_some() => Value::str("has settled"),
                 Ok(()) => Value::str("answers"),
@@ -834,6 +831,16 @@ impl Leaders for Operator {
                 .iter()
                 .position(|target| said.lines().any(|line| line == target.name));
             let chosen = named.unwrap_or(chosen);
+            let (stage, node) = (self.stage(), &nodes[chosen]);
+            let limit = promote.timeout.unwrap_or(PROMOTION_LIMIT);
+            let leads = until(limit, || stage.leader(std::slice::from_ref(node))).await;
+            leads.map_err(|_| {
+                let cause = format!(
+                    "the step promote succeeded, but the step leads did not confirm it within \
+                     {limit:?}; correct one of them"
+                );
+                wrong("promote a node", &node.name, cause)
+            })?;
             *held(&self.promoted) = Some(chosen);
             self.directory.announce(chosen);
             Ok(Value::map([("node", Value::str(&targets[chosen].name))]))

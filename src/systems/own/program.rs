@@ -91,6 +91,9 @@ struct Line {
     speaks: Vec<String>,
     #[serde(default)]
     clients: Option<usize>,
+    /// The reads that `final` makes local; none if the program does not say.
+    #[serde(default)]
+    local: Option<Vec<String>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -134,6 +137,8 @@ pub(super) struct Programs {
     ids: AtomicU64,
     crashes: AtomicU32,
     is_over: AtomicBool,
+    /// See [`Line::local`].
+    local: OnceLock<Vec<String>>,
     trouble: Arc<OnceLock<String>>,
     /// The end of what each process wrote to standard error.
     logs: Mutex<Vec<Arc<Mutex<Vec<u8>>>>>,
@@ -192,6 +197,7 @@ impl Programs {
             ids: AtomicU64::new(1),
             crashes: AtomicU32::new(0),
             is_over: AtomicBool::new(false),
+            local: OnceLock::new(),
             trouble,
             logs: Mutex::default(),
         }
@@ -214,6 +220,13 @@ impl Programs {
             other.await.map_err(|error| error.to_string())??;
         }
         Ok(speaks)
+    }
+
+    /// Whether `final` makes this read local, as the protocol asks unless the program denies it.
+    pub(super) fn reads_locally(&self, f: &str) -> bool {
+        self.local
+            .get()
+            .is_none_or(|local| local.iter().any(|read| read == f))
     }
 
     /// Starts a process and waits until it is ready.
@@ -253,6 +266,9 @@ impl Programs {
             )),
         };
         let ready = ready.map_err(|reason| format!("use the client program `{name}`: {reason}"))?;
+        if let Some(local) = ready.local {
+            self.local.get_or_init(|| local);
+        }
         let clients = ready.clients.unwrap_or(1).max(1);
         let process = Arc::new(Process {
             input: Input::new(stdin).map_err(|error| format!("write to `{name}`: {error}"))?,

@@ -130,7 +130,7 @@ const MERGED: &[&str] = &[
 ];
 /// Those where of concurrent writes one wins: counters would lose increments.
 const LAST_WINS: &[&str] = &["read", "write", "add", "remove", "read-set", "generate"];
-const CLIENT_PORT: u16 = 7400;
+pub(crate) const CLIENT_PORT: u16 = 7400;
 const PEER_PORT: u16 = 7401;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 /// A node starts within a tenth of a second; a loaded machine may need far longer.

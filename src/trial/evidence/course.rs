@@ -1,54 +1,18 @@
-//! Whether a run supports its verdict: it ended, its faults came and hit clients at work, and
-//! clients were answered.
-//!
-//! Checkers judge the operations; this judges the run around them, from the same history and the
-//! plan. Every command that shows a verdict on a run asks here.
+//! The course of a run: whether it ended, its faults came and hit clients at work, and clients were
+//! answered.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use checkers::calls::Calls;
-use checkers::faults::{Event, Meaning, NO_TARGET, events_of};
+use checkers::faults::{Event, Meaning, NO_TARGET};
 use checkers::history::{F, Kind, Nanos, Value};
 
+use super::{DONE, INTERRUPTED, SIMULATED};
 use crate::nemesis::schedule::Moment;
 use crate::trial::Plan;
 
-/// The phase with which a run ends that nothing cut short.
-pub(crate) const DONE: &str = "done";
-/// The phase with which a run ends that its user interrupted.
-pub(crate) const INTERRUPTED: &str = "interrupted";
-
-/// Why the result of a run is not to be trusted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Doubt {
-    /// The harness, a host or a fault failed: the run proves nothing.
-    NotValid(String),
-    /// What was recorded can refute a claim, but it cannot support one.
-    Partial(String),
-    /// The same, because the run was ended early.
-    CutShort(String),
-}
-
-/// Why the run that left these calls does not support its result, if it does not. Histories that
-/// schism did not record have no phases, and are never doubted.
-pub(crate) fn doubt(plan: &Plan, calls: &Calls) -> Option<Doubt> {
-    if !calls.has_phases() {
-        return None;
-    }
-    if let Some(error) = calls.nemesis().iter().find_map(|op| op.error.as_ref()) {
-        return Some(Doubt::NotValid(error.clone()));
-    }
-    let events = events_of(calls.nemesis());
-    let run = Run::new(plan, calls, &events);
-    run.cut_short()
-        .map(Doubt::CutShort)
-        .or_else(|| run.fault_without_effect().map(Doubt::NotValid))
-        .or_else(|| run.short_fault().map(Doubt::Partial))
-        .or_else(|| run.unanswered().map(Doubt::Partial))
-}
-
-struct Run<'a> {
+pub(super) struct Run<'a> {
     plan: &'a Plan,
     calls: &'a Calls,
     events: &'a [Event<'a>],
@@ -57,7 +21,7 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    fn new(plan: &'a Plan, calls: &'a Calls, events: &'a [Event<'a>]) -> Self {
+    pub(super) fn new(plan: &'a Plan, calls: &'a Calls, events: &'a [Event<'a>]) -> Self {
         let phases = events.iter().filter(|event| event.f == "phase");
         let mut phases = phases.skip_while(|phase| phase.value.as_str() != Some("load"));
         let from = phases.next().map_or(0, |phase| phase.index);
@@ -70,7 +34,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    fn cut_short(&self) -> Option<String> {
+    pub(super) fn cut_short(&self) -> Option<String> {
         let mut phases = self.events.iter().filter(|event| event.f == "phase");
         match phases.next_back()?.value.as_str() {
             Some(DONE) => None,
@@ -91,7 +55,7 @@ impl<'a> Run<'a> {
 
     /// The first planned fault, or promotion, that did not come or that no client noticed. A load
     /// that a contradiction ended need not have seen its faults.
-    fn fault_without_effect(&self) -> Option<String> {
+    pub(super) fn fault_without_effect(&self) -> Option<String> {
         if self.was_stopped() {
             return None;
         }
@@ -144,9 +108,31 @@ impl<'a> Run<'a> {
         None
     }
 
+    /// The first partition that never dropped a packet of the system. `dropped` has the count of each
+    /// that was injected; of a repeated partition, one may fall between two packets.
+    pub(super) fn unfelt_partition(&self, dropped: &[u64]) -> Option<String> {
+        let injected = self.planned().filter_map(|(moment, event)| {
+            let proof = event?.value.get("proof")?.as_str()?;
+            (moment.order.f == "partition" && proof != SIMULATED).then_some(moment)
+        });
+        let injected: Vec<Moment> = injected.collect();
+        let is_felt = |moment: &Moment| {
+            let mut counts = injected.iter().zip(dropped);
+            counts.any(|(other, packets)| other.order == moment.order && *packets > 0)
+        };
+        let unfelt = injected
+            .iter()
+            .find(|moment| !is_felt(moment) && !self.was_stopped())?;
+        Some(format!(
+            "the partition planned at {:?} dropped no packet of the system; make sure that these \
+             hosts replicate directly to each other, or let it last longer",
+            unfelt.at
+        ))
+    }
+
     /// The first fault that lasted for less than half of its time, as on a machine that is too busy to
     /// inject it. One of less than a second may be over before that is proven.
-    fn short_fault(&self) -> Option<String> {
+    pub(super) fn short_fault(&self) -> Option<String> {
         const SHORTEST: Duration = Duration::from_secs(1);
         if self.was_stopped() {
             return None;
@@ -241,7 +227,7 @@ impl<'a> Run<'a> {
     }
 
     /// Clients that were not answered cannot have seen what went wrong.
-    fn unanswered(&self) -> Option<String> {
+    pub(super) fn unanswered(&self) -> Option<String> {
         let to = self.load.1;
         let ends = self.numbers().filter_map(|call| {
             let is_ok = self.calls.outcome[call as usize] == Kind::Ok;
@@ -280,7 +266,7 @@ impl<'a> Run<'a> {
     }
 
     /// When the load began and ended.
-    fn load_times(&self) -> Option<(Nanos, Nanos)> {
+    pub(super) fn load_times(&self) -> Option<(Nanos, Nanos)> {
         let time_of = |index| {
             let event = self.events.iter().find(|event| event.index == index);
             event.map(|event| event.began)

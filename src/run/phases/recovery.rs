@@ -1,0 +1,105 @@
+//! The writes that show whether a cluster has recovered. They come after the final reads and stay out
+//! of the history, so that they can neither hide a lost write nor count as one.
+
+use std::time::Duration;
+
+use checkers::history::{F, Kind, Nanos, Op, Value};
+use workloads::generator::{Context, Generator, Invocation, Next, from_fn, rate, time_limit};
+
+use super::{Observable, Phases, RunError};
+use crate::run::interpreter::Interpreter;
+use crate::trial::evidence::load::{most_frequent, only_reads};
+use crate::trial::evidence::{Settling, Writes};
+
+/// Operations a second, unless the load had fewer.
+const RATE: u32 = 50;
+/// Writes are tried at least so long, and each may take so long.
+const GRACE: Duration = Duration::from_secs(2);
+/// Writes that need no state, each with a key that no workload uses. Other workloads continue.
+const PLAIN: [(&str, &str); 3] = [("write", "r0"), ("add", "s0"), ("acquire", "l0")];
+
+impl<T: Observable> Phases<'_, T> {
+    /// Tries writes until one succeeds, or until `limit` after healing is over.
+    pub(super) async fn try_writes(
+        &mut self,
+        interpreter: &mut Interpreter,
+        workload: &mut dyn Generator,
+        healed_at: Nanos,
+        limit: Duration,
+        settling: &Settling,
+    ) -> Result<Writes, RunError> {
+        let load = &self.plan.load;
+        let mut plain = plain_writes(&load.workload);
+        let operations = UntilWritten {
+            operations: match &mut plain {
+                Some(plain) => plain,
+                None => workload,
+            },
+            is_written: false,
+        };
+        let left = limit.saturating_sub(Duration::from_nanos(self.now() - healed_at));
+        let per_s = load.rate.map_or(RATE, |rate| rate.min(RATE));
+        let mut paced = time_limit(left.max(GRACE), rate(per_s, operations));
+        let mut ends = self
+            .unrecorded(interpreter, &mut paced, load.timeout.max(GRACE))
+            .await?;
+        ends.retain(|op| op.kind != Kind::Invoke && is_write(op));
+        let success = ends.iter().find(|op| op.kind == Kind::Ok);
+        let error = most_frequent(ends.iter().filter_map(|op| op.error.as_deref()));
+        let is_misdirected = self.plan.own.steps.leads.is_some()
+            && !settling.leaders.is_empty()
+            && error == Some("not the leader");
+        Ok(Writes {
+            attempts: ends.len(),
+            succeeded: success.is_some(),
+            after_ms: success
+                .or(ends.last())
+                .map_or(0, |op| (op.time - healed_at) / 1_000_000),
+            error: error.map(str::to_owned),
+            misdirected: is_misdirected.then(|| {
+                "the node that clients take for the leader refuses writes; check the step leads"
+                    .to_owned()
+            }),
+        })
+    }
+}
+
+fn plain_writes(workload: &str) -> Option<impl Generator + use<>> {
+    let operations = workloads::find(workload)?.operations;
+    let (f, key) = PLAIN.into_iter().find(|(f, _)| operations.contains(f))?;
+    let mut numbers = 1..;
+    Some(from_fn(move |_| {
+        let number = numbers.next()?;
+        let (key, value) = match f {
+            // An attempt of unknown outcome may hold its lock for good.
+            "acquire" => (format!("{key}{number}"), Value::Nil),
+            _ => (key.to_owned(), Value::Int(number)),
+        };
+        Some(Invocation::new(F::new(f), Some(Value::str(&key)), value))
+    }))
+}
+
+/// A dequeue from an empty queue succeeds without changing it.
+fn is_write(op: &Op) -> bool {
+    op.f != "dequeue" && !only_reads(op.f.as_str(), &op.value)
+}
+
+/// Ends with the first write that succeeds.
+struct UntilWritten<'g> {
+    operations: &'g mut dyn Generator,
+    is_written: bool,
+}
+
+impl Generator for UntilWritten<'_> {
+    fn next(&mut self, ctx: &mut Context<'_>) -> Next {
+        match self.is_written {
+            true => Next::Done,
+            false => self.operations.next(ctx),
+        }
+    }
+
+    fn update(&mut self, ctx: &Context<'_>, op: &Op) {
+        self.is_written |= op.kind == Kind::Ok && is_write(op);
+        self.operations.update(ctx, op);
+    }
+}

@@ -1,0 +1,195 @@
+//! The final reads, repeated until the cluster has settled.
+//!
+//! A deposed leader can hold acknowledged writes for many seconds before it drops them. So all keys
+//! are read on all nodes until at most one node leads, the nodes agree, and nothing changes any
+//! more. Only the last round enters the history.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use checkers::history::{F, Nanos, Op, Process, Value};
+use workloads::finals::{self, Finals};
+use workloads::generator::{self, Invocation};
+
+use super::{NoFaults, Observable, Phases, RunError};
+use crate::run::interpreter::{Interpreter, World, nanos};
+use crate::trial::evidence::Settling;
+use crate::trial::evidence::replicas::Replicas;
+
+/// How long a final read may take: there is no other load.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a failed read is tried within one round.
+const ATTEMPTS: usize = 8;
+/// How long a cluster must stay unchanged.
+const STABLE: Nanos = 2_000_000_000;
+/// The time between two rounds.
+const PAUSE: Nanos = 1_000_000_000;
+
+impl<T: Observable> Phases<'_, T> {
+    /// Records the final reads, after waiting at most for `limit`.
+    pub(super) async fn settle(
+        &mut self,
+        interpreter: &mut Interpreter,
+        limit: Duration,
+    ) -> Result<Settling, RunError> {
+        let all = finals::final_ops(self.recorder.finals().keys(), &self.testbed.names());
+        let (reads, drains): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|read| read.node.is_some());
+        let deadline = self.now().saturating_add(nanos(limit));
+        // The logs and states of the reference nodes have been compared already.
+        let is_compared = self.plan.replication().is_some();
+        let mut last: Option<(Nanos, Replicas, Settling)> = None;
+        let (events, settling) = loop {
+            let began = self.now();
+            let events = self.read_all(interpreter, reads.clone()).await?;
+            let mut replicas = Replicas::default();
+            events.iter().for_each(|op| replicas.take(op));
+            let roles = self.roles().await;
+            let now = self.now();
+            let same = last.filter(|(_, before, led)| (before, led) == (&replicas, &roles));
+            let since = same.map_or(now, |(since, ..)| since);
+            let stable = is_compared || began >= since + STABLE;
+            let is_read = replicas.unread().is_none();
+            let agree = is_read
+                && roles.leadership().is_ok()
+                && (is_compared || replicas.difference().is_none());
+            // A round that is slow itself must still be repeated once.
+            let is_first = since == now && began < deadline.saturating_add(STABLE);
+            let may_stabilize = is_read && !stable && (is_first || since < now);
+            if agree && stable || now >= deadline && !may_stabilize || self.is_stopped() {
+                break (events, Settling { stable, ..roles });
+            }
+            last = Some((since, replicas, roles));
+            self.pause(PAUSE).await;
+        };
+        self.record_final_reads(interpreter, events);
+        self.drain(interpreter, drains, deadline).await?;
+        Ok(settling)
+    }
+
+    /// One round. Reads that fail are repeated on new connections, as long as that helps.
+    async fn read_all(
+        &mut self,
+        interpreter: &mut Interpreter,
+        mut reads: Vec<Invocation>,
+    ) -> Result<Vec<Op>, RunError> {
+        let mut events = Vec::new();
+        for attempt in 0..ATTEMPTS {
+            let mut operations = generator::list(reads.clone());
+            let new = self
+                .unrecorded(interpreter, &mut operations, TIMEOUT)
+                .await?;
+            let failed = Finals::from_iter(&new).unanswered(&reads);
+            events.extend(new);
+            if failed.is_empty() || attempt > 0 && failed.len() == reads.len() {
+                break;
+            }
+            reads = failed;
+            interpreter.reconnect();
+        }
+        Ok(events)
+    }
+
+    async fn roles(&mut self) -> Settling {
+        let mut roles = Settling::default();
+        let statuses = self.testbed.statuses().await;
+        // Where every node takes writes, none can be deposed.
+        let Some(statuses) = statuses.filter(|_| !self.plan.own.equals) else {
+            return roles;
+        };
+        for name in self.testbed.names() {
+            match statuses
+                .get(&name)
+                .and_then(|status| status.get("role"))
+                .and_then(Value::as_str)
+            {
+                Some("leader") => roles.leaders.push(name.to_string()),
+                Some(_) => {}
+                None => roles.silent.push(name.to_string()),
+            }
+        }
+        roles
+    }
+
+    /// A final read that is the same request as an ordinary read is recorded as both.
+    fn record_final_reads(&mut self, interpreter: &mut Interpreter, events: Vec<Op>) {
+        let must_agree = !self.plan.may_differ();
+        let mut twins: BTreeMap<Process, Process> = BTreeMap::new();
+        for op in events {
+            let Op {
+                time,
+                process,
+                kind,
+                f,
+                key,
+                value,
+                node,
+                error,
+                ..
+            } = op;
+            let read = Invocation {
+                f,
+                key,
+                value,
+                node,
+            };
+            let ordinary = match read.f.as_str() {
+                "final-read" | "final-read-counter" => Some("read"),
+                "final-read-set" => Some("read-set"),
+                _ => None,
+            };
+            if let Some(f) = ordinary.filter(|f| must_agree && !self.testbed.reads_locally(f)) {
+                let twin = twins.entry(process);
+                let twin = *twin.or_insert_with(|| Process::Client(interpreter.reserve_process()));
+                let read = Invocation {
+                    f: F::new(f),
+                    ..read.clone()
+                };
+                self.recorder.record(time, twin, kind, read, error.clone());
+            }
+            self.recorder.record(time, process, kind, read, error);
+        }
+    }
+
+    /// A drain changes its queue, so every attempt is recorded.
+    async fn drain(
+        &mut self,
+        interpreter: &mut Interpreter,
+        mut drains: Vec<Invocation>,
+        deadline: Nanos,
+    ) -> Result<(), RunError> {
+        for attempt in 0.. {
+            drains = self.recorder.finals().unanswered(&drains);
+            if drains.is_empty()
+                || attempt >= ATTEMPTS && self.now() >= deadline
+                || self.is_stopped()
+            {
+                break;
+            }
+            if attempt > 0 {
+                interpreter.reconnect();
+                self.pause(PAUSE / 10).await;
+            }
+            let mut operations = generator::list(drains.clone());
+            self.interpret(interpreter, &mut operations, &mut NoFaults, TIMEOUT, None)
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn pause(&mut self, time: Nanos) {
+        let until = self.now() + time;
+        while self.now() < until {
+            self.testbed.world().wait(until, &mut Vec::new()).await;
+        }
+    }
+
+    pub(super) fn now(&mut self) -> Nanos {
+        self.testbed.world().now()
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+}

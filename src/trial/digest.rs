@@ -1,0 +1,119 @@
+//! What a campaign tests, as a digest: `--into` resumes only the same work.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use sha2::{Digest, Sha256};
+
+use super::{Plan, SystemName};
+use crate::settings;
+
+/// A client can import any such file beside the system file or beside its program.
+const SOURCES: [&str; 15] = [
+    "py", "js", "mjs", "cjs", "ts", "go", "mod", "rb", "pl", "sh", "java", "class", "jar", "so",
+    "sql",
+];
+
+/// The digest of these trials without their seeds, and of the contents of their programs and uploads.
+/// `node` is the program of the reference nodes.
+pub(crate) fn of(plans: &[Plan], node: &Path) -> String {
+    let (mut digest, mut names, mut files) = (Sha256::new(), BTreeSet::new(), Vec::new());
+    for plan in plans.iter().filter(|plan| names.insert(&plan.name)) {
+        let mut portable = Plan {
+            seed: 0,
+            ..plan.clone()
+        };
+        portable.own.directory.clear();
+        digest.update(portable.to_toml());
+        for file in plan.files(node) {
+            if !files.contains(&file) {
+                files.push(file);
+            }
+        }
+    }
+    for file in files {
+        add(&mut digest, &file);
+    }
+    digest
+        .finalize()
+        .iter()
+        .take(16)
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
+}
+
+/// Adds a file, or all below a directory. What cannot be read fails the run later.
+fn add(digest: &mut Sha256, path: &Path) {
+    for entry in entries(path) {
+        digest.update(entry.file_name().unwrap_or_default().as_encoded_bytes());
+        if !(entry.is_symlink() && entry.is_dir()) {
+            add(digest, &entry);
+        }
+    }
+    if path.is_file()
+        && let Ok(mut file) = std::fs::File::open(path)
+    {
+        let mut buffer = vec![0; 1 << 16];
+        while let Ok(length @ 1..) = file.read(&mut buffer) {
+            digest.update(&buffer[..length]);
+        }
+    }
+    digest.update([0]);
+}
+
+fn entries(directory: &Path) -> BTreeSet<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.map(|entry| entry.path()).collect()
+}
+
+impl Plan {
+    /// The files and directories of the control node that a run uses.
+    fn files(&self, node: &Path) -> Vec<PathBuf> {
+        let image = self.image();
+        let of_image = image.directory.into_iter().chain(image.program);
+        match self.system {
+            SystemName::Own => of_image.chain(self.own_files()).collect(),
+            _ => of_image.chain([node.to_owned()]).collect(),
+        }
+    }
+
+    /// The uploads of a system file, its client's program and sources, and the scripts that its
+    /// steps run on the control node.
+    pub(crate) fn own_files(&self) -> BTreeSet<PathBuf> {
+        let (own, directory) = (&self.own, &self.own.directory);
+        let is_source = |file: &PathBuf| {
+            file.extension()
+                .is_some_and(|extension| SOURCES.iter().any(|source| extension == *source))
+        };
+        let mut files: BTreeSet<PathBuf> =
+            own.upload.keys().map(|from| directory.join(from)).collect();
+        for named in own.client.program.iter().map(|word| directory.join(word)) {
+            let beside = if named.is_dir() {
+                Some(&*named)
+            } else {
+                named.parent()
+            };
+            files.extend(beside.into_iter().flat_map(entries).filter(is_source));
+            files.extend(named.is_file().then_some(named));
+        }
+        let steps = settings::to_data(&own.steps);
+        let steps = steps
+            .as_object()
+            .into_iter()
+            .flat_map(|steps| steps.values());
+        let texts = steps
+            .filter(|step| step["here"] == true)
+            .filter_map(|step| step["run"].as_str());
+        let words = texts
+            .chain(own.guard.iter().map(|guard| &*guard.run))
+            .flat_map(str::split_whitespace);
+        let scripts = words.filter(|word| word.starts_with("./") || is_source(&word.into()));
+        files.extend(
+            scripts
+                .map(|word| directory.join(word))
+                .filter(|file| file.is_file()),
+        );
+        files
+    }
+}

@@ -1,0 +1,174 @@
+//! Whether the load tested something: operations succeed while nothing is broken, and more than a
+//! handful of writes do.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use checkers::calls::Calls;
+use checkers::faults::{Event, Meaning};
+use checkers::history::{Kind, Nanos, Value};
+
+/// A pass needs at least this many acknowledged writes.
+const FEWEST_WRITES: usize = 10;
+
+/// A healthy system refuses or aborts these under contention.
+const CONDITIONAL: [&str; 8] = [
+    "cas",
+    "txn",
+    "transfer",
+    "insert",
+    "acquire",
+    "release",
+    "guarded-write",
+    "increment",
+];
+
+/// Whether an operation changes nothing.
+pub(crate) fn only_reads(f: &str, argument: &Value) -> bool {
+    let reads = |step: &Value| {
+        let does = step.as_list().and_then(|step| step.first()?.as_str());
+        matches!(does, Some("r" | "scan"))
+    };
+    match f {
+        "txn" => argument
+            .as_list()
+            .is_some_and(|steps| steps.iter().all(reads)),
+        f => f.contains("read") || f == "poll",
+    }
+}
+
+/// An example of the most frequent kind of error. The kind is the text before the first colon.
+pub(crate) fn most_frequent<'e>(errors: impl IntoIterator<Item = &'e str>) -> Option<&'e str> {
+    let mut kinds: BTreeMap<&str, (usize, &str)> = BTreeMap::new();
+    for error in errors {
+        let kind = error.split(':').next().unwrap_or_default();
+        kinds.entry(kind).or_insert((0, error)).0 += 1;
+    }
+    kinds.into_values().max().map(|(_, example)| example)
+}
+
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    all: usize,
+    failed: usize,
+}
+
+impl Tally {
+    fn add(&mut self, has_failed: bool) {
+        self.all += 1;
+        self.failed += usize::from(has_failed);
+    }
+
+    fn mostly_failed(self) -> bool {
+        self.failed * 2 > self.all
+    }
+}
+
+/// How the operations of the load ended.
+pub(super) struct Outcomes<'c> {
+    calls: &'c Calls,
+    /// By function: before the first fault, and whenever no fault was in force.
+    tallies: Vec<(Tally, Tally)>,
+    /// Acknowledged writes, counted up to [`FEWEST_WRITES`].
+    writes: usize,
+}
+
+impl<'c> Outcomes<'c> {
+    pub(super) fn of(calls: &'c Calls, events: &[Event<'_>], load: Option<(Nanos, Nanos)>) -> Self {
+        let end = load.map_or(Nanos::MAX, |(_, end)| end);
+        let broken = broken(events);
+        let names = calls.fs.list();
+        let mut tallies = vec![(Tally::default(), Tally::default()); names.len()];
+        let mut writes = 0;
+        for (call, at) in (0..).zip(0..calls.len()) {
+            let (began, f) = (calls.time(calls.begins[at]), usize::from(calls.f[at]));
+            if began >= end {
+                break;
+            }
+            let is_ok = calls.outcome[at] == Kind::Ok;
+            if is_ok && writes < FEWEST_WRITES {
+                writes += usize::from(!only_reads(&names[f], &calls.ops(call).0.value));
+            }
+            let next = broken.partition_point(|(_, to)| *to < began);
+            let ended = calls.ended(call).unwrap_or(end);
+            let meets_fault = broken.get(next).is_some_and(|(from, _)| *from <= ended);
+            if meets_fault || calls.outcome[at] == Kind::Fail && CONDITIONAL.contains(&&*names[f]) {
+                continue;
+            }
+            let (before, outside) = &mut tallies[f];
+            outside.add(!is_ok);
+            if next == 0 {
+                before.add(!is_ok);
+            }
+        }
+        Self {
+            calls,
+            tallies,
+            writes,
+        }
+    }
+
+    /// Why the load supports no claim. Failures that begin only after a fault are its effect.
+    pub(super) fn lack(&self) -> Option<String> {
+        let from_start = |before: Tally| before.all == 0 || before.mostly_failed();
+        self.failures(from_start).or_else(|| {
+            (self.writes < FEWEST_WRITES).then(|| {
+                format!(
+                    "a pass needs {FEWEST_WRITES} acknowledged writes, and the load had {}; raise \
+                     load.time or load.rate",
+                    self.writes
+                )
+            })
+        })
+    }
+
+    /// That most operations failed outside faults, if they did.
+    pub(super) fn note(&self) -> Option<String> {
+        self.failures(|_| true).map(|note| self.with_error(&note))
+    }
+
+    /// A sentence with the most frequent error of the run.
+    pub(super) fn with_error(&self, sentence: &str) -> String {
+        match most_frequent(self.calls.errors().map(|(_, error)| error)) {
+            Some(error) => format!("{sentence}; the most frequent error: {error}"),
+            None => sentence.to_owned(),
+        }
+    }
+
+    fn failures(&self, counts: impl Fn(Tally) -> bool) -> Option<String> {
+        let named = self.calls.fs.list().iter().zip(&self.tallies);
+        // A rare operation that fails a few times shows nothing.
+        let failing = named.filter(|(_, (before, outside))| {
+            outside.all >= FEWEST_WRITES && outside.mostly_failed() && counts(*before)
+        });
+        let (f, (_, Tally { all, failed })) =
+            failing.max_by_key(|(_, (_, outside))| outside.failed)?;
+        Some(format!(
+            "{failed} of {all} {f} operations failed while no fault was in force"
+        ))
+    }
+}
+
+/// The times during which some fault was in force, in order.
+fn broken(events: &[Event<'_>]) -> Vec<(Nanos, Nanos)> {
+    let (mut times, mut open) = (Vec::new(), BTreeSet::new());
+    for event in events.iter().filter(|event| !event.failed) {
+        match Meaning::of(event.f.as_str()) {
+            Meaning::Injects(fault) => {
+                if open.is_empty() {
+                    times.push((event.began, Nanos::MAX));
+                }
+                open.insert(fault.kind);
+            }
+            Meaning::Undoes(fault) => {
+                if open.remove(&fault.kind)
+                    && open.is_empty()
+                    && let Some((_, to)) = times.last_mut()
+                {
+                    *to = event.ended;
+                }
+            }
+            Meaning::Harmless | Meaning::Unknown => {}
+        }
+    }
+    times
+}

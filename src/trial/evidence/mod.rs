@@ -1,0 +1,350 @@
+//! The evidence without which no claim of a run is held.
+//!
+//! A checker that finds no violation has only shown that the history has none. [`Evidence`] says
+//! whether the run could have shown one. All of it comes from the history and the trial, so a
+//! stored run gets the same verdict again.
+
+mod course;
+pub(crate) mod load;
+pub(crate) mod replicas;
+
+use checkers::calls::Calls;
+use checkers::compose::side_by_side;
+use checkers::faults::events_of;
+use checkers::{Budget, Report, Verdict};
+use serde::{Deserialize, Serialize};
+
+use self::course::Run;
+use self::replicas::Replicas;
+use crate::nemesis::witness::{Seen, Service};
+use crate::settings;
+use crate::systems::reference::{CLIENT_PORT, ClusterKind};
+use crate::trial::claim::{Claim, Expected};
+use crate::trial::{Plan, SystemName};
+
+/// The phase with which a run ends that nothing cut short.
+pub(crate) const DONE: &str = "done";
+/// The phase with which a run ends that its user interrupted.
+pub(crate) const INTERRUPTED: &str = "interrupted";
+/// What proves a fault in memory, where nothing else can have happened.
+pub(crate) const SIMULATED: &str = "simulated";
+/// The event of the history that has what a run [`Observed`].
+pub(crate) const EVIDENCE: &str = "evidence";
+
+const MAY_DIFFER: &str = "may-differ";
+const MAY_RESTART: &str = "may-restart";
+/// Options that every system has. Each waives a part of the evidence.
+pub(super) const WAIVERS: [&str; 2] = [MAY_DIFFER, MAY_RESTART];
+
+/// What a run observed besides the operations of its clients.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Observed {
+    pub seen: Seen,
+    pub settling: Option<Settling>,
+    pub writes: Option<Writes>,
+}
+
+/// The state of the cluster at the last round of final reads.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub(crate) struct Settling {
+    /// The nodes that said that they lead.
+    pub leaders: Vec<String>,
+    /// The nodes that were asked for their role and did not say it.
+    pub silent: Vec<String>,
+    /// Whether roles and final reads had stopped changing.
+    pub stable: bool,
+}
+
+/// The writes that were tried after healing.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub(crate) struct Writes {
+    pub attempts: usize,
+    pub succeeded: bool,
+    /// From healing to the last of them.
+    pub after_ms: u64,
+    /// Their most frequent error.
+    pub error: Option<String>,
+    /// Why they may have gone to the wrong node.
+    pub misdirected: Option<String>,
+}
+
+impl Observed {
+    /// None in histories of other tools and of releases that observed nothing.
+    fn of(calls: &Calls) -> Option<Self> {
+        let event = calls.nemesis().iter().rfind(|op| op.f == EVIDENCE)?;
+        let data = serde_json::to_value(&event.value).unwrap_or_default();
+        Some(settings::of_data(data).unwrap_or_default())
+    }
+}
+
+impl Settling {
+    /// Whether it is certain that at most one node leads.
+    pub(crate) fn leadership(&self) -> Result<(), String> {
+        match (&self.leaders[..], &self.silent[..]) {
+            ([] | [_], []) => Ok(()),
+            (leaders, []) => Err(format!("{} each say that they lead", leaders.join(" and "))),
+            (_, silent) => Err(format!("the role of {} is unknown", silent.join(" and "))),
+        }
+    }
+}
+
+/// Why the result of a run is not to be trusted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Doubt {
+    /// The harness, a host or a fault failed.
+    NotValid(String),
+    /// What was recorded can refute a claim, but it cannot support one.
+    Partial(String),
+    /// The same, because the run was ended early.
+    CutShort(String),
+}
+
+/// Where a history comes from, which decides what evidence it must have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// A run that has just ended.
+    Run,
+    /// A stored run. One of an earlier release is checked by the evidence that it could record.
+    Stored,
+    /// A history without its trial.
+    File,
+}
+
+/// A value for each kind of evidence. Only [`Evidence::of`] makes one.
+#[derive(Clone, Debug)]
+pub(crate) struct Evidence {
+    ended: Result<(), Doubt>,
+    faults_felt: Result<(), Doubt>,
+    load_tested: Result<(), Doubt>,
+    settled: Result<(), Doubt>,
+    survival_checked: Result<(), Doubt>,
+    /// The replicas that differ in the end, in words.
+    pub differ: Option<String>,
+    /// Whether they may.
+    pub may_differ: bool,
+    /// Whether it is a run that had no fault.
+    pub is_without_faults: bool,
+    /// What a reader should know, although it changes no verdict.
+    pub notes: Vec<String>,
+}
+
+fn unless(doubt: fn(String) -> Doubt, why: Option<String>) -> Result<(), Doubt> {
+    why.map_or(Ok(()), |why| Err(doubt(why)))
+}
+
+impl Evidence {
+    /// `trouble` is an error of the run that its history may lack. `unequal` names the nodes whose own
+    /// states differed in the end.
+    pub(crate) fn of(
+        plan: &Plan,
+        calls: &Calls,
+        source: Source,
+        trouble: Option<String>,
+        unequal: Option<String>,
+    ) -> Self {
+        let replicas = Replicas::of(calls);
+        let differ = replicas
+            .difference()
+            .filter(|_| !plan.is_sharded())
+            .or(unequal);
+        let may_differ = plan.may_differ();
+        let forbidden = differ.as_ref().filter(|_| !may_differ);
+        if source == Source::File && !calls.has_phases() {
+            // Nothing is known of the run behind another tool's history.
+            let differ = forbidden.map(|differ| format!("the final reads disagree: {differ}"));
+            return Self {
+                ended: Ok(()),
+                faults_felt: Ok(()),
+                load_tested: Ok(()),
+                settled: unless(Doubt::Partial, differ),
+                survival_checked: Ok(()),
+                differ: None,
+                may_differ,
+                is_without_faults: false,
+                notes: Vec::new(),
+            };
+        }
+        let events = events_of(calls.nemesis());
+        let run = Run::new(plan, calls, &events);
+        let observed = Observed::of(calls).or((source == Source::Run).then(Observed::default));
+        let observed = observed.as_ref();
+        let load = load::Outcomes::of(calls, &events, run.load_times());
+        let error = calls.nemesis().iter().find_map(|op| op.error.clone());
+        // A history without a trial expects no faults, so it is never invalid.
+        let invalid = match source {
+            Source::File => Doubt::Partial,
+            Source::Run | Source::Stored => Doubt::NotValid,
+        };
+        let unfelt = || run.unfelt_partition(&observed?.seen.dropped_packets);
+        let unsettled = replicas
+            .unread()
+            .or_else(|| unsettled(observed?, calls, differ.is_some()));
+        let unsettled = unsettled.map(|why| {
+            format!("the cluster did not settle: {why}; raise load.recovery if it needs more time")
+        });
+        let forbidden = forbidden.map(|_| {
+            format!(
+                "the replicas did not become equal; raise load.recovery, or set \
+                 options.{MAY_DIFFER} = true if they need not"
+            )
+        });
+        let untested = run.unanswered().or_else(|| load.lack());
+        let by_port = observed.map(|observed| observed.seen.by_port.join(", "));
+        let by_port = by_port.filter(|nodes| !nodes.is_empty()).map(|nodes| {
+            format!(
+                "only the port of {nodes} was observed, so a crash with a restart would not show"
+            )
+        });
+        Self {
+            ended: unless(invalid, trouble.or(error)).and(unless(Doubt::CutShort, run.cut_short())),
+            faults_felt: unless(invalid, run.fault_without_effect().or_else(unfelt))
+                .and(unless(Doubt::Partial, run.short_fault())),
+            notes: load
+                .note()
+                .filter(|_| untested.is_none())
+                .into_iter()
+                .chain(by_port)
+                .collect(),
+            load_tested: unless(Doubt::Partial, untested.map(|why| load.with_error(&why))),
+            settled: unless(Doubt::Partial, unsettled.or(forbidden)),
+            survival_checked: unless(
+                Doubt::Partial,
+                observed.and_then(|_| unchecked_survival(calls)),
+            ),
+            differ,
+            may_differ,
+            is_without_faults: source != Source::File && plan.faults.is_empty(),
+        }
+    }
+
+    /// Whether claims without a violation are held: only if there is evidence of every kind.
+    pub(crate) fn holds(&self) -> Result<(), Doubt> {
+        let kinds = [
+            &self.ended,
+            &self.faults_felt,
+            &self.load_tested,
+            &self.settled,
+            &self.survival_checked,
+        ];
+        kinds.into_iter().try_for_each(Clone::clone)
+    }
+}
+
+fn unsettled(observed: &Observed, calls: &Calls, differ: bool) -> Option<String> {
+    let Some(settling) = &observed.settling else {
+        return Some("the run did not wait for that".to_owned());
+    };
+    if let Err(why) = settling.leadership() {
+        return Some(why);
+    }
+    if !settling.stable {
+        return Some("its final reads kept changing".to_owned());
+    }
+    // Even where replicas may differ, the next resynchronization drops what the leader lacks.
+    let leader = settling.leaders.first().filter(|_| differ)?;
+    let ledger = checkers::loss::ledger(calls);
+    let present = ledger
+        .rows()
+        .filter(|row| row.fate.is_acknowledged() && !row.fate.is_anomaly());
+    let lacked = present
+        .filter(|row| row.lacking().contains(&leader.as_str()))
+        .count();
+    (lacked > 0).then(|| {
+        format!("the leader {leader} lacks {lacked} acknowledged writes that other nodes hold")
+    })
+}
+
+/// Why `no-crash` or `recovers` has no verdict.
+fn unchecked_survival(calls: &Calls) -> Option<String> {
+    let mut claims = Claim::OF_EVERY_RUN.into_iter();
+    claims.find_map(|claim| claim.judge().judge(calls, &Budget::unlimited()).why)
+}
+
+impl Plan {
+    /// Checks the history of a run for the claims of its workload, those that it expects, and those
+    /// of every run.
+    pub(crate) fn check(&self, calls: &Calls, budget: &Budget) -> Vec<Report> {
+        let mut reports = self.workload().checker.judge(calls, budget).flatten();
+        let is_checked = |reports: &[Report], claim: Claim| {
+            reports
+                .iter()
+                .any(|report| report.checker == claim.reported_as())
+        };
+        let mut expected: Vec<Claim> = self.expect.keys().copied().collect();
+        expected.retain(|claim| !is_checked(&reports, *claim));
+        let others = side_by_side(&Claim::judges(&expected), calls, budget);
+        reports.extend(others.into_iter().flat_map(Report::flatten));
+        let Some(observed) = Observed::of(calls) else {
+            return reports;
+        };
+        for claim in Claim::OF_EVERY_RUN {
+            if !is_checked(&reports, claim) {
+                reports.push(claim.judge().judge(calls, budget));
+            }
+        }
+        // Where no operator steps in, replicas that stay apart are the system's fault.
+        let heals_itself = self.system == SystemName::Own && self.own.steps.promote.is_none();
+        let is_at_rest = observed
+            .settling
+            .is_some_and(|end| end.stable && end.leadership().is_ok());
+        if heals_itself
+            && is_at_rest
+            && !self.may_differ()
+            && !is_checked(&reports, Claim::CONVERGENCE)
+        {
+            let report = Claim::CONVERGENCE.judge().judge(calls, budget);
+            reports.extend((report.verdict != Verdict::Undecided).then_some(report));
+        }
+        reports
+    }
+
+    /// Whether the trial or the system file says that replicas may differ in the end.
+    pub(crate) fn may_differ(&self) -> bool {
+        let convergence = self.expect.get(&Claim::CONVERGENCE);
+        self.waives(MAY_DIFFER) || convergence.is_some_and(|expected| *expected != Expected::Held)
+    }
+
+    /// Whether each node holds only a part of the keys.
+    fn is_sharded(&self) -> bool {
+        let kind = self
+            .replication()
+            .map(|mode| ClusterKind::of(&mode, self.node_count()));
+        kind == Some(ClusterKind::Sharded)
+    }
+
+    /// How the system is observed from outside.
+    pub(crate) fn service(&self) -> Service {
+        let is_own = self.system == SystemName::Own;
+        Service {
+            port: if is_own { self.own.port } else { CLIENT_PORT },
+            log: self.own.logs.first().cloned(),
+            may_restart: self.waives(MAY_RESTART),
+            is_promoted_by_steps: is_own
+                && self
+                    .faults
+                    .iter()
+                    .any(|fault| fault.promote_after.is_some()),
+        }
+    }
+
+    fn waiver(&self, name: &str) -> Option<String> {
+        let of_trial = self.options.get(name).map(ToString::to_string);
+        of_trial.or_else(|| self.own.chosen().remove(name))
+    }
+
+    fn waives(&self, name: &str) -> bool {
+        self.waiver(name).is_some_and(|value| value == "true")
+    }
+
+    pub(super) fn validate_waivers(&self) -> Result<(), String> {
+        WAIVERS
+            .into_iter()
+            .try_for_each(|name| match self.waiver(name).as_deref() {
+                None | Some("true" | "false") => Ok(()),
+                Some(other) => Err(format!("options.{name} is {other:?}; write true or false")),
+            })
+    }
+}

@@ -1,0 +1,112 @@
+//! What each node returned to its final reads, and whether the nodes agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use checkers::calls::Calls;
+use checkers::history::{F, Kind, Op, Value};
+
+/// The last response of each node to the final read of each object.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Replicas(BTreeMap<(F, Option<Value>), Responses>);
+
+/// By node: the value, or the error if no attempt succeeded.
+type Responses = BTreeMap<Arc<str>, Result<Value, String>>;
+
+impl Replicas {
+    pub(super) fn of(calls: &Calls) -> Self {
+        let is_phase = |op: &&Op| op.f == "phase" && op.value.as_str() == Some("final");
+        let begun = calls
+            .nemesis()
+            .iter()
+            .find(is_phase)
+            .map_or(usize::MAX, |phase| phase.index);
+        let finals =
+            ["final-read", "final-read-set", "final-read-counter"].map(|f| calls.function(f));
+        let poll = calls.function("poll");
+        let mut replicas = Self::default();
+        for (call, f) in (0..).zip(&calls.f) {
+            if finals.contains(&Some(*f)) || Some(*f) == poll && calls.index(call) > begun {
+                calls.ops(call).1.iter().for_each(|end| replicas.take(end));
+            }
+        }
+        replicas
+    }
+
+    /// Takes the next event of a final read.
+    pub(crate) fn take(&mut self, op: &Op) {
+        // States after different positions of a log need not be equal.
+        let is_comparable = op.kind != Kind::Invoke && op.value.get("version").is_none();
+        let Some(node) = op.node.clone().filter(|_| is_comparable) else {
+            return;
+        };
+        let responses = self.0.entry((op.f.clone(), op.key.clone())).or_default();
+        if op.kind == Kind::Ok {
+            let mut value = op.value.clone();
+            if let Value::List(elements) = &mut value {
+                elements.sort_unstable();
+            }
+            responses.insert(node, Ok(value));
+        } else {
+            responses
+                .entry(node)
+                .or_insert_with(|| Err(op.error.clone().unwrap_or_default()));
+        }
+    }
+
+    /// Which nodes could not be read, and why.
+    pub(crate) fn unread(&self) -> Option<String> {
+        let responses = self.0.values().flatten();
+        let mut failed =
+            responses.filter_map(|(node, response)| Some((&**node, response.as_ref().err()?)));
+        let nodes: BTreeSet<&str> = failed.clone().map(|(node, _)| node).collect();
+        let (_, error) = failed.next()?;
+        Some(format!(
+            "final reads failed on {} ({error})",
+            Vec::from_iter(nodes).join(", ")
+        ))
+    }
+
+    /// Which nodes differ, if any do: `n1 differs from n2, n3`.
+    pub(crate) fn difference(&self) -> Option<String> {
+        let differs = |responses: &&Responses| {
+            let mut values = responses.values().flatten();
+            values
+                .next()
+                .is_some_and(|first| values.any(|value| value != first))
+        };
+        let mut held: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
+        for (node, response) in self.0.values().filter(differs).flatten() {
+            if let Ok(value) = response {
+                held.entry(node).or_default().push(value);
+            }
+        }
+        difference(held)
+    }
+}
+
+/// Names the groups of nodes that hold the same, the smallest first; none if there is one group.
+pub(crate) fn difference<'n, T: PartialEq>(
+    held: impl IntoIterator<Item = (&'n str, T)>,
+) -> Option<String> {
+    let mut groups: Vec<(T, Vec<&str>)> = Vec::new();
+    for (node, state) in held {
+        match groups.iter_mut().find(|(other, _)| *other == state) {
+            Some((_, nodes)) => nodes.push(node),
+            None => groups.push((state, vec![node])),
+        }
+    }
+    groups.sort_by_key(|(_, nodes)| nodes.len());
+    let ((_, first), others) = groups.split_first().filter(|_| groups.len() > 1)?;
+    let others: Vec<String> = others.iter().map(|(_, nodes)| nodes.join(", ")).collect();
+    let verb = if first.len() == 1 {
+        "differs"
+    } else {
+        "differ"
+    };
+    Some(format!(
+        "{} {verb} from {}",
+        first.join(", "),
+        others.join(" and from ")
+    ))
+}

@@ -1,0 +1,59 @@
+//! `--expect`: a claim that must hold, or an anomaly that must be found.
+
+use std::fmt::{self, Display, Formatter};
+use std::str::FromStr;
+
+use checkers::{About, CHECKERS};
+
+use crate::suggest;
+use crate::trial::claim::Claim;
+
+/// An expectation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    /// This claim must hold.
+    Held(String),
+    /// Some finding must be of this anomaly.
+    Found(String),
+}
+
+impl FromStr for Wanted {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        if let Ok(claim) = name.parse::<Claim>() {
+            return Ok(Self::Held(claim.to_string()));
+        }
+        let anomalies = CHECKERS
+            .iter()
+            .flat_map(|checker| checker.names.iter().copied());
+        if anomalies.clone().any(|anomaly| anomaly == name) {
+            return Ok(Self::Found(name.to_owned()));
+        }
+        let claims = Claim::all().map(Claim::as_str);
+        let names: Vec<&str> = claims.chain(anomalies).collect();
+        Err(suggest::unknown("claim or anomaly", name, names))
+    }
+}
+
+impl Display for Wanted {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let (Self::Held(name) | Self::Found(name)) = self;
+        f.write_str(name)
+    }
+}
+
+impl Wanted {
+    /// The claims that decide it: itself, or all whose checkers can name the anomaly.
+    pub(crate) fn claims(&self) -> Vec<Claim> {
+        match self {
+            Self::Held(claim) => claim.parse().into_iter().collect(),
+            Self::Found(anomaly) => {
+                let can_name = |checker: &&About| checker.names.contains(&anomaly.as_str());
+                let checkers = CHECKERS.iter().filter(can_name);
+                let claims = checkers.filter_map(|checker| Claim::of_checker(checker.name));
+                claims.collect()
+            }
+        }
+    }
+}
