@@ -1,5 +1,5 @@
 # The two commands are `make demo` and `make test`; the rest is longer.
-.PHONY: demo test test-on-hosts test-the-rest findings setup bench soak fuzz clean
+.PHONY: demo test test-on-hosts test-the-rest findings setup bench soak soak-harness fuzz clean
 
 setup:
 	@scripts/setup
@@ -19,8 +19,8 @@ test:
 	$(MAKE) --jobs=2 --output-sync=target test-on-hosts test-the-rest
 
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
-ON_HOSTS = databases end_to_end lab operators own_system page remote slurm
-TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard */tests/*/main.rs))))
+ON_HOSTS = databases end_to_end lab operators oracle own_system page remote sentinel slurm
+TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 test-on-hosts:
 	cargo test --workspace $(ON_HOSTS:%=--test %)
 test-the-rest:
@@ -65,7 +65,7 @@ bench: setup
 # demo's claims about seeds: asynchronous replication must lose, synchronous must not. Raft must
 # survive faults of seven kinds that overlap.
 SEEDS ?= 10000000
-soak: setup
+soak: setup soak-harness
 	SCHISM_SOAK_SEEDS=$(SEEDS) cargo test --release -p checkers
 	cargo build --release --workspace
 	target/release/schism demo --only async-leader-killed --seeds 1..20
@@ -75,6 +75,12 @@ soak: setup
 	target/release/schism run trials/every-fault.toml --seeds 1..20
 	target/release/schism run trials/every-disk-fault.toml --seeds 1..20
 	target/release/schism lab exec --nodes 3 -- scripts/kill-at-random target/release/schism 20
+
+# Whole runs against a store that keeps a ledger of the truth, and against Redis with Sentinel.
+soak-harness:
+	@scripts/setup tests
+	SCHISM_ORACLE_SEEDS=1..200 cargo test --workspace --test oracle -- --nocapture ledger
+	set -e; for seed in $$(seq 10); do SCHISM_SEED=$$seed cargo test --workspace --test sentinel; done
 
 # Every reader, and the way from bytes to a verdict, against nonsense; needs a nightly compiler.
 FUZZ_SECONDS ?= 600

@@ -1,0 +1,86 @@
+//! The main job on a real cluster: Redis with Sentinel, attached through sshd and sudo, with its leader
+//! partitioned. `SCHISM_SEED` chooses the seed.
+//!
+//! This test has no harness: it must enter the lab before it starts a thread.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests may panic as tests may"
+)]
+
+#[path = "../harness/mod.rs"]
+mod harness;
+#[path = "../surroundings/mod.rs"]
+mod surroundings;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::{Command, ExitCode};
+
+use harness::{Harness, say};
+use schism::commands::image::ImagesArgs;
+use schism::hosts::lab::{Lab, LabSpec};
+use schism::trial::Plan;
+use serde_json::Value;
+
+const NAME: &str = "schism_counts_the_lost_writes_that_redis_cli_counts";
+const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/sentinel/drill.sh");
+
+fn main() -> ExitCode {
+    let Some(mut harness) = Harness::new([NAME]).filter(|harness| harness.wants(NAME)) else {
+        return ExitCode::SUCCESS;
+    };
+    let images = std::env::var_os("SCHISM_IMAGES").map(Into::into);
+    let images = ImagesArgs { images }.images().unwrap();
+    let redis = images.provide(&Plan::of_named("redis").unwrap().image(), &mut say);
+    let spec = LabSpec {
+        nodes: 3,
+        layers: vec![redis.unwrap()],
+        ..LabSpec::default()
+    };
+    match surroundings::enter(&spec) {
+        Ok(lab) => harness.run(NAME, || count(&lab)),
+        Err(code) => return code,
+    }
+    harness.end()
+}
+
+fn count(lab: &Lab) {
+    let place = tempfile::tempdir().unwrap();
+    let output = Command::new("sh")
+        .args([DRILL, env!("CARGO_BIN_EXE_schism")])
+        .env("SCHISM_LAB_INVENTORY", lab.inventory_file())
+        .current_dir(&place)
+        .output()
+        .unwrap();
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{said}");
+
+    let left = fs::read_to_string(place.path().join("left")).unwrap();
+    let left: BTreeSet<&str> = left.lines().collect();
+    let history = fs::File::open(
+        place
+            .path()
+            .join("runs/latest")
+            .join(schism::store::HISTORY),
+    );
+    let history = String::from_utf8(zstd::decode_all(history.unwrap()).unwrap()).unwrap();
+    let events = history
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let acknowledged = events.filter(|event| event["f"] == "add" && event["type"] == "ok");
+    let acknowledged =
+        acknowledged.map(|add| format!("{} {}", add["key"].as_str().unwrap(), add["value"]));
+    let lost = acknowledged
+        .filter(|add| !left.contains(add.as_str()))
+        .count();
+
+    let words = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(
+        words.contains(&format!(" {lost} acknowledged writes were lost")),
+        "{lost}: {said}"
+    );
+    say(&format!(
+        "schism and redis-cli both count {lost} lost writes"
+    ));
+}
