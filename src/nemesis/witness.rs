@@ -18,6 +18,8 @@ use crate::hosts::remote::{Command, ask_all, quote};
 
 /// The shortest and the longest wait for a node to react on its port.
 const SILENCE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
+/// How long a signal may take to have its effect.
+const SIGNAL_LIMIT: Duration = Duration::from_secs(3);
 /// How many lines of its log a crash is shown with.
 const LOG_LINES: usize = 6;
 
@@ -287,19 +289,26 @@ impl Witness {
             Some(Port::Reacts(after)) => (after * 4).clamp(SILENCE.0, SILENCE.1),
             _ => SILENCE.0,
         };
-        let (knocked, alive) = tokio::join!(self.knock(node, wait), self.alive(node));
-        let answers = matches!(knocked, Port::Reacts(_)) || is_killed && knocked == Port::Silent;
-        if answers
-            || alive?
-                .iter()
-                .any(|process| is_killed || !process.is_stopped)
-        {
-            return Err(format!(
-                "{name} still answers on port {port}; name the process that listens there under \
-                 [process]"
-            ));
+        let begun = Instant::now();
+        loop {
+            let (knocked, alive) = tokio::join!(self.knock(node, wait), self.alive(node));
+            let answers =
+                matches!(knocked, Port::Reacts(_)) || is_killed && knocked == Port::Silent;
+            if !answers
+                && alive?
+                    .iter()
+                    .all(|process| !is_killed && process.is_stopped)
+            {
+                return Ok(format!("port {port} does not answer"));
+            }
+            if begun.elapsed() > SIGNAL_LIMIT {
+                return Err(format!(
+                    "{name} still answers on port {port}; name the process that listens there \
+                     under [process]"
+                ));
+            }
+            tokio::time::sleep(SILENCE.0).await;
         }
-        Ok(format!("port {port} does not answer"))
     }
 
     /// Proves that a node keeps data on the disk that a fault is about to hit.
