@@ -5,6 +5,7 @@ pub(crate) mod digest;
 pub(crate) mod evidence;
 pub(crate) mod expect;
 pub mod family;
+mod older;
 pub(crate) mod system_file;
 
 use std::collections::BTreeMap;
@@ -256,11 +257,7 @@ pub enum PlanError {
 impl Plan {
     /// Reads a file with one trial, and the inventory that it names.
     pub(crate) fn load(path: &Path) -> Result<Self, PlanError> {
-        let text = read_text(path)?;
-        // A run that was recorded before some systems became files can still be judged.
-        let is_recorded = path.file_name().is_some_and(|name| name == store::PLAN);
-        let older = is_recorded.then(|| system_file::without_own_tables(&text));
-        Self::parse(&older.flatten().unwrap_or(text), path)
+        Self::parse(&read_text(path)?, path)
     }
 
     /// Reads a trial from text; `path` names the text in errors, and an inventory is relative to
@@ -270,7 +267,9 @@ impl Plan {
     ///
     /// As [`Plan::load`].
     pub fn parse(text: &str, path: &Path) -> Result<Self, PlanError> {
-        let taken = system_file::take(text).map_err(|reason| PlanError::Meaning {
+        let migrated = older::migrate(text);
+        let taken = migrated.and_then(|new| system_file::take(new.as_deref().unwrap_or(text)));
+        let taken = taken.map_err(|reason| PlanError::Meaning {
             path: path.to_owned(),
             reason,
         });

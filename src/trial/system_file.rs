@@ -46,20 +46,11 @@ pub(super) fn take(text: &str) -> Result<(String, Option<PathBuf>), String> {
     Ok((text, file))
 }
 
-/// The databases that come with schism and have a table of their own in a trial. In older versions some
-/// had one.
+/// The databases that come with schism and have a table of their own in a trial.
 fn own_tables(text: &str) -> Vec<&'static str> {
     let settings = toml::from_str::<toml::Table>(text).unwrap_or_default();
     let names = own::shipped().map(|(name, _)| name);
     names.filter(|name| settings.contains_key(*name)).collect()
-}
-
-/// A recorded trial without such tables; none if it has none. Judging needs no options.
-pub(super) fn without_own_tables(text: &str) -> Option<String> {
-    let tables = own_tables(text);
-    let mut settings: toml::Table = toml::from_str(text).ok()?;
-    settings.retain(|name, _| !tables.contains(&name));
-    (!tables.is_empty()).then(|| settings.to_string())
 }
 
 /// The same for settings that were read.

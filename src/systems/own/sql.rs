@@ -42,6 +42,9 @@ described! {
     Sql of String {
         /// Where and as whom to log in, as `psql` takes it.
         connect: String,
+        /// A statement that takes longer, such as `"200ms"`, is cancelled, and the client waits on.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cancel_after: Option<String>,
         /// Adds a row with `left` or with `right`, one of them null, if there is none of its key.
         #[serde(skip_serializing_if = "Option::is_none")]
         insert: Option<String>,
@@ -248,7 +251,16 @@ fn numbered(text: &str) -> Result<(String, Vec<Piece<'_>>), String> {
 }
 
 impl Sql {
+    fn cancel_after(&self) -> Result<Duration, String> {
+        let text = self.cancel_after.as_deref().unwrap_or("0s");
+        let time = humantime_serde::re::humantime::parse_duration(text);
+        time.map_err(|_| {
+            format!("client.sql.cancel-after is {text:?}; write a time such as \"200ms\"")
+        })
+    }
+
     pub(super) fn check(&self) -> Result<(), String> {
+        self.cancel_after()?;
         pieces(&self.connect).map_err(|reason| format!("client.sql.connect: {reason}"))?;
         let others = [
             ("final-read", self.final_read.as_ref()),
@@ -363,11 +375,23 @@ impl Sql {
                 (None, _) => unreachable!("only transactions have several statements"),
             }
         };
+        let (cancel_after, mut is_cancelled) = (self.cancel_after().unwrap_or_default(), false);
+        let performing = async {
+            let mut performing = std::pin::pin!(performing);
+            if !cancel_after.is_zero() {
+                if let Ok(answer) = tokio::time::timeout(cancel_after, &mut performing).await {
+                    return answer;
+                }
+                is_cancelled = open.client.cancel_token().cancel_query(NoTls).await.is_ok();
+            }
+            performing.await
+        };
         match tokio::time::timeout_at(deadline, performing).await {
             Err(_) if !is_sent.load(Ordering::Relaxed) => Answer::Fail("not committed".into()),
             Err(_) => Answer::none(NoAnswer::TimedOut),
             Ok(answer) => {
-                *link = Some(open);
+                // A cancel request that comes late would hit the next statement.
+                *link = (!is_cancelled).then_some(open);
                 answer
             }
         }
