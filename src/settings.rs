@@ -28,13 +28,26 @@ impl fmt::Display for Wrong {
 /// Where plain data does not fit, and why.
 type Misfit = serde_path_to_error::Error<serde_json::Error>;
 
+/// Every TOML file may have this key. Without it the version is 1.
+const VERSION: &str = "format-version";
+
 /// Reads a text.
 pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, Wrong> {
-    let data: Data = toml::from_str(text).map_err(|error| Wrong {
+    let mut data: Data = toml::from_str(text).map_err(|error| Wrong {
         line: line_of(text, error.span().map_or(0, |span| span.start)),
         name: None,
         reason: error.message().to_owned(),
     })?;
+    let version = data.as_object_mut().and_then(|table| table.remove(VERSION));
+    if let Some(version) = version.filter(|version| version != 1) {
+        return Err(Wrong {
+            line: line_of(text, text.find(VERSION).unwrap_or(0)),
+            name: None,
+            reason: format!(
+                "{VERSION} is {version}, and this schism reads version 1; upgrade schism"
+            ),
+        });
+    }
     of_data(data).map_err(|error| {
         let name = error.path().iter().next_back().and_then(|last| match last {
             Segment::Map { key } => Some(key.clone()),

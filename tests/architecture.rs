@@ -9,9 +9,9 @@ const CRATES: [&str; 4] = ["checkers", "workloads", "fixtures", "schism"];
 
 /// The folders and files below `src`, each of which imports only those before it, so that no
 /// circle of imports crosses a folder.
-const MODULES: [&str; 14] = [
+const MODULES: [&str; 15] = [
     "exit", "suggest", "settings", "store", "hosts", "systems", "nemesis", "trial", "report",
-    "run", "judge", "suites", "commands", "cli",
+    "run", "judge", "suites", "commands", "cli", "moved",
 ];
 
 fn root() -> &'static Path {

@@ -13,7 +13,7 @@ use super::{
     Console, Format, Found, Refused, campaign_end, find_recorded, json, json_line, verdict_in,
 };
 use crate::judge::{self, CheckRequest, CheckResult, Refusal};
-use crate::report::campaign::{missing_runs, summarise, worse};
+use crate::report::campaign::{WHOLE_RUNS, missing_runs, summarise, worse};
 use crate::report::html;
 use crate::report::recorded::Recorded;
 use crate::report::table::plain;
@@ -237,7 +237,10 @@ fn campaign(args: &CheckArgs, directory: &Path, runs: &[PathBuf], console: &Cons
                 let (own, unmet) = result.verdict.expecting(&args.expect);
                 warn_of(&unmet, run, console);
                 code = worse(code, own);
-                verdicts.push(result.verdict.row());
+                verdicts.push(match runs.len() > WHOLE_RUNS {
+                    true => result.verdict.row(),
+                    false => result.verdict,
+                });
             }
             Err(refusal) => {
                 missing.get_or_insert(refusal.sentence);

@@ -31,6 +31,9 @@ pub(crate) struct MergeArgs {
 
 /// Writes the verdict on all runs; returns it and the exit code.
 pub(crate) fn run(args: &MergeArgs, console: &Console) -> Result<(String, u8), Refused> {
+    for from in &args.from {
+        campaign::refuse_newer(from).map_err(Refused::not_valid)?;
+    }
     if let [from] = args.from.as_slice() {
         if let Some(merged) = sim::merge(from, console)? {
             return Ok(merged);

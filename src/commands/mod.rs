@@ -181,6 +181,9 @@ pub(crate) fn run_directory(named: &Path, runs: &Path) -> Result<PathBuf, Refuse
     let found = [named.to_owned(), below]
         .into_iter()
         .find(|path| path.is_dir());
+    if let Some(directory) = &found {
+        campaign::refuse_newer(directory).map_err(Refused::not_valid)?;
+    }
     found.ok_or_else(|| {
         let (named, runs) = (named.display(), runs.display());
         Refused::usage(format!(

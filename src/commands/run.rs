@@ -617,7 +617,7 @@ fn print_verdict(
     let (width, charset, directory) = (console.width, console.charset, campaign.directory);
     match (format, &mut verdict.runs[..]) {
         (Format::Json, [run]) if campaign.is_single => console.print(&json(run)),
-        (Format::Json, _) => console.print(&json(&verdict)),
+        (Format::Json, _) => console.print(&json(&verdict.whole(directory))),
         (Format::Human, [run]) if campaign.is_single && !tally => {
             run.exit_code = code;
             let page = directory.join(REPORT);

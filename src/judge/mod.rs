@@ -125,6 +125,7 @@ impl CheckRequest {
     }
 
     fn judge_run(&self, what: &Path) -> Result<CheckResult, Refusal> {
+        campaign::refuse_newer(what).map_err(not_valid)?;
         let plan = what.join(store::PLAN);
         if !plan.is_file() {
             if let Some(history) = store::jepsen_history(what) {

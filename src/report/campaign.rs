@@ -1,6 +1,7 @@
 //! A campaign: which runs it consists of, in `campaign.toml`, and the verdict on all of them, in
 //! `verdict.json`. Both are in the directory above those of its runs.
 
+use std::borrow::Cow;
 use std::path::Path;
 
 use schemars::JsonSchema;
@@ -30,10 +31,13 @@ pub(crate) struct CampaignVerdict {
     /// Why runs are missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// The runs, in order, as far as tables need them. Each has a directory of its own beside this
-    /// file, with its whole verdict.
+    /// The runs, in order; of more than 1,000 only what tables need. Each has a directory of its
+    /// own beside this file, with its whole verdict.
     pub runs: Vec<RunVerdict>,
 }
+
+/// The verdict on a campaign of up to so many runs repeats their whole verdicts.
+pub(crate) const WHOLE_RUNS: usize = 1000;
 
 /// The list of the runs of a campaign.
 const RUNS: &str = "campaign.toml";
@@ -263,7 +267,33 @@ impl CampaignVerdict {
     /// Writes the verdict into the directory of the campaign, without spaces: it may have many runs.
     pub(crate) fn write_to(&self, directory: &Path) -> Result<(), StoreError> {
         let path = directory.join(VERDICT);
-        store::write_with(&path, |out| Ok(serde_json::to_writer(out, self)?))
+        let whole = self.whole(directory);
+        store::write_with(&path, |out| Ok(serde_json::to_writer(out, &whole)?))
+    }
+
+    /// With the whole verdicts from the directory of the campaign in place of their rows.
+    pub(crate) fn whole(&self, directory: &Path) -> Cow<'_, Self> {
+        if self.runs.len() > WHOLE_RUNS {
+            return Cow::Borrowed(self);
+        }
+        let whole = |row: &RunVerdict| {
+            trial::check_name(&row.name).ok()?;
+            let names = [directory_of(&row.name, row.seed), row.name.clone()];
+            names
+                .iter()
+                .find_map(|name| match read(&directory.join(name)) {
+                    Ok(AnyVerdict::Run(run)) if run.clone().row() == *row => Some(*run),
+                    Ok(_) | Err(_) => None,
+                })
+        };
+        let runs = self
+            .runs
+            .iter()
+            .map(|row| whole(row).unwrap_or_else(|| row.clone()));
+        Cow::Owned(Self {
+            runs: runs.collect(),
+            ..self.clone()
+        })
     }
 }
 
@@ -302,6 +332,24 @@ pub(crate) fn read(directory: &Path) -> Result<AnyVerdict, String> {
         return Ok(AnyVerdict::Campaign(campaign));
     }
     Ok(AnyVerdict::Run(Box::new(RunVerdict::read(&text)?)))
+}
+
+/// Refuses a run or campaign whose verdict has a newer format.
+pub(crate) fn refuse_newer(directory: &Path) -> Result<(), String> {
+    #[derive(Deserialize)]
+    struct Head {
+        schema: String,
+    }
+    let path = directory.join(VERDICT);
+    match serde_json::from_slice(&store::read_file(&path).unwrap_or_default()) {
+        Ok(Head { schema }) if schema.starts_with("schism.") && !schema.ends_with("/1") => {
+            Err(format!(
+                "{} has the format {schema}, and this schism reads version 1; upgrade schism",
+                path.display()
+            ))
+        }
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 /// Why runs of the campaign in a directory are missing, if some are.

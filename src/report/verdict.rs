@@ -250,8 +250,30 @@ pub struct Finding {
     pub argument: Vec<String>,
     /// The cycle, where operations depend on each other in one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schemars(with = "Vec<Value>")]
+    #[schemars(with = "Vec<EdgeSchema>")]
     pub cycle: Vec<Dependency>,
+}
+
+/// An edge of a cycle.
+#[deprecated(note = "use `checkers::Dependency`")]
+pub type Edge = Dependency;
+
+/// Why one operation must have come before another.
+#[derive(JsonSchema)]
+#[schemars(rename = "Edge")]
+#[expect(
+    dead_code,
+    reason = "only the schema of `Dependency`, whose crate has none"
+)]
+struct EdgeSchema {
+    /// The index of the earlier operation's invocation.
+    from: usize,
+    /// That of the later operation.
+    to: usize,
+    /// The kind of dependency, such as `wr`, `ww`, `rw` or `so`.
+    kind: String,
+    /// In a sentence.
+    why: String,
 }
 
 /// A fault or a remedy.

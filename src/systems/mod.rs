@@ -8,6 +8,12 @@ pub mod own;
 pub mod reference;
 pub mod routing;
 
+/// Moved to `hosts::daemon`.
+#[deprecated(note = "moved to `hosts::daemon`")]
+pub mod daemon {
+    pub use crate::hosts::daemon::*;
+}
+
 use std::path::Path;
 use std::sync::Arc;
 

@@ -1,0 +1,200 @@
+//! What releases stored and accepted still works. Each directory here has the files of a release,
+//! its commands with their exit codes, and its flags.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests may panic as tests may"
+)]
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+fn directories(place: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(place)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    entries.filter(|path| path.is_dir()).collect()
+}
+
+fn releases() -> Vec<PathBuf> {
+    let releases = directories(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases"));
+    assert!(releases.len() >= 2);
+    releases
+}
+
+fn copy(release: &Path) -> TempDir {
+    let place = tempfile::tempdir().unwrap();
+    let copied = Command::new("cp")
+        .arg("-r")
+        .arg(release.join("."))
+        .arg(place.path())
+        .status();
+    assert!(copied.unwrap().success());
+    place
+}
+
+fn schism(place: &Path, arguments: &str) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_schism"));
+    command
+        .args(arguments.split_whitespace())
+        .current_dir(place);
+    command
+        .env_clear()
+        .env("PATH", "/usr/bin:/bin")
+        .output()
+        .unwrap()
+}
+
+fn lines(file: &Path) -> Vec<String> {
+    let text = fs::read_to_string(file).unwrap();
+    text.lines()
+        .filter(|line| !line.starts_with('#'))
+        .map(str::to_owned)
+        .collect()
+}
+
+#[test]
+fn commands_keep_their_exit_codes() {
+    for release in releases() {
+        for line in lines(&release.join("commands.tsv")) {
+            let (arguments, code) = line.split_once('\t').unwrap();
+            let output = schism(copy(&release).path(), arguments);
+            assert_eq!(
+                output.status.code(),
+                code.parse().ok(),
+                "{release:?}: {line}: {output:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn commands_keep_their_flags() {
+    for release in releases() {
+        for line in lines(&release.join("flags.txt")) {
+            let (command, flag) = line.split_once("--").unwrap_or((&line, "help"));
+            let help =
+                String::from_utf8(schism(&release, &format!("{command} --help")).stdout).unwrap();
+            let mut words = help.split(|c: char| !c.is_alphanumeric() && c != '-');
+            assert!(
+                words.any(|word| word.strip_prefix("--") == Some(flag)),
+                "{release:?}: {line}"
+            );
+        }
+    }
+}
+
+fn fields(value: &Value, path: &str) -> BTreeSet<String> {
+    let below: Vec<(String, &Value)> = match value {
+        Value::Object(all) => all
+            .iter()
+            .map(|(name, value)| (format!("{path}.{name}"), value))
+            .collect(),
+        Value::Array(all) => all
+            .iter()
+            .map(|value| (format!("{path}[]"), value))
+            .collect(),
+        _ => Vec::new(),
+    };
+    let below = below.iter().flat_map(|(path, value)| fields(value, path));
+    below.chain([path.to_owned()]).collect()
+}
+
+#[test]
+fn verdicts_keep_their_fields() {
+    for release in releases() {
+        let mut runs = directories(&release.join("runs"));
+        runs.extend(["kept-raft/raft", "kept-bank/bank"].map(|run| release.join(run)));
+        for run in runs {
+            let stored = serde_json::from_slice(&fs::read(run.join("verdict.json")).unwrap());
+            let new = serde_json::from_slice(&schism(&run, "check . --format json").stdout);
+            let lost = &fields(&stored.unwrap(), "") - &fields(&new.unwrap(), "");
+            assert!(lost.is_empty(), "{run:?}: {lost:#?}");
+        }
+        let place = copy(&release);
+        schism(
+            place.path(),
+            "sim kept-raft/raft/plan.toml --seeds 1..1 --keep new",
+        );
+        let read = |file| {
+            fields(
+                &serde_json::from_slice(&fs::read(place.path().join(file)).unwrap()).unwrap(),
+                "",
+            )
+        };
+        let campaign = read("new/verdict.json");
+        let mut lost = read("kept-raft/raft/verdict.json");
+        lost.retain(|field| {
+            field.starts_with(".faults") && !campaign.contains(&format!(".runs[]{field}"))
+        });
+        assert!(lost.is_empty(), "{release:?}: {lost:#?}");
+    }
+}
+
+#[test]
+fn a_newer_format_is_refused() {
+    for (file, old, new, command) in [
+        (
+            "runs/held/verdict.json",
+            "verdict/1",
+            "verdict/2",
+            "check runs/held",
+        ),
+        (
+            "runs/held/verdict.json",
+            "verdict/1",
+            "verdict/2",
+            "ci runs/held",
+        ),
+        (
+            "runs/campaign/verdict.json",
+            "campaign/1",
+            "campaign/2",
+            "merge runs/campaign",
+        ),
+        (
+            "histories/held.bin",
+            "schism1",
+            "schism2",
+            "check histories/held.bin",
+        ),
+        (
+            "runs/held/plan.toml",
+            "name",
+            "format-version = 2\nname",
+            "plan runs/held/plan.toml",
+        ),
+        (
+            "known.toml",
+            "[[",
+            "format-version = 2\n[[",
+            "ci runs/held --known known.toml",
+        ),
+    ] {
+        let place = copy(&releases()[0]);
+        let mut bytes = fs::read(place.path().join(file)).unwrap();
+        let at = bytes
+            .windows(old.len())
+            .position(|part| part == old.as_bytes())
+            .unwrap();
+        bytes.splice(at..at + old.len(), new.bytes());
+        fs::write(place.path().join(file), bytes).unwrap();
+        let output = schism(place.path(), command);
+        let is_told = String::from_utf8_lossy(&output.stderr).contains("upgrade schism");
+        assert!(is_told && !output.status.success(), "{command}: {output:?}");
+    }
+}
+
+#[test]
+#[expect(deprecated, reason = "these are the released paths")]
+fn moved_modules_keep_their_paths() {
+    let plan =
+        schism::plan::Plan::parse("name = 'a'\nload.time = '100ms'", Path::new("a")).unwrap();
+    let verdict = schism::simulate::judge(&plan, schism::simulate::simulate(&plan));
+    assert!(verdict.claim(schism::claim::Claim::LINEARIZABLE).is_some());
+}
