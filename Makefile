@@ -1,5 +1,8 @@
 # The two commands are `make demo` and `make test`; the rest is longer.
-.PHONY: demo test test-on-hosts test-the-rest findings setup bench soak soak-harness fuzz clean
+.PHONY: demo test test-on-hosts test-the-rest findings setup bench soak soak-harness fuzz dist cross compat lint clean
+
+# Where the tools of `lint`, `cross` and `compat` are installed.
+export SCHISM_TOOLS ?= $(HOME)/.cache/schism-tools
 
 setup:
 	@scripts/setup
@@ -92,6 +95,19 @@ fuzz: setup
 		(cd checkers && cargo +nightly fuzz run $$target fuzz/target/corpus/$$target fuzz/corpus/$$target -- \
 			-max_total_time=$(FUZZ_SECONDS) -max_len=2048 -rss_limit_mb=2000 -timeout=20); \
 	done
+
+# A tar archive and a Debian package, in target/dist.
+dist:
+	@scripts/setup dist
+	scripts/dist
+
+# The public Rust items of the last release are still there.
+RELEASE = ee22587
+compat: setup
+	test -x $(SCHISM_TOOLS)/bin/cargo-semver-checks || \
+		cargo install --locked --root $(SCHISM_TOOLS) cargo-semver-checks@0.51.0
+	$(SCHISM_TOOLS)/bin/cargo-semver-checks semver-checks --baseline-rev $(RELEASE) --release-type minor \
+		--default-features -p schism -p checkers -p workloads -p fixtures
 
 clean:
 	cargo clean

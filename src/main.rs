@@ -1,5 +1,6 @@
 //! The command: parse, run, print, exit code.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// Has the allocator give back large pieces of memory when they are freed. Otherwise it keeps more
@@ -15,6 +16,11 @@ fn give_memory_back() {
 }
 
 fn main() -> ExitCode {
+    // A run uploads this program under that name.
+    let name = PathBuf::from(std::env::args_os().next().unwrap_or_default());
+    if name.ends_with("schism-node") {
+        return fixtures::program::main(std::env::args().skip(1));
+    }
     #[cfg(target_env = "gnu")]
     give_memory_back();
     // A panic is our own fault and says so with a code of its own; Rust's 101 must not leak.

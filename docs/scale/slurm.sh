@@ -3,7 +3,7 @@
 #SBATCH --requeue --open-mode=append --signal=B:TERM@60
 #
 # A campaign on Slurm:  slurm.sh DIRECTORY PARTS TRIAL.toml ... --seeds A..B
-# All nodes see the directory, and have schism and schism-node in the path.
+# All nodes see the directory, and have schism in the path.
 # The same line again runs what is missing, and only that.
 set -eu
 directory=$1 parts=$2

@@ -16,6 +16,7 @@ use super::matrix::{MatrixArgs, OnHosts};
 use super::ranges::{SeedRange, partition, seed_range};
 use super::selftest::{self, SelftestArgs};
 use super::{Console, Format, Refused, campaign_commands, campaign_end, json, matrix, merge};
+use crate::hosts::doctor;
 use crate::hosts::inventory::Host;
 use crate::hosts::lab::{self, Entered, LabError, LabSpec, UserNamespace};
 use crate::hosts::remote::quote;
@@ -52,7 +53,8 @@ pub(crate) struct Common {
     /// Where runs are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     runs: PathBuf,
-    /// The node program that is deployed; the one beside this program if left out.
+    /// The node program that is deployed; by default schism-node beside this program, or else this
+    /// program itself.
     #[arg(long, env = "SCHISM_NODE_BINARY")]
     node_binary: Option<PathBuf>,
     #[command(flatten)]
@@ -156,7 +158,9 @@ impl Common {
     }
 
     fn node_binary(&self) -> PathBuf {
-        self.node_binary.clone().unwrap_or_else(beside_this_program)
+        self.node_binary
+            .clone()
+            .unwrap_or_else(doctor::node_program)
     }
 
     /// The defaults, except for where runs are recorded and what is deployed.
@@ -526,11 +530,6 @@ async fn run_campaign(
     print_verdict(campaign, verdict, code, job.tally, common.format, console);
     unmet.iter().for_each(|sentence| console.warn(sentence));
     Ok(code)
-}
-
-fn beside_this_program() -> PathBuf {
-    let program = std::env::current_exe().unwrap_or_default();
-    program.with_file_name("schism-node")
 }
 
 /// Whether this process was started so that it survives the terminal, as by `nohup`.

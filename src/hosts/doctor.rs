@@ -217,7 +217,7 @@ const CHECKS: [Check; 12] = [
     ("perl", perl),
     ("cgroup", cgroup),
     ("resources", resources),
-    ("node-binary", node_binary),
+    ("node-binary", || Ok(node_program().display().to_string())),
 ];
 
 fn machine(only: Option<&str>) -> Vec<Finding> {
@@ -525,26 +525,11 @@ pub(crate) fn memory_available_kb() -> u64 {
         .unwrap_or(0)
 }
 
-/// What is deployed when no other system is named.
-const NODE_BINARY: &str = "schism-node";
-
-fn node_binary() -> Probe {
-    let beside = std::env::current_exe()
-        .ok()
-        .map(|path| path.with_file_name(NODE_BINARY));
-    match beside {
-        Some(path) if path.is_file() => Ok(path.display().to_string()),
-        beside => {
-            let place = beside.unwrap_or_default().display().to_string();
-            let costs = "the reference systems; others can be tested";
-            Err(missing(
-                Status::Warn,
-                format!("not at {place}"),
-                costs,
-                "cargo build --workspace",
-            ))
-        }
-    }
+/// The reference node that runs deploy by default: this program, unless the smaller one is beside it.
+pub(crate) fn node_program() -> PathBuf {
+    let program = std::env::current_exe().unwrap_or_default();
+    let beside = program.with_file_name("schism-node");
+    if beside.is_file() { beside } else { program }
 }
 
 /// What a host is like, as seen over SSH.

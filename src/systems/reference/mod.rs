@@ -277,11 +277,14 @@ impl Binary {
         };
         let bytes = std::fs::read(path).map_err(|error| {
             wrong(format!(
-                "{error}; build it with `cargo build -p fixtures`, or name it with --node-binary"
+                "{error}; name a build of schism with --node-binary"
             ))
         })?;
         if bytes.len() < 20 || !bytes.starts_with(b"\x7fELF") {
-            return Err(wrong("it is not a program for Linux".into()));
+            return Err(wrong(
+                "it is not a program for Linux; name a Linux build of schism with --node-binary"
+                    .into(),
+            ));
         }
         let machine = u16::from_le_bytes([bytes[18], bytes[19]]);
         let digest = Sha256::digest(&bytes);
