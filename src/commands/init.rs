@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 
 use super::{Console, Refused};
+use crate::suggest;
+use crate::systems::own::{shipped, shipped_files};
+use crate::trial::family;
 
 /// Flags of `schism init`.
 #[derive(Debug, Args)]
@@ -21,6 +24,9 @@ pub(crate) struct InitArgs {
     /// cluster that runs already is tested, and stays as it is.
     #[arg(long)]
     deploy: bool,
+    /// Write the files of a shipped database instead, such as postgresql, with one of its trials.
+    #[arg(long, value_name = "DATABASE", conflicts_with_all = ["client", "deploy"])]
+    from: Option<String>,
 }
 
 /// How clients ask.
@@ -87,12 +93,41 @@ impl ClientKind {
     }
 }
 
-/// Writes the files, and says what to do next.
-pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused> {
+/// The files of a shipped database, and the shortest of its findings as a trial of those files.
+fn of_database(name: &str) -> Result<Vec<(&'static str, String)>, Refused> {
+    let files = shipped_files(name).ok_or_else(|| {
+        let names: Vec<&str> = shipped().map(|(name, _)| name).collect();
+        Refused::usage(suggest::unknown("database", name, names))
+    })?;
+    let line = format!("\nsystem = {name:?}");
+    let findings = family::shipped()
+        .filter(|(_, path, text)| path.starts_with("trials/findings") && text.contains(&line));
+    let trial = findings
+        .map(|(.., text)| text)
+        .min_by_key(|text| (!text.contains("\"partition\""), text.len()));
+    let trial = trial
+        .unwrap_or(TRIAL)
+        .replace(&line, "\nsystem = \"system.toml\"");
+    let files = files.iter().map(|(file, text)| (*file, (*text).to_owned()));
+    Ok(files.chain([("trial.toml", trial)]).collect())
+}
+
+fn templates(args: &InitArgs) -> Vec<(&'static str, String)> {
     let system = if args.deploy { DEPLOYED } else { ATTACHED };
     let system = format!("{system}\n{}", args.client.section());
     let files = [("system.toml", system.as_str()), ("trial.toml", TRIAL)];
-    let files: Vec<_> = files.iter().chain(args.client.files()).copied().collect();
+    let files = files.iter().chain(args.client.files());
+    files
+        .map(|(file, text)| (*file, (*text).to_owned()))
+        .collect()
+}
+
+/// Writes the files, and says what to do next.
+pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused> {
+    let (files, next) = match &args.from {
+        Some(name) => (of_database(name)?, "Edit them"),
+        None => (templates(args), "Fill in what the comments say"),
+    };
     if let Some((name, _)) = files
         .iter()
         .find(|(name, _)| args.directory.join(name).exists())
@@ -117,7 +152,7 @@ pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused>
         args.directory.join(name).display().to_string()
     });
     Ok(format!(
-        "{} written. Fill in what the comments say, then:\n\n  \
+        "{} written. {next}, then:\n\n  \
          {program} probe {}   what is wrong with these files\n  \
          {program} run {}     test the system",
         names.join(", "),

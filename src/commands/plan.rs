@@ -12,7 +12,7 @@ use crate::trial::{Plan, family};
 /// Flags of `schism plan`.
 #[derive(Debug, Args)]
 pub(crate) struct PlanArgs {
-    /// Trial files.
+    /// Trial files, or names from `schism list trials`.
     #[arg(required = true)]
     pub trials: Vec<PathBuf>,
 }

@@ -90,7 +90,7 @@ pub(crate) struct Common {
 /// Flags of `schism run`.
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// Trial files.
+    /// Trial files, or names from `schism list trials`.
     #[arg(required = true)]
     trials: Vec<PathBuf>,
     /// The seed, instead of the trial's own.

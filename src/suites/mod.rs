@@ -61,11 +61,13 @@ pub fn named(word: &str) -> Result<Vec<Plan>, String> {
     trials.retain(|trial| (trial.mode == word && trial.case != STORM) || trial.plan.name == word);
     if trials.is_empty() {
         let path = Path::new(word);
-        if path.extension().is_none() && !path.exists() {
+        trials = load(path).map_err(|error| {
+            if path.extension().is_some() || path.exists() {
+                return error.to_string();
+            }
             let unknown = suggest::unknown("mode", word, names.iter().map(String::as_str));
-            return Err(format!("{unknown}; or name a trial file"));
-        }
-        trials = load(path).map_err(|error| error.to_string())?;
+            format!("{unknown}; or name a trial file")
+        })?;
     }
     let plans: Vec<Plan> = trials.into_iter().map(|trial| trial.plan).collect();
     let only_on_hosts = |plan: &Plan| {

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use toml::{Table, Value};
 
 use super::{Plan, PlanError};
-use crate::settings;
+use crate::{settings, suggest};
 
 // FILES: the path and the text of every file in `trials`.
 include!(concat!(env!("OUT_DIR"), "/trials.rs"));
@@ -71,8 +71,44 @@ pub fn built_in(path: &str) -> Vec<Trial> {
         .collect()
 }
 
-/// Reads a trial file.
+/// The shipped trial files: the name by which commands take each, its path, and its text.
+pub(crate) fn shipped() -> impl Iterator<Item = (&'static str, &'static Path, &'static str)> + Clone
+{
+    FILES.iter().map(|(path, text)| {
+        let name = path
+            .trim_start_matches("trials/")
+            .trim_start_matches("findings/");
+        (name.trim_end_matches(".toml"), Path::new(*path), *text)
+    })
+}
+
+/// Reads a trial file. Where there is none, the word can name a shipped file, or one trial of a mode.
 pub(crate) fn load(path: &Path) -> Result<Vec<Trial>, PlanError> {
+    let word = path.to_string_lossy();
+    if !path.is_file() {
+        if let Some((_, file, text)) =
+            shipped().find(|(name, file, _)| *name == word || *file == path)
+        {
+            return parse(text, file);
+        }
+        if path.extension().is_none() && !path.exists() {
+            let trial = built_in("")
+                .into_iter()
+                .find(|trial| trial.plan.name == word);
+            return trial.map(|trial| vec![trial]).ok_or_else(|| {
+                let near = suggest::nearest(&word, shipped().map(|(name, ..)| name));
+                let hint = near.map_or("`schism list trials` has them".to_owned(), |near| {
+                    format!("did you mean `{near}`?")
+                });
+                PlanError::Meaning {
+                    path: path.to_owned(),
+                    reason: format!(
+                        "there is no such file, and no shipped trial of that name; {hint}"
+                    ),
+                }
+            });
+        }
+    }
     parse(&super::read_text(path)?, path)
 }
 

@@ -24,7 +24,7 @@ use std::sync::{Arc, OnceLock};
 
 pub use file::{Choice, Client, Options, Process, Quote, Step, Steps, Word};
 pub(crate) use probe::{Mark, probe};
-pub(crate) use shipped::shipped;
+pub(crate) use shipped::{files as shipped_files, shipped};
 
 use clients::{Clients, Shared};
 use operator::Operator;

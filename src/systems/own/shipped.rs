@@ -13,7 +13,8 @@ include!(concat!(env!("OUT_DIR"), "/databases.rs"));
 /// The file of a directory that describes the system.
 const SYSTEM: &str = "system.toml";
 
-fn files(name: &str) -> Option<&'static [(&'static str, &'static str)]> {
+/// The names and texts of the files of a database.
+pub(crate) fn files(name: &str) -> Option<&'static [(&'static str, &'static str)]> {
     let found = DATABASES.iter().find(|(other, _)| *other == name);
     found.map(|(_, files)| *files)
 }
