@@ -101,6 +101,10 @@ dist:
 	@scripts/setup dist
 	scripts/dist
 
+# All but the lab compiles for macOS, and everything for arm64 Linux.
+cross: setup
+	scripts/cross
+
 # The public Rust items of the last release are still there.
 RELEASE = ee22587
 compat: setup

@@ -30,7 +30,12 @@ fn main() {
 fn clock_library(source: &Path, to: &Path) {
     println!("cargo::rerun-if-changed={}", source.display());
     let variable = |name| env::var(name).expect("cargo sets it");
+    if variable("CARGO_CFG_TARGET_OS") != "linux" {
+        return fs::write(to, "").expect("the file can be written");
+    }
+    let linker = env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}"));
     let built = Command::new(variable("RUSTC"))
+        .args(linker)
         .args([
             "--edition=2024",
             "--crate-type=cdylib",

@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use super::{Console, Refused};
 use crate::hosts::doctor::memory_available_kb;
 use crate::hosts::image::{self, ImageError, Images, Layer, Recipe};
+use crate::hosts::lab;
 use crate::trial::{Plan, SystemName};
 
 /// Where images are kept.
@@ -101,7 +102,11 @@ pub fn equip(
 
 /// A node that the kernel ends for want of memory would look like a fault of the system.
 fn enough_memory(plan: &Plan) -> Result<(), Refused> {
-    let each = plan.own.memory_mb.filter(|_| plan.uses_lab()).unwrap_or(0);
+    let each = plan
+        .own
+        .memory_mb
+        .filter(|_| plan.uses_lab() && lab::IS_POSSIBLE)
+        .unwrap_or(0);
     let (nodes, free) = (plan.node_count() as u64, memory_available_kb() / 1024);
     if nodes * each <= free {
         return Ok(());
@@ -125,7 +130,9 @@ pub fn layers(
     mut progress: impl FnMut(&str),
 ) -> Result<Vec<Layer>, Refused> {
     let mut recipes: Vec<Recipe> = Vec::new();
-    let of_lab = plans.iter().filter(|plan| plan.uses_lab());
+    let of_lab = plans
+        .iter()
+        .filter(|plan| plan.uses_lab() && lab::IS_POSSIBLE);
     for recipe in of_lab.flat_map(|plan| plan.image().parts()) {
         if !recipe.is_empty() && !recipes.contains(&recipe) {
             recipes.push(recipe);

@@ -297,7 +297,7 @@ pub(crate) fn selftest(args: &SelftestArgs, console: &Console) -> Result<u8, Ref
 pub(crate) fn matrix(args: &MatrixArgs, console: &Console) -> Result<u8, Refused> {
     if args.part.is_some() {
         // A lab ends with the process that started it.
-        rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM))
+        lab::end_with_parent()
             .map_err(|error| internal(&format!("cannot be tied to its parent: {error}")))?;
     } else if let Some((text, code)) = matrix::side_by_side(args, console)? {
         console.print(&text);

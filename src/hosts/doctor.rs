@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::hosts::facts::clock_offset_ms;
 use crate::hosts::footprint::{self, LOGIN, Login};
 use crate::hosts::inventory::{self, Host, InventoryError};
-use crate::hosts::lab::find_tool;
+use crate::hosts::lab::{self, find_tool};
 use crate::hosts::remote::ssh::{Limits, Ssh};
 use crate::hosts::remote::{self, Remote, RemoteError};
 
@@ -221,6 +221,15 @@ const CHECKS: [Check; 12] = [
 ];
 
 fn machine(only: Option<&str>) -> Vec<Finding> {
+    if !lab::IS_POSSIBLE {
+        return vec![Finding {
+            id: "kernel".to_owned(),
+            status: Status::Warn,
+            seen: std::env::consts::OS.to_owned(),
+            costs: "the lab, which needs Linux".to_owned(),
+            fix: "name Linux hosts in an inventory".to_owned(),
+        }];
+    }
     let wanted = |id: &&str| only.is_none_or(|only| only == *id);
     CHECKS
         .iter()
@@ -631,6 +640,7 @@ fn look_at_all(hosts: &[Host]) -> Vec<Result<Facts, String>> {
 }
 
 /// One line a host, for `lab up`.
+#[cfg(target_os = "linux")]
 pub(crate) fn table_of_hosts(hosts: &[Host]) -> String {
     let mut text = String::new();
     for (host, facts) in hosts.iter().zip(look_at_all(hosts)) {

@@ -400,6 +400,12 @@ impl Plan {
 
     /// Checks that hosts can do what the plan asks for, and not simulated nodes alone.
     pub(crate) fn on_hosts(&self) -> Result<(), String> {
+        if self.own.moves_clocks && !crate::hosts::lab::IS_POSSIBLE {
+            return Err(format!(
+                "{}: the fault clock needs schism to run on Linux",
+                self.name
+            ));
+        }
         let has_clocks = self.replication().is_some() || self.own.moves_clocks;
         let impossible = |fault: &&FaultPlan| match fault.kind {
             FaultKind::Clock => !has_clocks,

@@ -17,16 +17,34 @@
 //! does not know what runs on its hosts: they are reached over SSH like any others, through the
 //! [`Host`] entries that it returns.
 
+#![cfg_attr(
+    not(target_os = "linux"),
+    expect(dead_code, reason = "only Linux has labs")
+)]
+
+#[cfg(target_os = "linux")]
 pub mod background;
+#[cfg_attr(not(target_os = "linux"), path = "elsewhere.rs")]
 pub mod command;
+#[cfg(target_os = "linux")]
 mod disk;
+#[cfg(target_os = "linux")]
 mod idmap;
+#[cfg(target_os = "linux")]
 mod keeper;
+#[cfg(target_os = "linux")]
 mod keys;
+#[cfg(target_os = "linux")]
 mod link;
+#[cfg(target_os = "linux")]
 mod node;
+#[cfg(target_os = "linux")]
 mod outside;
+#[cfg(target_os = "linux")]
 mod sys;
+
+#[cfg(not(target_os = "linux"))]
+pub use command::enter;
 
 use std::fmt;
 use std::io::{BufRead, BufReader, Write};
@@ -175,6 +193,7 @@ impl LabError {
 ///
 /// When the machine lacks a tool, a right or ids (each error says the remedy), or a node does
 /// not come up. Only the outside process sees an error, and nothing is left of the lab by then.
+#[cfg(target_os = "linux")]
 pub fn enter(spec: &LabSpec) -> Result<Entered, LabError> {
     if !(1..=200).contains(&spec.nodes) {
         return Err(LabError::step("make the lab", "it has 1 to 200 nodes"));
@@ -192,6 +211,16 @@ pub fn enter(spec: &LabSpec) -> Result<Entered, LabError> {
         return Err(LabError::step("make disks for the hosts", remedy));
     }
     outside::split(spec)
+}
+
+/// Whether this platform can have a lab.
+pub(crate) const IS_POSSIBLE: bool = cfg!(target_os = "linux");
+
+/// Ends this process, and so its lab, when its parent ends.
+pub(crate) fn end_with_parent() -> std::io::Result<()> {
+    #[cfg(target_os = "linux")]
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM))?;
+    Ok(())
 }
 
 /// Finds a program in the system's directories; an ordinary user's path may lack some.

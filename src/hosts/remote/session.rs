@@ -285,7 +285,9 @@ fn harden(stream: &TcpStream) -> io::Result<()> {
             .with_interval(Duration::from_secs(5))
             .with_retries(4),
     )?;
-    socket.set_tcp_user_timeout(Some(Duration::from_secs(30)))
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_user_timeout(Some(Duration::from_secs(30)))?;
+    Ok(())
 }
 
 fn log_in(session: &Session, endpoint: &Endpoint) -> Result<(), Failure> {

@@ -1,0 +1,39 @@
+//! The lab on platforms without Linux's namespaces: every use of it says what it needs.
+
+use std::io::Write;
+
+use super::{Entered, LabError, LabSpec};
+use crate::hosts::inventory::Host;
+
+/// Hosts on this machine; needs Linux.
+#[derive(Debug, clap::Args)]
+pub struct LabArgs {
+    #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
+    words: Vec<String>,
+}
+
+fn needs_linux<T>() -> Result<T, LabError> {
+    let remedy = "it needs Linux; use `schism sim`, or name Linux hosts in an inventory";
+    Err(LabError::step("make a lab", remedy))
+}
+
+/// # Errors
+///
+/// Always.
+pub fn enter(_: &LabSpec) -> Result<Entered, LabError> {
+    needs_linux()
+}
+
+/// # Errors
+///
+/// Always.
+pub fn run(_: &LabArgs, _: &mut impl Write) -> Result<u8, LabError> {
+    needs_linux()
+}
+
+/// # Errors
+///
+/// Always.
+pub fn running_hosts() -> Result<Vec<Host>, LabError> {
+    needs_linux()
+}
