@@ -584,6 +584,21 @@ pub(crate) fn write_history(path: &Path, format: Format, ops: &[Op]) -> Result<(
     write_file(path, &bytes)
 }
 
+/// A file, or all files below a directory, each with its path below `to`. Links are followed, and
+/// the system's limit on links ends a loop.
+pub(crate) fn files_below(from: &Path, to: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+    if !fs::metadata(from)?.is_dir() {
+        return Ok(vec![(from.to_owned(), to.to_owned())]);
+    }
+    let mut files = Vec::new();
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        files.extend(files_below(&from.join(&name), &to.join(&name))?);
+    }
+    files.sort();
+    Ok(files)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

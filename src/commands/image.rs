@@ -9,7 +9,7 @@ use super::{Console, Refused};
 use crate::hosts::doctor::memory_available_kb;
 use crate::hosts::image::{self, ImageError, Images, Layer, Recipe};
 use crate::hosts::lab;
-use crate::trial::{Plan, SystemName};
+use crate::trial::{Plan, PlanError, SystemName, family};
 
 /// Where images are kept.
 #[derive(Debug, Args)]
@@ -61,7 +61,7 @@ pub enum ImageAction {
     List,
     /// Build the images that trial files or systems need, where they are not there.
     Build {
-        /// Trial files, or names of systems.
+        /// Trial files, system files, or names of shipped trials and systems.
         #[arg(required = true)]
         what: Vec<String>,
     },
@@ -165,8 +165,7 @@ pub(crate) fn run(
         ImageAction::Build { what } => {
             let mut plans = Vec::new();
             for word in what {
-                let plan = Plan::of_named(word).map_or_else(|| Plan::load(Path::new(word)), Ok);
-                plans.push(plan.map_err(|error| Refused::usage(error.to_string()))?);
+                plans.extend(plans_of(word).map_err(|error| Refused::usage(error.to_string()))?);
             }
             let begun = std::time::Instant::now();
             equip(&mut plans, &args.images, &mut progress)?;
@@ -179,6 +178,27 @@ pub(crate) fn run(
             format!("{} images removed, and what was downloaded", gone.len())
         }
     })
+}
+
+/// The trials of a system or trial, by its name or file.
+fn plans_of(word: &str) -> Result<Vec<Plan>, PlanError> {
+    if let Some(plan) = Plan::of_named(word) {
+        return Ok(vec![plan]);
+    }
+    let path = Path::new(word);
+    let text = crate::store::open(path)
+        .and_then(std::io::read_to_string)
+        .unwrap_or_default();
+    if text
+        .parse::<toml::Table>()
+        .is_ok_and(|file| file.contains_key("client"))
+    {
+        return Ok(vec![Plan::of_system_file(path)?]);
+    }
+    Ok(family::load(path)?
+        .into_iter()
+        .map(|trial| trial.plan)
+        .collect())
 }
 
 fn row(listed: &image::Listed) -> Vec<String> {

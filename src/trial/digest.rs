@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use sha2::{Digest, Sha256};
 
 use super::{Plan, SystemName};
-use crate::settings;
+use crate::{settings, store};
 
 /// A client can import any such file beside the system file or beside its program.
 const SOURCES: [&str; 15] = [
@@ -45,21 +45,16 @@ pub(crate) fn of(plans: &[Plan], node: &Path) -> String {
 
 /// Adds a file, or all below a directory. What cannot be read fails the run later.
 fn add(digest: &mut Sha256, path: &Path) {
-    for entry in entries(path) {
-        digest.update(entry.file_name().unwrap_or_default().as_encoded_bytes());
-        if !(entry.is_symlink() && entry.is_dir()) {
-            add(digest, &entry);
+    let mut buffer = vec![0; 1 << 16];
+    for (file, name) in store::files_below(path, Path::new("")).unwrap_or_default() {
+        digest.update(name.as_os_str().as_encoded_bytes());
+        if let Ok(mut file) = store::open(&file) {
+            while let Ok(length @ 1..) = file.read(&mut buffer) {
+                digest.update(&buffer[..length]);
+            }
         }
+        digest.update([0]);
     }
-    if path.is_file()
-        && let Ok(mut file) = std::fs::File::open(path)
-    {
-        let mut buffer = vec![0; 1 << 16];
-        while let Ok(length @ 1..) = file.read(&mut buffer) {
-            digest.update(&buffer[..length]);
-        }
-    }
-    digest.update([0]);
 }
 
 fn entries(directory: &Path) -> BTreeSet<PathBuf> {

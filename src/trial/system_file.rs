@@ -97,7 +97,14 @@ impl Plan {
         let mut plan: Self =
             read_toml("name = \"probe\"\nsystem = \"own\"\nlab.nodes = 3\n", file)?;
         plan.load_system(file, Path::new(""))?;
-        plan.load.workload = "register".into();
+        let offered = plan.operations();
+        let fits =
+            |workload: &&workloads::About| workload.operations.iter().all(|f| offered.contains(f));
+        let other = workloads::WORKLOADS
+            .iter()
+            .find(fits)
+            .filter(|_| !offered.contains(&"write"));
+        plan.load.workload = other.map_or("register", |workload| workload.name).into();
         plan.checked(file)
     }
 

@@ -1,7 +1,8 @@
 //! The name of a layer: a hash of everything that determines its contents.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Read};
+use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -14,8 +15,9 @@ const FORMAT: &str = "schism layer 1";
 /// What the machine has; a layer of packages completes that.
 pub(super) const STATUS: &str = "/var/lib/dpkg/status";
 
-/// The key of a recipe on this machine, as hexadecimal digits.
-pub(super) fn of(recipe: &Recipe) -> Result<String, ImageError> {
+/// The key of a recipe on this machine, as hexadecimal digits. `related` names the packages of the
+/// machine whose versions matter to it.
+pub(super) fn of(recipe: &Recipe, related: &str) -> Result<String, ImageError> {
     let mut hash = Sha256::new();
     put(&mut hash, FORMAT.as_bytes());
     put(&mut hash, std::env::consts::ARCH.as_bytes());
@@ -38,7 +40,15 @@ pub(super) fn of(recipe: &Recipe) -> Result<String, ImageError> {
         }
     }
     if !recipe.packages.is_empty() {
-        installed(&mut hash)?;
+        let status = fs::read(STATUS).map_err(|_| ImageError::MissingTool {
+            tool: "dpkg",
+            what: "packages",
+            how: "use Debian or Ubuntu, or name conda packages, wheels, a directory or a program",
+        })?;
+        put(
+            &mut hash,
+            installed(&String::from_utf8_lossy(&status), related).as_bytes(),
+        );
     }
     for place in [&recipe.directory, &recipe.program].into_iter().flatten() {
         let failed = |error| ImageError::step(format!("read {}", place.display()), error);
@@ -58,23 +68,20 @@ fn put(hash: &mut Sha256, part: &[u8]) {
     hash.update(part);
 }
 
-/// Which packages of which versions the machine has.
-fn installed(hash: &mut Sha256) -> Result<(), ImageError> {
-    let file = File::open(STATUS).map_err(|_| ImageError::MissingTool {
-        tool: "dpkg",
-        what: "packages",
-        how: "run: apt-get install dpkg (this is not Debian or Ubuntu; name wheels, a directory or a program)",
-    })?;
-    for line in BufReader::new(file).lines() {
-        let line = line.map_err(|error| ImageError::step(format!("read {STATUS}"), error))?;
-        if ["Package:", "Version:", "Status:"]
-            .iter()
-            .any(|field| line.starts_with(field))
-        {
-            put(hash, line.as_bytes());
+/// Which of the related packages the machine has, in which versions.
+fn installed(status: &str, related: &str) -> String {
+    let related: BTreeSet<&str> = related.split_whitespace().collect();
+    let mut is_related = false;
+    let lines = status.lines().filter(|line| {
+        if let Some(name) = line.strip_prefix("Package: ") {
+            is_related = related.contains(name);
         }
-    }
-    Ok(())
+        is_related
+            && ["Package:", "Version:", "Status:"]
+                .iter()
+                .any(|field| line.starts_with(field))
+    });
+    lines.collect()
 }
 
 /// A file, or a directory with all that is below, by name.
@@ -108,4 +115,18 @@ fn contents(hash: &mut Sha256, place: &Path) -> std::io::Result<()> {
         put(hash, &inner.finalize());
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_related_packages_outdate_a_layer() {
+        let of = |status: &str| installed(status, "libc6 redis-server");
+        let base = "Package: libc6\nVersion: 1\n\n";
+        assert_eq!(of(base), of(&format!("{base}Package: tmux\nVersion: 1\n")));
+        assert_ne!(of(base), of(&base.replace('1', "2")));
+        assert_ne!(of(base), of(""));
+    }
 }

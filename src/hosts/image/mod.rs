@@ -13,18 +13,20 @@
 //! [`Recipe::environment`] says how a program finds them.
 //!
 //! **Names**: a layer's key is a hash of the recipe, of the contents of the user's files, and of
-//! which packages of which versions the machine has, because the layer completes those.
+//! the versions of those packages of the machine that it depends on, because the layer completes those.
 //!
 //! **Cost**: seconds to build, mostly downloading; some milliseconds to find again.
 
 mod build;
 mod key;
+mod tool;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use rustix::fs::{FlockOperation, flock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +39,8 @@ pub struct Recipe {
     /// Debian packages, as `name` or `name=version`; what they depend on comes along.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
-    /// Python wheels, as `name==version`, unpacked into `/usr/lib/schism/name-version`.
+    /// Python packages, as `name==version`, unpacked into `/usr/lib/schism/name-version`. One without a
+    /// wheel is built from its source.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub wheels: Vec<String>,
     /// Packages of conda-forge with what they depend on, as `name=version`, in
@@ -287,24 +290,34 @@ impl Images {
         recipe: &Recipe,
         progress: &mut dyn FnMut(&str),
     ) -> Result<Layer, ImageError> {
-        let key = key::of(recipe)?;
-        let place = self.place(&key);
-        let layer = Layer {
+        // Only a build finds out which packages of the machine matter, and notes them here.
+        let note = self
+            .directory
+            .join(format!("related-{}", key::of(recipe, "")?));
+        let find = || {
+            let related = fs::read_to_string(&note).unwrap_or_default();
+            Ok::<_, ImageError>(self.place(&key::of(recipe, &related)?))
+        };
+        let layer = |place: &Path| Layer {
             files: place.join(FILES),
             users: recipe.users.clone(),
         };
+        let place = find()?;
         if place.join(RECIPE).is_file() {
             note_use(&place);
-            return Ok(layer);
+            return Ok(layer(&place));
         }
         let failed = |error| ImageError::step(format!("use {}", self.directory.display()), error);
         fs::create_dir_all(&self.directory).map_err(failed)?;
         let lock = File::create(self.directory.join("lock")).map_err(failed)?;
         // Freed with the file, however this program ends.
-        let taken = rustix::fs::flock(&lock, rustix::fs::FlockOperation::LockExclusive);
-        taken.map_err(|error| failed(error.into()))?;
+        if flock(&lock, FlockOperation::NonBlockingLockExclusive).is_err() {
+            progress("waiting for another schism, which is building an image");
+            flock(&lock, FlockOperation::LockExclusive).map_err(|error| failed(error.into()))?;
+        }
+        let place = find()?;
         if place.join(RECIPE).is_file() {
-            return Ok(layer);
+            return Ok(layer(&place));
         }
         let stage = self.directory.join("unfinished");
         remove(&stage).map_err(failed)?;
@@ -314,12 +327,16 @@ impl Images {
             files: &stage.join(FILES),
             progress,
         };
-        builder.build(recipe)?;
+        let related = builder.build(recipe)?;
+        if !related.is_empty() {
+            fs::write(&note, related).map_err(failed)?;
+        }
+        let place = find()?;
         let text = settings::write(recipe);
         fs::write(stage.join(RECIPE), text).map_err(failed)?;
         remove(&place).map_err(failed)?;
         fs::rename(&stage, &place).map_err(failed)?;
-        Ok(layer)
+        Ok(layer(&place))
     }
 
     /// A directory beside the layers that `fill` fills, once; where it is.

@@ -22,6 +22,7 @@ use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, on_all, quote};
 use crate::hosts::{
     Clocks, Db, DbError, Equal, Job, Kept, Leaders, Members, Node, NodeState, Processes,
 };
+use crate::store;
 use crate::systems::SystemOptions;
 use crate::systems::host::{until, until_equal, wrong};
 use crate::systems::routing::Directory;
@@ -383,7 +384,16 @@ impl Operator {
         }
         for (from, to) in &options.upload {
             let from = options.directory.join(from);
-            node.remote.upload(&from, to, 0o755).await?;
+            let files =
+                store::files_below(&from, to.as_ref()).map_err(|error| DbError::Artefact {
+                    cause: format!("{error}; correct upload in the system file"),
+                    path: from,
+                })?;
+            for (from, to) in files {
+                node.remote
+                    .upload(&from, &to.to_string_lossy(), 0o755)
+                    .await?;
+            }
         }
         Ok(())
     }

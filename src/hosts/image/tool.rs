@@ -1,0 +1,87 @@
+//! Runs the package managers that make a layer, and shows that they are still at work.
+
+use std::io::{self, Read, Seek};
+use std::process::{Command, Output, Stdio};
+use std::time::{Duration, Instant};
+
+use super::ImageError;
+use super::build::Builder;
+
+/// How often a long step says that it goes on.
+const REPORT_EVERY: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_millis(5);
+
+impl Builder<'_> {
+    /// Runs a package manager, which knows by itself where packages are.
+    pub(super) fn fetch(
+        &mut self,
+        command: &mut Command,
+        tool: &'static str,
+        what: &'static str,
+        how: &'static str,
+    ) -> Result<(), ImageError> {
+        match self.run(command, tool) {
+            Ok(_) => Ok(()),
+            Err(ImageError::Step { .. })
+                if self.run(Command::new(tool).arg("--help"), tool).is_err() =>
+            {
+                Err(ImageError::MissingTool { tool, what, how })
+            }
+            Err(ImageError::Step { cause, .. }) => Err(ImageError::Unknown(cause)),
+            Err(other) => Err(other),
+        }
+    }
+
+    /// Runs a command to its end; what it printed, or the end of its complaint.
+    pub(super) fn run(&mut self, command: &mut Command, what: &str) -> Result<String, ImageError> {
+        let output = self
+            .output(command, what)
+            .map_err(|error| ImageError::step(what, error))?;
+        if output.status.success() {
+            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+        }
+        // Maven complains on standard output, and says first what is wrong.
+        let said = String::from_utf8_lossy(&output.stdout);
+        if let Some(first) = said.lines().find_map(|line| line.strip_prefix("[ERROR] ")) {
+            return Err(ImageError::step(what, first));
+        }
+        let said = String::from_utf8_lossy(&output.stderr);
+        // Warnings of apt-get, and the line with which micromamba ends every error.
+        let is_empty = |line: &str| line.trim().is_empty() || line.starts_with("critical libmamba");
+        let is_telling = |line: &&str| !is_empty(line) && !line.starts_with("W:");
+        let lines: Vec<&str> = said.lines().filter(is_telling).collect();
+        let tail = lines[lines.len().saturating_sub(3)..].join("; ");
+        Err(ImageError::step(what, tail))
+    }
+
+    /// Uses no thread, because the lab forks afterwards.
+    fn output(&mut self, command: &mut Command, what: &str) -> io::Result<Output> {
+        let files = [tempfile::tempfile()?, tempfile::tempfile()?];
+        command
+            .stdin(Stdio::null())
+            .stdout(files[0].try_clone()?)
+            .stderr(files[1].try_clone()?);
+        let (mut child, begun, mut next) = (command.spawn()?, Instant::now(), REPORT_EVERY);
+        let status = loop {
+            if let Some(status) = child.try_wait()? {
+                break status;
+            }
+            if begun.elapsed() > next {
+                (self.progress)(&format!("{what}: still running after {} s", next.as_secs()));
+                next += REPORT_EVERY;
+            }
+            std::thread::sleep(POLL);
+        };
+        let [stdout, stderr] = files.map(|mut file| {
+            let mut bytes = Vec::new();
+            file.rewind()
+                .and_then(|()| file.read_to_end(&mut bytes))
+                .map(|_| bytes)
+        });
+        Ok(Output {
+            status,
+            stdout: stdout?,
+            stderr: stderr?,
+        })
+    }
+}
