@@ -22,7 +22,7 @@ test:
 	$(MAKE) --jobs=2 --output-sync=target test-on-hosts test-the-rest
 
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
-ON_HOSTS = databases end_to_end lab operators oracle own_system page remote sentinel slurm
+ON_HOSTS = databases end_to_end installed lab operators oracle own_system page power remote sentinel slurm
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 test-on-hosts:
 	cargo test --workspace $(ON_HOSTS:%=--test %)

@@ -1,5 +1,7 @@
 //! `schism pack`: one archive with all that a stranger needs to check what a run found.
 
+mod portable;
+
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,13 +10,14 @@ use std::time::Duration;
 
 use clap::Args;
 
+use self::portable::{Portable, SYSTEM};
 use super::{Console, Refused, one_run, shrink, verdict_in};
 use crate::judge::CheckRequest;
 use crate::report::describe;
 use crate::report::html::{self, REPORT};
 use crate::report::ledger::LEDGER;
 use crate::report::recorded::Recorded;
-use crate::report::verdict::Status;
+use crate::report::verdict::{RunVerdict, Status};
 use crate::store::{self, HISTORY, PLAN, VERDICT};
 use crate::trial::Plan;
 
@@ -23,7 +26,14 @@ const CERTIFICATE: &str = "certificate";
 /// What to read first.
 const README: &str = "README.txt";
 /// Files that name the sender's directories: they are written anew or left out.
-const REWRITTEN: [&str; 4] = [REPORT, VERDICT, "summary.txt", "summary.md"];
+const REWRITTEN: [&str; 6] = [
+    REPORT,
+    VERDICT,
+    PLAN,
+    "junit.xml",
+    "summary.txt",
+    "summary.md",
+];
 
 /// Flags of `schism pack`.
 #[derive(Debug, Args)]
@@ -63,7 +73,15 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
     let name = run.file_name().unwrap_or_default().to_string_lossy();
     let archive = (args.out.clone()).unwrap_or_else(|| PathBuf::from(format!("{name}.tar.gz")));
     let staging = archive.with_extension(format!("{}.part", std::process::id()));
-    let filled = fill(&run, &staging.join(&*name));
+    let mut private = vec![(run.clone(), ".".into())];
+    private.extend(std::env::home_dir().map(|home| (home, "~".into())));
+    let portable = Portable::of(&plan, private);
+    let filled = fill(&run, &portable, &staging.join(&*name));
+    let own = portable
+        .files
+        .iter()
+        .map(|(_, file)| format!("\n  with   {}", file.display()));
+    let own: String = own.collect();
     let written = filled.and_then(|()| compress(&staging, &name, &archive));
     if let Err(error) = fs::remove_dir_all(&staging) {
         tracing::warn!("{} stays: {error}", staging.display());
@@ -71,7 +89,7 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
     written?;
     let size = fs::metadata(&archive).map_or(0, |about| about.len());
     Ok(format!(
-        "  wrote  {} ({} KB)\n\n  It has the report, the trial, the history and the logs. \
+        "  wrote  {} ({} KB){own}\n\n  It has the report, the trial, the history and the logs. \
          {README} in it says how to check them.",
         archive.display(),
         size.div_ceil(1000)
@@ -79,7 +97,7 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
 }
 
 /// Copies the files of the run, and writes those that must not name the sender's directories.
-fn fill(run: &Path, to: &Path) -> Result<(), Refused> {
+fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
     let mut recorded = Recorded::read(run);
     let result = CheckRequest {
         time: Some(Duration::from_secs(60)),
@@ -96,19 +114,59 @@ fn fill(run: &Path, to: &Path) -> Result<(), Refused> {
             .and_then(|()| store::open_file(&run.join(file)))
             .and_then(|mut from| io::copy(&mut from, &mut fs::File::create(&target)?));
         copied.map_err(|error| Refused::failed(format!("copy {file}: {error}")))?;
+        if (file.starts_with("clients/") || file.starts_with("findings/"))
+            && let Ok(text) = fs::read_to_string(&target)
+        {
+            store::write_file(&target, portable.scrub(&text).as_bytes())
+                .map_err(Refused::failed)?;
+        }
     }
+    for (from, place) in &portable.files {
+        let copied = copy(from, &to.join(place));
+        copied.map_err(|error| {
+            Refused::failed(format!(
+                "copy {}, which the trial needs: {error}",
+                from.display()
+            ))
+        })?;
+    }
+    if portable.plan.own.directory == Path::new(SYSTEM) {
+        store::make(&to.join(SYSTEM)).map_err(Refused::failed)?;
+    }
+    let plan = portable.plan.to_toml();
+    (recorded.plan, recorded.plan_text) = (plan.parse().ok(), Some(plan.clone()));
+    let verdict = portable.scrub(&super::json(&recorded.verdict));
+    recorded.verdict = RunVerdict::read(verdict.as_bytes()).map_err(Refused::not_valid)?;
+    recorded.missing = recorded
+        .missing
+        .iter()
+        .map(|what| portable.scrub(what))
+        .collect();
     let page = html::page(&recorded);
-    let readme = readme(&recorded, certificate.is_some());
-    let mut texts = vec![(REPORT, page), (README, readme)];
+    let readme = readme(&recorded, portable, certificate.is_some());
+    let mut texts = vec![
+        (REPORT, page),
+        (README, readme),
+        (PLAN, plan),
+        (VERDICT, verdict),
+    ];
     texts.extend(certificate.map(|text| (CERTIFICATE, text)));
     for (file, text) in texts {
         store::write_file(&to.join(file), text.as_bytes()).map_err(Refused::failed)?;
     }
-    store::write_json(&to.join(VERDICT), &recorded.verdict).map_err(Refused::failed)
+    Ok(())
+}
+
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    for (file, target) in store::files_below(from, to)? {
+        fs::create_dir_all(target.parent().unwrap_or(to))?;
+        fs::copy(file, target)?;
+    }
+    Ok(())
 }
 
 /// What was found, on what, and how to check it.
-fn readme(recorded: &Recorded, has_certificate: bool) -> String {
+fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> String {
     let verdict = &recorded.verdict;
     let paragraphs = [describe::story(verdict), describe::background(verdict)];
     let paragraphs = paragraphs.iter().filter(|sentences| !sentences.is_empty());
@@ -126,13 +184,20 @@ fn readme(recorded: &Recorded, has_certificate: bool) -> String {
         (LEDGER, "the fate of every write"),
         ("nodes/", "what the nodes logged"),
     ];
+    if !portable.files.is_empty() {
+        files.push((SYSTEM, "the client, and the files for the hosts"));
+    }
     let mut commands = vec![("schism check .".to_owned(), "judges the history again")];
     if has_certificate {
         files.push((CERTIFICATE, "the proof of the verdict on linearizability"));
         let command = format!("schism verify . {CERTIFICATE}");
         commands.push((command, "checks the proof, with code that no checker uses"));
     }
-    commands.push((format!("schism run {PLAN}"), "runs the trial again"));
+    let again = match portable.plan.uses_lab() {
+        true => "runs the trial again",
+        false => "runs it again, once you have put your hosts in it",
+    };
+    commands.push((format!("schism run {PLAN}"), again));
     let has_smallest = recorded
         .files
         .iter()

@@ -279,6 +279,7 @@ impl Plan {
             plan.load_system(&file, path)?;
             plan.allow_real_recovery(&text.parse().unwrap_or_default());
         }
+        plan.find_files(path);
         plan.checked(path)
     }
 

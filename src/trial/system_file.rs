@@ -194,6 +194,17 @@ impl Plan {
         Ok(())
     }
 
+    /// Finds the files of a stored trial, which may come from another machine.
+    pub(super) fn find_files(&mut self, trial: &Path) {
+        let own = &mut self.own;
+        if own.is_unpacked() && !own.directory.exists() {
+            own.directory.clear();
+        } else if own.directory.is_relative() && !own.directory.as_os_str().is_empty() {
+            let beside = trial.with_file_name(&own.directory);
+            own.directory = std::path::absolute(&beside).unwrap_or(beside);
+        }
+    }
+
     /// Gives a real system more time to recover, unless these settings of the trial have a limit.
     pub(super) fn allow_real_recovery(&mut self, settings: &toml::Table) {
         if settings

@@ -117,6 +117,11 @@ impl Options {
         !self.directory.as_os_str().is_empty() && self.client.drivers.is_empty()
     }
 
+    /// Whether its directory is where some machine unpacked a shipped database.
+    pub(crate) fn is_unpacked(&self) -> bool {
+        shipped::is_unpacked(&self.name, &self.directory)
+    }
+
     /// Finds the client and its drivers on this machine, and brings what is missing.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! The databases that come with schism: system files and clients from `fixtures/databases`.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
@@ -25,6 +25,16 @@ pub(crate) fn shipped() -> impl Iterator<Item = (&'static str, &'static str)> {
         let system = files.iter().find(|(file, _)| *file == SYSTEM);
         system.map(|(_, text)| (*name, *text))
     })
+}
+
+/// Whether [`unpack`] named this directory.
+pub(super) fn is_unpacked(name: &str, directory: &Path) -> bool {
+    let directory = directory.to_string_lossy();
+    let hash = directory
+        .rsplit_once(&format!("/systems/{name}-"))
+        .map(|(_, hash)| hash);
+    files(name).is_some()
+        && hash.is_some_and(|hash| hash.len() == 16 && u64::from_str_radix(hash, 16).is_ok())
 }
 
 /// Writes the files of a database to a directory of their own, once; where they are.

@@ -1,0 +1,131 @@
+//! A trial as another machine can run it: with its files beside it, and no directory of the sender.
+
+use std::path::{Component, Path, PathBuf};
+
+use crate::trial::Plan;
+
+/// The directory of the archive with the client and the uploads.
+pub(super) const SYSTEM: &str = "system";
+
+/// A trial for the archive.
+pub(super) struct Portable {
+    pub plan: Plan,
+    /// Files and directories to copy, each with its path in the archive.
+    pub files: Vec<(PathBuf, PathBuf)>,
+    /// The sender's paths, the longest first, and what stands for each.
+    private: Vec<(String, String)>,
+}
+
+impl Portable {
+    /// `private` has further directories of the sender.
+    pub(super) fn of(original: &Plan, private: Vec<(PathBuf, PathBuf)>) -> Self {
+        let (mut plan, mut private, mut files) = (original.clone(), private, Vec::new());
+        let home = &original.own.directory;
+        // Takes a file along; returns its path below `SYSTEM`.
+        let mut take = |file: &Path| {
+            let is_plain = |path: &&Path| {
+                path.components()
+                    .all(|part| matches!(part, Component::Normal(_)))
+            };
+            let below = file
+                .strip_prefix(home)
+                .ok()
+                .filter(is_plain)
+                .map(Path::to_owned);
+            let below = below.unwrap_or_else(|| outside(file, &files));
+            if files.iter().all(|(other, _)| other != file) {
+                files.push((file.to_owned(), Path::new(SYSTEM).join(&below)));
+            }
+            below
+        };
+        if original.own.is_unpacked() {
+            plan.own.directory.clear();
+            private.extend(
+                home.ancestors()
+                    .nth(2)
+                    .map(|images| (images.to_owned(), "images".into())),
+            );
+        } else if !home.as_os_str().is_empty() {
+            plan.own.directory = SYSTEM.into();
+            private.push((home.clone(), SYSTEM.into()));
+            let is_installed = |file: &Path| {
+                ["/usr", "/bin"]
+                    .iter()
+                    .any(|top| file.starts_with(top) && !home.starts_with(top))
+            };
+            for file in original
+                .own_files()
+                .iter()
+                .filter(|file| !is_installed(file))
+            {
+                take(file);
+            }
+            let uploads = original.own.upload.iter();
+            plan.own.upload = uploads
+                .map(|(from, to)| (take(&home.join(from)), to.clone()))
+                .collect();
+            for word in &mut plan.own.client.program {
+                let file = home.join(&*word);
+                if word.contains('/') && file.is_file() && !is_installed(&file) {
+                    *word = format!("./{}", take(&file).display());
+                }
+            }
+        }
+        for image in plan
+            .lab
+            .image
+            .iter_mut()
+            .chain([&mut plan.own.image, &mut plan.own.client.drivers])
+        {
+            for path in image.directory.iter_mut().chain(&mut image.program) {
+                *path = Path::new(SYSTEM).join(take(path));
+            }
+        }
+        // Keys stay with the sender.
+        for host in &mut plan.hosts {
+            host.keeper = None;
+            if let Some(key) = &mut host.key {
+                let name = PathBuf::from(key.file_name().unwrap_or_default());
+                private.push((std::mem::replace(key, name.clone()), name));
+            }
+        }
+        private.retain(|(path, _)| path.is_absolute() && path.parent().is_some());
+        private.sort_by_key(|(path, _)| std::cmp::Reverse(path.as_os_str().len()));
+        let text = |path: &Path| path.to_string_lossy().into_owned();
+        let private = private
+            .iter()
+            .map(|(path, name)| (text(path), text(name)))
+            .collect();
+        Self {
+            plan,
+            files,
+            private,
+        }
+    }
+
+    /// A text without the sender's paths, which tracebacks and errors name.
+    pub(super) fn scrub(&self, text: &str) -> String {
+        let is_of_name = |c: char| c.is_alphanumeric() || "-_".contains(c);
+        self.private
+            .iter()
+            .fold(text.to_owned(), |text, (path, name)| {
+                let mut parts = text.split(path);
+                let mut scrubbed = parts.next().unwrap_or_default().to_owned();
+                for after in parts {
+                    let is_longer = scrubbed.ends_with(is_of_name) || after.starts_with(is_of_name);
+                    scrubbed += if is_longer { path } else { name };
+                    scrubbed += after;
+                }
+                scrubbed
+            })
+    }
+}
+
+/// The place of a file from outside the system's directory. Files that were neighbours stay so.
+fn outside(file: &Path, taken: &[(PathBuf, PathBuf)]) -> PathBuf {
+    let neighbour = taken
+        .iter()
+        .position(|(other, _)| other.parent() == file.parent());
+    let directory = PathBuf::from(format!("outside-{}", neighbour.unwrap_or(taken.len())));
+    directory.join(file.file_name().unwrap_or_default())
+}
