@@ -38,8 +38,8 @@ fn block(text: &str, head: &str) -> Vec<String> {
     blocks
 }
 
-/// A place with a run, and a `schism` whose `run` does nothing and says that something is
-/// violated; all else is the program itself.
+/// A place with a run, and a `schism` whose `run` makes it the latest and says that something is
+/// violated, unless there is a file `broken`; all else is the program itself.
 fn stage(name: &str) -> Place {
     let place = Place::new(name);
     runs::simulated(&place.0.join("runs/2026-01-01T00-00-00Z-x"), 1);
@@ -49,7 +49,8 @@ fn stage(name: &str) -> Place {
     let program = place.0.join("bin/schism");
     let real = env!("CARGO_BIN_EXE_schism");
     let script = format!(
-        "#!/bin/sh\nif [ \"$1\" = run ]; then echo \"$*\" >> ran; exit 1; fi\nexec {real} \"$@\"\n"
+        "#!/bin/sh\nif [ \"$1\" = run ]; then echo \"$*\" >> ran\n\
+         [ -e broken ] && exit 3; ln -s 2026-01-01T00-00-00Z-x runs/latest; exit 1; fi\nexec {real} \"$@\"\n"
     );
     fs::write(&program, script).expect("it can be written");
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).expect("it can be run");
@@ -67,12 +68,12 @@ fn bash(place: &Place, script: &str, variables: &[(&str, &str)]) -> Output {
     command.output().expect("bash starts")
 }
 
-fn assert_reported(place: &Place, output: &Output) {
+fn assert_reported(place: &Place, run: &str, output: &Output) {
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     let stderr = String::from_utf8_lossy(&output.stderr);
     // Everything that the simulated run violates is what its plan expects.
     assert!(output.status.success(), "{stdout}{stderr}");
-    let run = place.0.join("runs/latest");
+    let run = place.0.join(run);
     assert!(run.join("junit.xml").exists() && run.join("summary.md").exists());
 }
 
@@ -80,6 +81,8 @@ fn assert_reported(place: &Place, output: &Output) {
 fn the_composite_action_does_what_it_says() {
     let place = stage("action");
     let scripts = block(&text("docs/ci/action/action.yml"), "run: |");
+    let (install, scripts) = scripts.split_first().expect("it has scripts");
+    assert!(bash(&place, install, &[]).status.success());
     assert_eq!(scripts.len(), 2);
     let run = bash(
         &place,
@@ -93,7 +96,7 @@ fn the_composite_action_does_what_it_says() {
         "run --progress plain --partition 1/2 a.toml b.toml"
     );
     let report = bash(&place, &scripts[1], &[("KNOWN", ""), ("EXPECT", "")]);
-    assert_reported(&place, &report);
+    assert_reported(&place, "runs/latest", &report);
     let report = bash(
         &place,
         &scripts[1],
@@ -104,12 +107,19 @@ fn the_composite_action_does_what_it_says() {
         Some(1),
         "linearizable must hold and does not"
     );
+    assert_no_older_run(&place, &scripts.concat());
+}
+
+/// A run that leaves nothing must fail the job, although an older one passed.
+fn assert_no_older_run(place: &Place, script: &str) {
+    fs::write(place.0.join("broken"), "").expect("it can be written");
+    assert!(!bash(place, script, &[]).status.success());
 }
 
 #[test]
 fn the_gitlab_template_does_what_it_says() {
     let place = stage("gitlab");
-    let scripts = block(&text("docs/ci/gitlab.yml"), "script:");
+    let scripts = block(&text("docs/ci/gitlab.yml"), " script:");
     let lines = scripts[0].lines().map(|line| line.trim_start_matches("- "));
     let script = lines.collect::<Vec<_>>().join("\n");
     let output = bash(
@@ -117,7 +127,9 @@ fn the_gitlab_template_does_what_it_says() {
         &script,
         &[("SCHISM_TRIALS", "t.toml"), ("SCHISM_KNOWN", "")],
     );
-    assert_reported(&place, &output);
+    assert_reported(&place, "schism-run", &output);
+    assert_no_older_run(&place, &script);
+    assert!(!place.0.join("schism-run").exists());
 }
 
 /// A Python that has DuckDB.

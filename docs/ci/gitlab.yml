@@ -1,22 +1,45 @@
-# A template for GitLab: include it, and extend .schism.
+# A template for GitLab: include it, and extend .schism. The lab needs a privileged runner.
 #
 #   include: docs/ci/gitlab.yml
 #   consistency:
 #     extends: .schism
-#     variables: { SCHISM_TRIALS: trials/*.toml }
+#     variables: { SCHISM_SOURCE: GIT_URL, SCHISM_TRIALS: trials/*.toml }
 .schism:
   stage: test
+  image: rust:1-bookworm
   variables:
+    SCHISM_SOURCE: "" # the git URL of schism; not needed if your image has it
+    SCHISM_REVISION: HEAD
     SCHISM_TRIALS: trials/*.toml
     SCHISM_KNOWN: ""
+    SCHISM_ATTACHED: "false" # true agrees that trials test attached clusters
+    SCHISM_IMAGES: $CI_PROJECT_DIR/.schism/images
+  cache:
+    key: schism
+    when: always
+    paths:
+      - .schism
+  before_script:
+    - |
+      rm -rf runs/latest schism-run
+      if [ -n "$SCHISM_SOURCE" ]; then
+        apt-get update
+        apt-get install --yes --no-install-recommends gcc libc6-dev pkg-config libssl-dev \
+          openssh-server openssh-client nftables iproute2 uidmap python3-pip
+        cargo install --locked --root .schism --git "$SCHISM_SOURCE" --rev "$SCHISM_REVISION" schism
+        export PATH="$PWD/.schism/bin:$PATH"
+      fi
   script:
-    - code=0
-    - schism run --progress plain --partition "${CI_NODE_INDEX:-1}/${CI_NODE_TOTAL:-1}" $SCHISM_TRIALS || code=$?
+    - rm -rf runs/latest schism-run
+    - code=0 agrees=
+    - if [ "$SCHISM_ATTACHED" = true ]; then agrees=--yes; fi
+    - schism run --progress plain --partition "${CI_NODE_INDEX:-1}/${CI_NODE_TOTAL:-1}" $agrees $SCHISM_TRIALS || code=$?
     - case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit $code ;; esac
-    - schism ci latest ${SCHISM_KNOWN:+--known "$SCHISM_KNOWN"}
+    - cp -rL runs/latest schism-run
+    - schism ci schism-run ${SCHISM_KNOWN:+--known "$SCHISM_KNOWN"}
   artifacts:
     when: always
     paths:
-      - runs/*/
+      - schism-run
     reports:
-      junit: runs/*/junit.xml
+      junit: schism-run/junit.xml

@@ -1,0 +1,19 @@
+# Copy it to .github/workflows, and set the repository variable SCHISM_SOURCE to schism's git URL.
+name: consistency
+on: [push]
+jobs:
+  schism:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - id: schism
+        uses: ./.github/actions/schism
+        with:
+          source: ${{ vars.SCHISM_SOURCE }}
+          trials: semi-sync-leader-cut-off
+      - if: always()
+        env:
+          RESULT: >-
+            ${{ steps.schism.outputs.verdict }}, exit ${{ steps.schism.outputs.exit-code }},
+            ${{ steps.schism.outputs.findings }} findings in ${{ steps.schism.outputs.run-dir }}
+        run: echo "$RESULT"
