@@ -13,21 +13,28 @@ demo: setup
 	target/release/schism demo
 
 # Everything that CI checks. The databases are tested on hosts made of their Debian packages.
-test:
-	@scripts/setup tests
-	cargo fmt --all --check
-	cargo clippy --workspace --all-targets -- -D warnings
+test: lint
 	cargo test --workspace --no-run
 	target/debug/schism image build etcd redis postgresql mariadb pglogical
 	$(MAKE) --jobs=2 --output-sync=target test-on-hosts test-the-rest
 
+lint:
+	@scripts/setup tests
+	cargo fmt --all --check
+	cargo clippy --workspace --all-targets -- -D warnings
+	scripts/lint
+
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
 ON_HOSTS = databases end_to_end installed lab operators oracle own_system page power remote sentinel slurm
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
+# Tests that need root, or the published histories, are reported as ignored without them.
+AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)
+WITH_HISTORIES = $(if $(wildcard ../shared/histories),--include-ignored)
 test-on-hosts:
-	cargo test --workspace $(ON_HOSTS:%=--test %)
+	cargo test --workspace --no-fail-fast $(ON_HOSTS:%=--test %) -- $(AS_ROOT)
 test-the-rest:
-	nice -n 19 cargo test --workspace --lib --bins $(patsubst %,--test %,$(filter-out $(ON_HOSTS),$(TESTS)))
+	nice -n 19 cargo test --workspace --no-fail-fast --lib --bins $(patsubst %,--test %,$(filter-out $(ON_HOSTS),$(TESTS))) \
+		-- $(WITH_HISTORIES)
 	nice -n 19 cargo test --workspace --doc
 
 # What databases keep and lose, counted over seeds. Most of a run is waiting, so two labs share a core, if each has

@@ -149,12 +149,7 @@ fn the_queries_of_the_documentation_run() {
         .filter_map(|rest| Some(rest.split_once("```")?.0.to_owned()))
         .collect();
     assert_eq!(queries.len(), 3);
-    let Some(python) = duckdb() else {
-        println!("THREE QUERIES WERE NOT RUN: DuckDB is missing: python3 -m pip install duckdb");
-        let ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-        assert!(!ci, "CI must have DuckDB: scripts/setup installs it");
-        return;
-    };
+    let python = duckdb().expect("`scripts/setup tests` installs DuckDB");
     let place = stage("duckdb");
     let output = bash(&place, "schism export latest --to .", &[]);
     assert!(

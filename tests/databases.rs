@@ -121,22 +121,8 @@ fn a_cluster_that_never_forms_proves_nothing() {
     assert_refused("unformed", PRETENDER, &etcd("/var/lib/pretender"), &parts);
 }
 
-/// Whether the layer that holds `package` is there; the test says so if it is not.
-fn has_image(package: &str) -> bool {
-    let output = Command::new(SCHISM)
-        .args(["image", "list"])
-        .output()
-        .unwrap();
-    text(&output).contains(package)
-}
-
-/// The quickest finding of a system, where its image is there.
-fn assert_found(package: &str, system: &str, finding: &str) {
-    if !has_image(package) {
-        return say(&format!(
-            "not run, for want of an image: {SCHISM} image build {system}"
-        ));
-    }
+/// The quickest finding of a system. The run builds its image if that is missing.
+fn assert_found(system: &str, finding: &str) {
     let place = Place::new(finding);
     let file = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("trials/findings")
@@ -156,70 +142,48 @@ fn assert_found(package: &str, system: &str, finding: &str) {
     assert_eq!(environment["errors"]["could not connect"], "fail");
 }
 
-#[expect(clippy::print_stderr, reason = "a test that is not run says so")]
-fn say(text: &str) {
-    eprintln!("{text}");
-}
-
 #[test]
 fn etcd_keeps_its_promise_when_its_leader_is_cut_off() {
-    assert_found("etcd-server", "etcd", "etcd-leader-cut-off.toml");
+    assert_found("etcd", "etcd-leader-cut-off.toml");
 }
 
 #[test]
 fn redis_loses_what_a_cut_off_primary_acknowledged() {
-    assert_found("redis-server", "redis", "redis-primary-cut-off.toml");
+    assert_found("redis", "redis-primary-cut-off.toml");
 }
 
 #[test]
 fn postgresql_loses_what_a_cut_off_primary_acknowledged() {
-    assert_found(
-        "postgresql-15",
-        "postgresql",
-        "postgresql-async-primary-cut-off.toml",
-    );
+    assert_found("postgresql", "postgresql-async-primary-cut-off.toml");
 }
 
 #[test]
 fn mariadb_loses_what_a_cut_off_primary_acknowledged() {
-    assert_found(
-        "mariadb-server",
-        "mariadb",
-        "mariadb-async-primary-cut-off.toml",
-    );
+    assert_found("mariadb", "mariadb-async-primary-cut-off.toml");
 }
 
 #[test]
 fn two_hold_a_lock_of_etcd_when_the_clock_of_its_leader_runs_fast() {
-    assert_found("etcd-server", "etcd", "etcd-lease-lock-clock-fast.toml");
+    assert_found("etcd", "etcd-lease-lock-clock-fast.toml");
 }
 
 #[test]
 fn members_of_etcd_are_replaced_and_nothing_is_lost() {
-    assert_found("etcd-server", "etcd", "etcd-members-replaced.toml");
+    assert_found("etcd", "etcd-members-replaced.toml");
 }
 
 #[test]
 fn redis_starts_with_damaged_files_and_has_lost_writes() {
-    assert_found("redis-server", "redis", "redis-damaged-files.toml");
+    assert_found("redis", "redis-damaged-files.toml");
 }
 
 #[test]
 fn servers_with_several_leaders_differ_once_a_clock_is_ahead() {
-    assert_found(
-        "postgresql-15-pglogical",
-        "pglogical",
-        "pglogical-clock-ahead.toml",
-    );
+    assert_found("pglogical", "pglogical-clock-ahead.toml");
 }
 
 #[test]
 fn repeatable_read_of_postgresql_is_snapshot_isolation() {
-    if !has_image("postgresql-15") {
-        return say(&format!(
-            "not run, for want of an image: {SCHISM} image build postgresql"
-        ));
-    }
     let place = Place::new("levels");
     let output = Command::new(SCHISM)
         .args(["levels", "postgresql", "--seeds", "1..1", "--runs"])

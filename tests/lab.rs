@@ -257,11 +257,8 @@ fn a_node_cannot_touch_the_machine_or_the_lab() {
 
 /// A package that brings a user replaces the machine's `/etc/shadow` and the like.
 #[test]
+#[ignore = "needs root; `make test` runs it as root"]
 fn a_lab_outlives_the_installation_of_a_package() {
-    if !is_root() {
-        println!("only root can replace these files");
-        return;
-    }
     let place = std::env::temp_dir().join(format!("lab-etc-{}", std::process::id()));
     fs::create_dir(&place).unwrap();
     // On a copy of /etc that no other process sees. The lab takes it for the machine's.
@@ -571,23 +568,12 @@ fn ordinary_user(ranges: &'static str) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// Whether this run can play the ordinary user; says so if not.
-fn can_change_user() -> bool {
-    let can = is_root();
-    if !can {
-        println!("SKIPPED 1: playing another user takes root; run the tests as root as well");
-    }
-    can
-}
-
 const AS_USER: &str = "cp $SCHISM /tmp/schism; cd /tmp; \
                        exec setpriv --reuid 4242 --regid 4242 --clear-groups env HOME=/tmp ";
 
 #[test]
+#[ignore = "needs root; `make test` runs it as root"]
 fn an_ordinary_user_has_the_same_lab() {
-    if !can_change_user() {
-        return;
-    }
     let files = ordinary_user("lab-test:700000:65536\n");
     let files: Vec<(&str, &str)> = files.iter().map(|(p, t)| (*p, t.as_str())).collect();
     let script = format!(
@@ -605,10 +591,8 @@ fn an_ordinary_user_has_the_same_lab() {
 }
 
 #[test]
+#[ignore = "needs root; `make test` runs it as root"]
 fn an_ordinary_user_without_rights_is_told_the_remedy() {
-    if !can_change_user() {
-        return;
-    }
     let printed = |ranges: &'static str, before: &str, run: &str| {
         let files = ordinary_user(ranges);
         let files: Vec<(&str, &str)> = files.iter().map(|(p, t)| (*p, t.as_str())).collect();
@@ -634,10 +618,8 @@ fn an_ordinary_user_without_rights_is_told_the_remedy() {
 }
 
 #[test]
+#[ignore = "needs root; `make test` runs it as root"]
 fn what_is_missing_is_named_with_its_remedy() {
-    if !can_change_user() {
-        return;
-    }
     let without_sshd: &[(&str, &str)] = &[("/usr/sbin/sshd", "")];
     let output = with_files(without_sshd, "exec $SCHISM lab exec -- true")
         .output()
@@ -698,9 +680,12 @@ fn the_package_script_does_nothing_or_names_what_it_cannot_install() {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/setup");
     let said = run(&mut Command::new(&script));
     assert_eq!(said, "setup: all there, nothing to do\n");
-    if !can_change_user() {
-        return;
-    }
+}
+
+#[test]
+#[ignore = "needs root; `make test` runs it as root"]
+fn the_package_script_names_what_it_cannot_install() {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/setup");
     let hidden: &[(&str, &str)] = &[("/usr/sbin/nft", ""), ("/usr/bin/apt-get", "")];
     let output = with_files(hidden, &format!("exec {}", script.display()))
         .output()
@@ -715,10 +700,8 @@ fn the_package_script_does_nothing_or_names_what_it_cannot_install() {
 }
 
 #[test]
+#[ignore = "needs root; `make test` runs it as root"]
 fn the_package_script_installs_what_is_missing_and_starts_nothing() {
-    if !can_change_user() {
-        return;
-    }
     // Installing fails until the lists were fetched, and works only while services are barred.
     let apt = "#!/bin/sh
         echo \"apt-get $*\" >>/tmp/asked

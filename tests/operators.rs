@@ -40,7 +40,6 @@ fn main() -> ExitCode {
         images: std::env::var_os("SCHISM_IMAGES").map(Into::into),
     };
     let place = images.images().expect("images have a directory");
-    let built = place.list().expect("images can be listed");
     let mut layers = Vec::new();
     let mut ready = Vec::new();
     for name in DATABASES {
@@ -50,18 +49,13 @@ fn main() -> ExitCode {
         }
         let plan = Plan::of_named(name).expect("schism has it");
         let recipe = plan.image();
-        if built.iter().any(|image| image.recipe == recipe) {
-            let layer = place.provide(&recipe, &mut say);
-            layers.push(layer.expect("an image that is there can be used"));
-            let mut plans = [plan];
-            let equipped = equip(&mut plans, &images, say);
-            assert!(equipped.is_ok(), "its client is at hand");
-            ready.extend(plans);
-        } else {
-            say(&format!(
-                "test {name} ... not run, for want of an image: schism image build {name}"
-            ));
-        }
+
+        let layer = place.provide(&recipe, &mut say);
+        layers.push(layer.expect("its image can be built"));
+        let mut plans = [plan];
+        let equipped = equip(&mut plans, &images, say);
+        assert!(equipped.is_ok(), "its client is at hand");
+        ready.extend(plans);
     }
     if ready.is_empty() {
         return ExitCode::SUCCESS;

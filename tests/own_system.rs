@@ -73,11 +73,6 @@ fn clients_in_go_and_javascript_find_the_same() {
 
 #[test]
 fn etcd_needs_no_client_program() {
-    let list = output(0, Command::new(SCHISM).args(["image", "list"]));
-    if !list.contains("etcd-server") {
-        println!("not run, for want of an image: schism image build etcd");
-        return;
-    }
     let place = Place::new("own-etcd");
     let mut command = Command::new(SCHISM);
     if rustix::process::geteuid().is_root() {

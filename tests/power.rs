@@ -7,7 +7,7 @@ mod surroundings;
 
 use std::process::ExitCode;
 
-use harness::{Harness, say};
+use harness::Harness;
 use schism::hosts::lab::{self, Lab, LabSpec, UserNamespace};
 use schism::hosts::remote::Command;
 use schism::hosts::{Node, connect};
@@ -23,8 +23,8 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     if !rustix::process::geteuid().is_root() {
-        say("not run: only root can mount disks");
-        return ExitCode::SUCCESS;
+        harness.ignore(LOST, "only root can mount disks");
+        return harness.end();
     }
     let spec = LabSpec {
         nodes: 2,

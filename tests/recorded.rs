@@ -291,15 +291,11 @@ fn what_was_never_read_is_undecided() {
 }
 
 #[test]
+#[ignore = "needs ../shared/histories; `make test` runs it if they are there"]
 fn published_histories_keep_their_verdicts() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../shared/histories");
-    let Ok(manifest) = fs::read_to_string(folder.join("MANIFEST.tsv")) else {
-        println!(
-            "SKIPPED: the recorded histories are not at {}",
-            folder.display()
-        );
-        return;
-    };
+    let manifest =
+        fs::read_to_string(folder.join("MANIFEST.tsv")).expect("the histories are there");
     let (mut judged, mut open) = (0, Vec::new());
     for line in manifest.lines().skip(1) {
         let fields: Vec<&str> = line.split('\t').collect();

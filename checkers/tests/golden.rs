@@ -101,15 +101,11 @@ fn golden(tally: &mut Tally, folder: &Path, fields: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs ../shared/histories; `make test` runs it if they are there"]
 fn recorded_histories_get_their_known_verdicts() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/histories");
-    let Ok(manifest) = fs::read_to_string(folder.join("MANIFEST.tsv")) else {
-        println!(
-            "SKIPPED ALL: the recorded histories are not at {}",
-            folder.display()
-        );
-        return;
-    };
+    let manifest =
+        fs::read_to_string(folder.join("MANIFEST.tsv")).expect("the histories are there");
     let mut tally = Tally::default();
     for line in manifest.lines().skip(1) {
         let fields: Vec<&str> = line.split('\t').collect();
@@ -117,7 +113,7 @@ fn recorded_histories_get_their_known_verdicts() {
     }
     println!(
         "{} histories read ({} with warnings): {} got their verdict, {} hold nothing to check: {}; \
-         {} have no checker yet: {}; 0 skipped",
+         {} are checked through the command line only: {}",
         tally.read,
         tally.warned,
         tally.judged,

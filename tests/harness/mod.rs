@@ -8,7 +8,9 @@ use std::time::Instant;
 /// Which tests the command line asks for, and how many of those that ran failed.
 pub(crate) struct Harness {
     words: Vec<String>,
+    passed: usize,
     failed: usize,
+    ignored: usize,
 }
 
 impl Harness {
@@ -22,7 +24,12 @@ impl Harness {
             }
             return None;
         }
-        Some(Self { words, failed: 0 })
+        Some(Self {
+            words,
+            passed: 0,
+            failed: 0,
+            ignored: 0,
+        })
     }
 
     /// A test is asked for by a part of its name; without any part all are.
@@ -37,11 +44,33 @@ impl Harness {
         let word = if ended.is_ok() { "ok" } else { "FAILED" };
         let took = begun.elapsed().as_secs_f64();
         say(&format!("test {name} ... {word} ({took:.1} s)"));
+        self.passed += usize::from(ended.is_ok());
         self.failed += usize::from(ended.is_err());
     }
 
+    /// Reports a test that cannot run here. CI must run all of them, so there it fails.
+    #[expect(clippy::allow_attributes, reason = "it is dead in some tests only")]
+    #[allow(dead_code, reason = "most tests can always run")]
+    pub(crate) fn ignore(&mut self, name: &str, why: &str) {
+        let (word, count) = match std::env::var("CI").is_ok_and(|ci| ci == "true") {
+            true => ("FAILED", &mut self.failed),
+            false => ("ignored", &mut self.ignored),
+        };
+        *count += 1;
+        say(&format!("test {name} ... {word}, {why}"));
+    }
+
     pub(crate) fn end(self) -> ExitCode {
-        say(&format!("{} failed", self.failed));
+        let Self {
+            passed,
+            failed,
+            ignored,
+            ..
+        } = self;
+        let word = if failed == 0 { "ok" } else { "FAILED" };
+        say(&format!(
+            "test result: {word}. {passed} passed; {failed} failed; {ignored} ignored"
+        ));
         if self.failed == 0 {
             ExitCode::SUCCESS
         } else {
