@@ -381,7 +381,7 @@ impl<'t> Reader<'t> {
             if same.is_some_and(|before| before.seen != read.seen) {
                 let txn = read.txn;
                 self.found("non-repeatable-read", key, &[txn], || {
-                    "It read the key twice and saw more or less of what others appended.".into()
+                    "It read the key twice and saw different appends by other transactions.".into()
                 });
             } else if same.is_some() && !read.before_write {
                 continue;

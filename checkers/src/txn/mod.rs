@@ -234,7 +234,7 @@ impl Judged {
         let key = table.calls.value(table.keys[keys[0] as usize]);
         let why = format!(
             "no order of the writes was found that explains every read, and none is excluded: registers \
-             such as {key} were written by who had not read them; lists would show their order"
+             such as {key} had blind writes; lists would show their order"
         );
         for level in Level::ALL {
             let stands = explained.iter().any(|other| other.proves(level));

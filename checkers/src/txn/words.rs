@@ -1,6 +1,6 @@
 //! Anomalies in words: the transactions, why each comes before the next, and what cannot be.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::graph::kind::{ANY_RW, RANGE_RW, RT, SO, WR, WW};
 use super::infer::{Direct, Reader};
@@ -107,6 +107,10 @@ impl<'t> Words<'t> {
                 .index(self.table.txns[all[at % all.len()] as usize])
         };
         let indices: Vec<usize> = (0..=all.len()).map(index).collect();
+        // Reports number the readers outside the cycle in the order of the history.
+        let readers = shown.iter().flatten().map(|shown| shown.reader);
+        let readers: BTreeSet<u32> = readers.filter(|txn| !all.contains(txn)).collect();
+        all.extend(readers);
         let mut cycle = Vec::new();
         for (at, &(from, kind)) in circle.iter().enumerate() {
             let next = (at + 1) % circle.len();
@@ -119,7 +123,7 @@ impl<'t> Words<'t> {
                 _ => "rt",
             };
             let why = match shown.get(at).copied().flatten() {
-                Some(shown) => self.shown(shown, &mut all, &names),
+                Some(shown) => self.shown(shown, &all, [at, next]),
                 None => self.why(from, all[next], kind, &names),
             };
             cycle.push(Dependency {
@@ -130,14 +134,10 @@ impl<'t> Words<'t> {
             });
         }
         // The steps say why each comes before the next one.
-        let because = vec![format!(
-            "So T1 would have to come before itself{}.",
-            if circle.len() > 1 {
-                ", and so would the others"
-            } else {
-                ""
-            }
-        )];
+        let because = vec![
+            "The dependencies form a cycle, so no order of these transactions satisfies them all."
+                .to_owned(),
+        ];
         Anomaly {
             cycle,
             ..self.anomaly(name, None, &all, because)
@@ -145,16 +145,23 @@ impl<'t> Words<'t> {
     }
 
     /// Why one write came before another; the transaction that shows it is named after the others.
-    fn shown(&self, shown: Shown, all: &mut Vec<u32>, [one, other]: &[String; 2]) -> String {
-        let place = all.iter().position(|txn| *txn == shown.reader);
-        let place = place.unwrap_or_else(|| {
-            all.push(shown.reader);
-            all.len() - 1
+    fn shown(&self, shown: Shown, all: &[u32], writers: [usize; 2]) -> String {
+        let reader = all.iter().take_while(|txn| **txn != shown.reader).count() + 1;
+        let key = self.table.keys[shown.key as usize];
+        let [old, new] = writers.map(|at| {
+            let mut last = NIL;
+            let call = self.table.txns[all[at] as usize];
+            each(self.table.calls, call, |does, other, value| {
+                if does == Act::Write && other == key {
+                    last = value;
+                }
+            });
+            self.value(last)
         });
-        let key = self.value(self.table.keys[shown.key as usize]);
+        let ([one, other], key) = (writers.map(|at| at + 1), self.value(key));
         format!(
-            "T{} saw {one} and read key {key} as {other} wrote it, so {one} wrote it before",
-            place + 1
+            "T{reader} saw T{one} and read {new} in key {key}, which T{other} wrote, so T{one} \
+             wrote {old} before that"
         )
     }
 

@@ -29,7 +29,8 @@ impl Reader<'_> {
         for pair in reads.windows(2) {
             if pair[0].txn == pair[1].txn && pair[0].seen != pair[1].seen {
                 self.found("non-repeatable-read", key, &[pair[0].txn], || {
-                    "It read the key twice and saw more or less of what others added.".into()
+                    "It read the key twice and saw different additions by other transactions."
+                        .into()
                 });
             }
         }
