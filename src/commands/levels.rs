@@ -1,18 +1,17 @@
-//! `schism levels`: what the levels of isolation of a database mean, measured.
+//! `schism levels`: which anomalies each isolation level of a database allows.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use checkers::lattice::{Standing, find};
-use checkers::{Report, Verdict};
 use clap::Args;
 
-use super::Refused;
+use super::{Console, Refused, campaign_commands};
 use crate::commands::ranges::{SeedRange, seed_range};
-use crate::report::terminal::line;
+use crate::report::isolation::levels::{self, Tested};
+use crate::report::terminal::{closing, fold, line};
 use crate::report::verdict::{RunVerdict, Status};
-use crate::report::words::many;
+use crate::report::{anomaly, html};
+use crate::store;
 use crate::systems::client::Route;
 use crate::systems::{SystemName, own};
 use crate::trial::system_file::no_system;
@@ -26,13 +25,13 @@ pub(crate) struct LevelsArgs {
     /// The seeds with which each level is tried.
     #[arg(long, default_value = "1..3", value_parser = seed_range)]
     pub(crate) seeds: SeedRange,
-    /// Transactions that only read ask any node, such as a standby.
+    /// Send read-only transactions to any node, such as a standby.
     #[arg(long)]
     read_anywhere: bool,
     /// A setting of the system, such as version=16.
     #[arg(long = "option", value_name = "NAME=VALUE", value_parser = option)]
     options: Vec<(String, own::Word)>,
-    /// Do it without asking, if the system is one of yours that runs already.
+    /// Do not ask for confirmation before testing an attached system.
     #[arg(long)]
     pub(crate) yes: bool,
     /// Where runs are recorded.
@@ -91,8 +90,7 @@ impl LevelsArgs {
         let system = plan.system_name().to_owned();
         let levels = plan.at_each_isolation().into_iter();
         let plans = levels.map(|(level, mut plan)| {
-            let name = format!("{system}-{}", level.replace([' ', '_'], "-").to_lowercase());
-            plan.name = name.trim_end_matches('-').to_owned();
+            plan.name = levels::trial_name(&system, &level);
             plan.label = (!level.is_empty()).then(|| Label {
                 mode: system.clone(),
                 fault: level,
@@ -105,100 +103,70 @@ impl LevelsArgs {
     }
 }
 
-/// What each level means, and the exit code: that of runs that prove nothing, or 0.
-pub(crate) fn summary(verdicts: &[RunVerdict]) -> (String, u8) {
-    let mut code = 0;
-    let mut text = about(verdicts);
-    for runs in verdicts.chunk_by(|one, other| one.name == other.name) {
-        let label = runs[0].label.as_ref();
-        text += &format!(
-            "\n{}\n",
-            label.map_or("its only level", |label| &label.fault)
-        );
-        let proves_nothing = |run: &&RunVerdict| {
-            matches!(
-                run.status,
-                Status::NotValid | Status::NothingToCheck | Status::Unknown
-            )
-        };
-        if let Some(run) = runs.iter().find(proves_nothing) {
-            code = Status::NotValid.exit_code();
-            text += &line(
-                "NOT VALID",
-                run.why.as_deref().unwrap_or("it has no verdict"),
-            );
+/// Writes the page of the campaign. Returns the summary, and the exit code: 0 unless a run proves
+/// nothing.
+pub(crate) fn report(
+    runs: &[RunVerdict],
+    directory: &Path,
+    console: &Console,
+) -> Result<(String, u8), Refused> {
+    let page = directory.join(html::REPORT);
+    store::write_file(&page, html::levels::page(runs).as_bytes()).map_err(Refused::failed)?;
+    let end = closing(Some(&page), &campaign_commands(directory, console));
+    let is_valid = Tested::all(runs)
+        .iter()
+        .all(|level| level.why_not_valid().is_none());
+    let code = if is_valid {
+        0
+    } else {
+        Status::NotValid.exit_code()
+    };
+    Ok((
+        format!("{}\n\n{}", summary(runs, console.width), end.trim_end()),
+        code,
+    ))
+}
+
+/// What held and what was violated at each level.
+pub(super) fn summary(runs: &[RunVerdict], width: usize) -> String {
+    let mut text = format!(
+        "{}, {}: the strongest isolation levels that held, and the weakest that were violated\n",
+        levels::system(runs),
+        levels::extent(runs)
+    );
+    for level in Tested::all(runs) {
+        text += &format!("\n{}\n", level.name());
+        if let Some(why) = level.why_not_valid() {
+            text += &line("NOT VALID", why);
             continue;
         }
-        let standing = standing(runs);
+        let standing = level.standing();
+        let assessment = level
+            .documented()
+            .map(|documented| documented.assess(level.runs));
         for (what, names) in [
-            ("stands", standing.stands),
-            ("refuted", standing.refuted),
-            ("by", anomalies(runs)),
+            ("held", standing.stands),
+            ("violated", standing.refuted),
+            ("anomalies", anomalies(&level)),
+            ("note", Vec::from_iter(assessment)),
         ] {
             if !names.is_empty() {
                 text += &line(what, &names.join(", "));
             }
         }
     }
-    (text, code)
-}
-
-/// What was tested.
-fn about(verdicts: &[RunVerdict]) -> String {
-    let Some(first) = verdicts.first() else {
-        return String::new();
-    };
-    let mut versions = verdicts
-        .iter()
-        .filter_map(|run| run.environment.version.as_deref());
-    let system = format!(
-        "{} {}",
-        first.environment.system,
-        versions.next().unwrap_or_default()
-    );
-    let seeds: BTreeSet<u64> = verdicts.iter().map(|run| run.seed).collect();
-    format!(
-        "{}, {} at each level: the strongest levels that stand, and the weakest that are refuted\n",
-        system.trim(),
-        many(seeds.len(), "run")
-    )
-}
-
-/// What all runs together leave of the levels.
-fn standing(runs: &[RunVerdict]) -> Standing {
-    let mut worst: BTreeMap<&str, Verdict> = BTreeMap::new();
-    for claim in runs.iter().flat_map(|run| &run.claims) {
-        let verdict = worst.entry(&claim.claim).or_insert(Verdict::Held);
-        *verdict = claim.verdict.max(*verdict);
-    }
-    let reports = worst.into_iter().filter_map(|(claim, verdict)| {
-        let level = find(claim)?;
-        Some(Report::new(level.checker(), verdict))
-    });
-    Standing::of(&reports.collect::<Vec<_>>())
+    fold(&text, width).trim_end().to_owned()
 }
 
 /// All anomalies; those that only some runs had with their number.
-fn anomalies(runs: &[RunVerdict]) -> Vec<String> {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for run in runs {
-        let names: BTreeSet<&str> = (run.findings.iter())
-            .map(|finding| &*finding.anomaly)
-            .collect();
-        // A cycle that needs neither the order of a session nor that of time says more.
-        let is_special = |name: &str| {
-            let plain = name
-                .strip_suffix("-process")
-                .or(name.strip_suffix("-realtime"));
-            plain.is_some_and(|plain| names.contains(plain))
-        };
-        for name in names.iter().filter(|name| !is_special(name)) {
-            *counts.entry(name).or_default() += 1;
-        }
-    }
-    let counts = counts.into_iter().map(|(name, count)| match count {
-        count if count == runs.len() => name.to_owned(),
-        count => format!("{name} ({count} of {})", runs.len()),
-    });
-    counts.collect()
+fn anomalies(level: &Tested<'_>) -> Vec<String> {
+    let all = level.runs.len();
+    let counted = |name| match level.examples(name).len() {
+        count if count == all => anomaly::title(name),
+        count => format!("{} in {count} of {all} runs", anomaly::title(name)),
+    };
+    levels::anomalies(level.runs)
+        .into_iter()
+        .map(counted)
+        .collect()
 }

@@ -8,6 +8,7 @@ use clap::Args;
 use super::{Console, Found, Refused, campaign_end, find_recorded, one_run, verdict_in};
 use crate::report::campaign::{self, AnyVerdict, missing_runs, summarise};
 use crate::report::html::REPORT;
+use crate::report::isolation::levels;
 use crate::report::recorded::Recorded;
 use crate::report::table::Charset;
 use crate::report::terminal::{self, Summary};
@@ -51,7 +52,7 @@ pub(crate) fn run(args: &ShowArgs, console: &Console) -> Result<String, Refused>
             )),
         }
     })?;
-    let bars = timeline::bars(&recorded.calls, finding);
+    let bars = timeline::recorded_bars(&recorded, finding);
     let text = terminal::describe(verdict, finding, &bars, width, charset);
     let first = &verdict.reproduce[..verdict.reproduce.len().min(1)];
     Ok(format!("{text}\n{}", terminal::closing(None, first)))
@@ -61,7 +62,7 @@ fn summary(recorded: &Recorded, width: usize, charset: Charset) -> String {
     let page = recorded.directory.join(REPORT);
     Summary {
         missing: &recorded.missing,
-        bars: &|finding| timeline::bars(&recorded.calls, finding),
+        bars: &|finding| timeline::recorded_bars(recorded, finding),
         ..Summary::of_run(&recorded.verdict, page.exists().then_some(&page))
     }
     .render(width, charset)
@@ -92,7 +93,10 @@ fn table(directory: &Path, runs: &[PathBuf], console: &Console) -> String {
             .unwrap_or(usize::MAX)
     });
     let merged = summarise(verdicts, missing_runs(directory));
-    let table = terminal::campaign(&merged.runs, console.width, console.charset);
+    let table = match levels::is_campaign(&merged.runs) {
+        true => super::levels::summary(&merged.runs, console.width),
+        false => terminal::campaign(&merged.runs, console.width, console.charset),
+    };
     let end = campaign_end(&merged, merged.exit_code, directory, console);
     format!("{table}\n\n{unread}{}", end.trim_end())
 }

@@ -5,10 +5,11 @@ use checkers::history::{Kind, Op};
 use petgraph::dot::Dot;
 use petgraph::graph::DiGraph;
 
+use super::isolation::is_level;
 use super::verdict::Finding;
 
 /// The operations of a finding, and an arrow from each that ended before another began. Only
-/// the arrows that are not implied by others are drawn.
+/// the arrows that are not implied by others are drawn, and the edges of a dependency cycle.
 ///
 /// **Cost**: cubic in the operations of the finding, of which there are few.
 pub(crate) fn order(finding: &Finding, calls: &Calls) -> String {
@@ -19,6 +20,19 @@ pub(crate) fn order(finding: &Finding, calls: &Calls) -> String {
         .iter()
         .map(|call| graph.add_node(label(call.invoke, call.complete)))
         .collect();
+    let node = |index| calls.iter().position(|call| call.invoke.index == index);
+    for (edge, number) in finding.cycle.iter().zip(1..) {
+        if let (true, Some(from), Some(to)) =
+            (is_level(&finding.claim), node(edge.from), node(edge.to))
+        {
+            graph[nodes[from]].insert_str(0, &format!("T{number}: "));
+            graph.add_edge(
+                nodes[from],
+                nodes[to],
+                format!("{}: {}", edge.kind, edge.why),
+            );
+        }
+    }
     let before = |one: usize, other: usize| {
         calls[one]
             .returned()
@@ -29,7 +43,7 @@ pub(crate) fn order(finding: &Finding, calls: &Calls) -> String {
             let implied =
                 (0..calls.len()).any(|middle| before(one, middle) && before(middle, other));
             if before(one, other) && !implied {
-                graph.add_edge(nodes[one], nodes[other], "ended before");
+                graph.add_edge(nodes[one], nodes[other], "ended before".to_owned());
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Verdicts as values, text, Markdown, pages and files for build servers.
 
+pub(crate) mod anomaly;
 pub(crate) mod campaign;
 pub(crate) mod catalogue;
 pub(crate) mod ci;
@@ -11,10 +12,12 @@ pub(crate) mod dot;
 pub(crate) mod escape;
 pub(crate) mod fingerprint;
 pub mod html;
+pub(crate) mod isolation;
 pub(crate) mod junit;
 pub(crate) mod known;
 pub(crate) mod ledger;
 pub(crate) mod markdown;
+pub(crate) mod promise;
 pub mod recorded;
 pub mod results;
 pub(crate) mod surface;

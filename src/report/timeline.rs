@@ -7,8 +7,12 @@ use std::ops::Add;
 use checkers::calls::Calls;
 use checkers::history::{Call, Kind, Op, Value};
 
+use super::isolation;
+use super::isolation::transactions::{self, Transaction};
+use super::recorded::Recorded;
 use super::table::Charset;
 use super::verdict::Finding;
+use crate::systems::own::Statements;
 
 /// One operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,8 +46,24 @@ impl Bar {
     }
 }
 
-/// The operations that prove a finding.
-pub(crate) fn bars(calls: &Calls, finding: &Finding) -> Vec<Bar> {
+/// As [`bars`], of a run that was read from its directory.
+pub(crate) fn recorded_bars(run: &Recorded, finding: &Finding) -> Vec<Bar> {
+    bars(&run.calls, finding, transactions::sql_of(run).as_ref())
+}
+
+/// The operations that prove a finding. Those of an isolation anomaly list their statements, T1
+/// first.
+pub(crate) fn bars(calls: &Calls, finding: &Finding, sql: Option<&Statements>) -> Vec<Bar> {
+    if isolation::is_level(&finding.claim) {
+        let bar = |transaction: &Transaction| Bar {
+            what: isolation::text::listing(transaction),
+            ..Bar::of(&calls.call(&calls.ops(transaction.call)))
+        };
+        return transactions::of(calls, finding, sql)
+            .iter()
+            .map(bar)
+            .collect();
+    }
     let evidence = calls.by_indices(&finding.ops).into_iter().take(50);
     let ops = evidence.map(|call| calls.ops(call));
     ops.map(|ops| Bar::of(&calls.call(&ops))).collect()

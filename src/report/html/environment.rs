@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::Story;
 use super::markup::{Long, Markup, code, number, table, text};
+use crate::report::promise;
 use crate::report::words::{capital, many, spaced};
 
 /// A plan is shown up to here, in characters.
@@ -14,27 +15,30 @@ pub(crate) fn environment(story: &Story<'_>) -> Markup {
     let verdict = &recorded.verdict;
     let mut rows = vec![
         (
-            "This page was drawn by".to_owned(),
+            "This page was written by".to_owned(),
             format!("schism {}", env!("CARGO_PKG_VERSION")),
         ),
         ("Directory".into(), recorded.place.clone()),
         (
-            "Plan and seed".into(),
+            "Trial and seed".into(),
             format!("{}, seed {}", verdict.name, verdict.seed),
         ),
     ];
     let environment = serde_json::to_value(&verdict.environment).unwrap_or_default();
     for (name, value) in environment.as_object().into_iter().flatten() {
+        if name == "promise" && promise::relevant(verdict).is_none() {
+            continue;
+        }
         rows.push((capital(&spaced(name)), in_words(value)));
     }
     let rows = rows
         .into_iter()
         .map(|(name, value)| vec![text(name), text(value)]);
-    let mut page = table("Environment", "What|Which", rows);
+    let mut page = table("Environment", "Property|Value", rows);
     match &recorded.plan_text {
-        None => page.add(r#"<p class="note">The plan is missing.</p>"#, &[]),
+        None => page.add(r#"<p class="note">The trial is missing.</p>"#, &[]),
         Some(plan) => page.add(
-            r#"<details><summary>The plan: seed, system, load, faults</summary><pre class="cmd"
+            r#"<details><summary>The trial: seed, system, load, faults</summary><pre class="cmd"
             tabindex="0" role="region" aria-label="Plan">{}</pre></details>"#,
             &[&Long(plan, PLAN)],
         ),
@@ -107,10 +111,10 @@ pub(crate) fn files(story: &Story<'_>) -> Markup {
 fn content(name: &str) -> &'static str {
     match name {
         "verdict.json" => "the verdict, for machines",
-        "history.jsonl.zst" => "every start and end of an operation",
-        "plan.toml" => "the plan: run it again with this",
+        "history.jsonl.zst" => "every invocation and completion of an operation",
+        "plan.toml" => "the trial: run it again with this",
         "summary.txt" | "summary.md" => "the verdict as text",
-        "junit.xml" => "the verdict for build servers",
+        "junit.xml" => "the verdict for CI",
         "report.html" => "this page",
         name if name.starts_with("findings/") => "a finding on its own",
         name if name.starts_with("nodes/") => "what a node wrote",

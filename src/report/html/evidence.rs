@@ -241,7 +241,7 @@ pub(crate) fn coverage(story: &Story<'_>) -> Markup {
     let by_node = table("Coverage by phase and node", head, rows);
     let (most, mean) = concurrency(story);
     page.add(
-        r#"{}<ul class="plainlist"><li>At once under way: {} at most, {} on average.</li>"#,
+        r#"{}<ul class="plainlist"><li>Concurrent operations: {} at most, {} on average.</li>"#,
         &[&by_node, &most, &format!("{mean:.1}")],
     );
     if let Some(keys) = verdict.figure("loss", "keys_finally_read") {
@@ -373,8 +373,7 @@ pub(crate) fn availability(story: &Story<'_>) -> Markup {
     let limit = figure(figures, "gap_limit_ms");
     let limit = limit.map_or(String::new(), |ms| format!("longer than {}.", millis(ms)));
     page.add(
-        r#"<p class="note">Writable: the share of time without a gap in successful writes {} The
-        plan states no bound for recovery, so none is judged.</p>"#,
+        r#"<p class="note">Writable: the share of time without a gap in successful writes {}</p>"#,
         &[&limit],
     );
     for window in story.windows.iter().take(6) {

@@ -8,6 +8,7 @@ use checkers::history::{Kind, Nanos, Value};
 use super::markup::Markup;
 use super::windows::Window;
 use crate::report::escape::is_hidden;
+use crate::report::isolation::is_level;
 use crate::report::timeline::{Layout, words};
 use crate::report::verdict::Finding;
 use crate::report::words::exact;
@@ -39,7 +40,7 @@ pub(crate) struct Interval {
 }
 
 impl Interval {
-    fn of(calls: &Calls, call: u32) -> Self {
+    pub(crate) fn of(calls: &Calls, call: u32) -> Self {
         let (invoke, complete) = calls.ops(call);
         let ok = complete.as_ref().filter(|op| op.kind == Kind::Ok);
         let outcome = calls.outcome[call as usize];
@@ -64,7 +65,7 @@ impl Interval {
         let begins = exact(self.begins);
         match self.ends {
             Some(end) => format!("{} to {}", begins.trim_end_matches(" s"), exact(end)),
-            None => format!("from {begins}, no answer"),
+            None => format!("from {begins}, no response"),
         }
     }
 
@@ -78,7 +79,7 @@ impl Interval {
         let outcome = outcome_words(self.outcome);
         let error = self.error.as_deref().map(|error| format!(" ({error})"));
         format!(
-            "{}{node}: {}{}, {outcome}{}, {}, entry {}",
+            "{}{node}: {}{}, {outcome}{}, {}, event {}",
             self.process,
             self.what,
             key.unwrap_or_default(),
@@ -209,7 +210,8 @@ pub(crate) fn draw(finding: &Finding, intervals: &[Interval], windows: &[Window]
             &[&(left - 6.0), &right, &y, &y, &(y + 4.0), process, node],
         );
     }
-    let culprit = culprit(finding, intervals);
+    // No single transaction is to blame for an isolation anomaly.
+    let culprit = culprit(finding, intervals).filter(|_| !is_level(&finding.claim));
     if let Some(place) = culprit {
         let bad = &intervals[place];
         let has_ended = |other: &usize| intervals[*other].ends.is_some_and(|end| end < bad.begins);

@@ -4,9 +4,10 @@
 use super::figure::{self, Interval, outcome_words};
 use super::markup::{Cell, Long, Markup, code, number, table, text};
 use super::windows::Window;
-use super::{Story, cycle};
+use super::{Story, cycle, transactions};
 use crate::report::verdict::{Finding, RunVerdict};
-use crate::report::words::{capital, exact, many, micros, seconds, spaced};
+use crate::report::words::{capital, exact, many, micros, seconds};
+use crate::report::{anomaly, isolation};
 
 /// Findings beyond these are only counted.
 pub(crate) const LISTED: usize = 2000;
@@ -44,6 +45,9 @@ impl<'v> Group<'v> {
 pub(crate) fn groups(verdict: &RunVerdict) -> Vec<Group<'_>> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     for finding in &verdict.findings {
+        if isolation::original(verdict, finding).id != finding.id {
+            continue;
+        }
         let (claim, anomaly) = (finding.claim.as_str(), finding.anomaly.as_str());
         let is_same = |group: &Group<'_>| group.claim == claim && group.anomaly == anomaly;
         match groups.iter().position(is_same) {
@@ -59,13 +63,26 @@ pub(crate) fn groups(verdict: &RunVerdict) -> Vec<Group<'_>> {
     groups
 }
 
+/// The finding of the headline. It has a section of its own, and [`all`] omits it.
+pub(crate) fn lead(story: &Story<'_>, finding: &Finding) -> Markup {
+    let mut page = Markup::default();
+    let groups = groups(&story.recorded.verdict);
+    if let Some(group) = groups
+        .iter()
+        .find(|group| group.findings.contains(&finding))
+    {
+        one(&mut page, story, finding, group);
+    }
+    page
+}
+
 pub(crate) fn all(story: &Story<'_>) -> Markup {
     let verdict = &story.recorded.verdict;
     if verdict.findings.is_empty() && verdict.claims.is_empty() {
-        return Markup::of("<p>No claim was judged, so there are no findings.</p>");
+        return Markup::of("<p>No claim was checked, so there are no findings.</p>");
     }
     if verdict.findings.is_empty() {
-        return Markup::of("<p>No contradiction was found in this run.</p>");
+        return Markup::of("<p>No violation was found in this run.</p>");
     }
     let mut page = Markup::of(
         r#"<p class="note"><span class="script">With the keyboard: <kbd>n</kbd> and <kbd>p</kbd>
@@ -73,8 +90,17 @@ pub(crate) fn all(story: &Story<'_>) -> Markup {
         </span>Order and overlap of the bars are exact; widths are not to scale.</p>"#,
     );
     let (mut full, mut folded, mut lines) = (0, 0, 0);
+    let lead = isolation::lead(verdict);
+    if let Some(lead) = lead {
+        page.add(
+            r##"<p><a href="#{}">{}</a> is shown above.</p>"##,
+            &[&lead.id, &lead.id],
+        );
+    }
     for group in groups(verdict) {
-        let mut rest = group.findings.iter();
+        let mut rest = group.findings.clone();
+        rest.retain(|finding| Some(*finding) != lead);
+        let mut rest = rest.iter();
         if full < FULL_OF_ALL {
             for finding in rest.by_ref().take(FULL) {
                 full += 1;
@@ -86,7 +112,10 @@ pub(crate) fn all(story: &Story<'_>) -> Markup {
         }
         page.add(
             r#"<details class="more"><summary>{} of this kind: {}</summary>"#,
-            &[&many(rest.len(), "more finding"), &spaced(group.anomaly)],
+            &[
+                &many(rest.len(), "more finding"),
+                &anomaly::title(group.anomaly),
+            ],
         );
         if folded < FOLDED_OF_ALL {
             for finding in rest.by_ref().take(FOLDED) {
@@ -94,7 +123,11 @@ pub(crate) fn all(story: &Story<'_>) -> Markup {
                 one(&mut page, story, finding, &group);
             }
         }
-        let rows: Vec<_> = rest.by_ref().take(LINES - lines).map(|f| row(f)).collect();
+        let rows: Vec<_> = rest
+            .by_ref()
+            .take(LINES - lines)
+            .map(|f| row(verdict, f))
+            .collect();
         lines += rows.len();
         if !rows.is_empty() {
             let head = "Id|Object|Last step of the argument";
@@ -111,8 +144,17 @@ pub(crate) fn all(story: &Story<'_>) -> Markup {
     page
 }
 
-fn row(finding: &Finding) -> Vec<Cell> {
-    let mut id = Markup::default();
+/// Link targets for the other ids under which the verdict lists a counterexample.
+fn anchors(verdict: &RunVerdict, finding: &Finding) -> Markup {
+    let mut anchors = Markup::default();
+    for copy in isolation::copies(verdict, finding).iter().skip(1) {
+        anchors.add(r#"<span id="{}"></span>"#, &[&copy.id]);
+    }
+    anchors
+}
+
+fn row(verdict: &RunVerdict, finding: &Finding) -> Vec<Cell> {
+    let mut id = anchors(verdict, finding);
     id.add(r#"<span id="{}">{}</span>"#, &[&finding.id, &finding.id]);
     vec![
         Cell::Markup(id),
@@ -122,17 +164,73 @@ fn row(finding: &Finding) -> Vec<Cell> {
 }
 
 fn one(page: &mut Markup, story: &Story<'_>, finding: &Finding, group: &Group<'_>) {
-    let intervals = figure::evidence(&story.recorded.calls, finding);
     let id = &finding.id;
     page.add(
         r#"<article class="finding" id="{}" aria-labelledby="t-{}" tabindex="-1"><div
         class="fh"><span class="id">{}</span><h3 id="t-{}">{}"#,
-        &[id, id, id, id, &capital(&spaced(&finding.anomaly))],
+        &[id, id, id, id, &capital(&anomaly::title_of(finding))],
     );
     if let Some(key) = &finding.key {
-        page.add(" of <code>{}</code>", &[key]);
+        page.add(" {} <code>{}</code>", &[&anomaly::before_key(finding), key]);
     }
-    page.add("</h3></div>", &[]);
+    page.add(
+        "</h3>{}</div>",
+        &[&anchors(&story.recorded.verdict, finding)],
+    );
+    let body = of_transactions(story, finding);
+    let body = body.unwrap_or_else(|| of_operations(story, finding, group));
+    page.add("{}</article>\n", &[&body]);
+}
+
+/// An isolation anomaly: the transactions, their dependencies, and when they ran.
+fn of_transactions(story: &Story<'_>, finding: &Finding) -> Option<Markup> {
+    let (calls, verdict) = (&story.recorded.calls, &story.recorded.verdict);
+    let sql = isolation::transactions::sql_of(story.recorded);
+    let all = isolation::transactions::of(calls, finding, sql.as_ref());
+    if all.is_empty() {
+        return None;
+    }
+    let intervals = all.iter().zip(1..).map(|(transaction, number)| Interval {
+        what: format!("T{number}"),
+        ..Interval::of(calls, transaction.call)
+    });
+    let mut intervals: Vec<Interval> = intervals.collect();
+    intervals.sort_by_key(|interval| interval.call);
+    let what = match finding.cycle.len() {
+        0 => finding.argument.last()?.clone(),
+        length => format!("A dependency cycle of {}.", many(length, "transaction")),
+    };
+    let mut page = Markup::default();
+    page.add(
+        r#"<p class="plain">{} This violates {} and every stronger level, as the literature defines
+        them.</p>{}"#,
+        &[
+            &Long(&what, 1200),
+            &isolation::violated_by(verdict, finding),
+            &transactions::draw(calls, &all, sql.is_some()),
+        ],
+    );
+    if !finding.cycle.is_empty() {
+        page.add(
+            r#"<div class="two deps"><div>{}</div><div><h4>Dependencies</h4>{}<p>{}</p></div></div>"#,
+            &[&cycle::draw(&finding.cycle, &intervals), &cycle::list(&finding.cycle), finding.argument.last()?],
+        );
+    }
+    page.add("{}", &[&figure::draw(finding, &intervals, &story.windows)]);
+    page.add("{}", &[&operations(&finding.id, &intervals)]);
+    for copy in isolation::copies(verdict, finding).iter().skip(1) {
+        page.add(
+            r#"<p class="note">Also listed as {}: {}, against {}.</p>"#,
+            &[&copy.id, &anomaly::title_of(copy), &copy.claim],
+        );
+    }
+    Some(page)
+}
+
+/// Any other finding: a picture of its operations, and the argument.
+fn of_operations(story: &Story<'_>, finding: &Finding, group: &Group<'_>) -> Markup {
+    let intervals = figure::evidence(&story.recorded.calls, finding);
+    let mut page = Markup::default();
     let lead = what_happened(finding, &intervals, &story.windows);
     if let Some(lead) = lead.or_else(|| finding.argument.last().map(|last| capital(last))) {
         page.add(r#"<p class="plain">{}</p>"#, &[&Long(&lead, 1200)]);
@@ -171,11 +269,18 @@ fn one(page: &mut Markup, story: &Story<'_>, finding: &Finding, group: &Group<'_
     }
     page.add("</dl></div></div>", &[]);
     if !intervals.is_empty() {
-        let head = "Client|Node|Operation|#Began|#Ended|Outcome|#Entry";
-        let rows = intervals.iter().map(operation);
-        page.add("{}", &[&table(&format!("Operations of {id}"), head, rows)]);
+        page.add("{}", &[&operations(&finding.id, &intervals)]);
     }
-    page.add("</article>\n", &[]);
+    page
+}
+
+fn operations(id: &str, intervals: &[Interval]) -> Markup {
+    let head = "Client|Node|Operation|#Invoked|#Completed|Outcome|#Event";
+    table(
+        &format!("Operations of {id}"),
+        head,
+        intervals.iter().map(operation),
+    )
 }
 
 /// What happened, in a sentence without any proof; none for findings that have no simple story.
@@ -212,7 +317,7 @@ fn what_happened(finding: &Finding, intervals: &[Interval], windows: &[Window]) 
             let late = (bad.begins - newer.ends?) / 1000;
             let late = micros(i64::try_from(late).unwrap_or(i64::MAX));
             Some(format!(
-                "{} answered “{}”{key}, {late} after {} had acknowledged “{}”.",
+                "{} returned “{}”{key}, {late} after {} had acknowledged “{}”.",
                 node(bad),
                 bad.what,
                 node(newer),
@@ -232,7 +337,7 @@ fn operation(interval: &Interval) -> Vec<Cell> {
         text(interval.node.clone()),
         code(format!("{}{}", interval.what, key.unwrap_or_default())),
         number(exact(interval.begins)),
-        number(interval.ends.map_or_else(|| "no answer".into(), exact)),
+        number(interval.ends.map_or_else(|| "no response".into(), exact)),
         text(format!("{outcome}{}", error.unwrap_or_default())),
         number(interval.index.to_string()),
     ]
@@ -245,7 +350,7 @@ fn about(
     group: &Group<'_>,
     intervals: &[Interval],
 ) -> Vec<(&'static str, String)> {
-    let mut about = vec![("Refutes", finding.claim.clone())];
+    let mut about = vec![("Violates", finding.claim.clone())];
     if let Some(bad) = figure::culprit(finding, intervals).map(|place| &intervals[place]) {
         let last = bad.ends.unwrap_or(bad.begins);
         let active = story
@@ -264,7 +369,7 @@ fn about(
             .get(&bad.node)
             .and_then(|state| state.get("role")?.as_str());
         let role = role.map_or(String::new(), |role| format!(", in the end {role}"));
-        about.push(("Node that answered", format!("{}{role}", bad.node)));
+        about.push(("Node that responded", format!("{}{role}", bad.node)));
     }
     let span = |first, last| format!("{} to {}", seconds(first), seconds(last));
     let first = intervals.iter().map(|i| i.begins).min();

@@ -20,7 +20,7 @@ pub(crate) fn method(story: &Story<'_>) -> Markup {
     let verdict = &story.recorded.verdict;
     let mut page = Markup::default();
     if verdict.figures.is_empty() {
-        page.add("<p>No checker judged this run.</p>", &[]);
+        page.add("<p>No checker ran on this run.</p>", &[]);
     }
     for (name, figures) in verdict.figures.iter().take(60) {
         match CHECKERS.iter().find(|about| about.name == name) {
@@ -50,19 +50,19 @@ pub(crate) fn method(story: &Story<'_>) -> Markup {
             };
             vec![code(name.clone()), code(value)]
         });
-        let table = table(&format!("Figures of {name}"), "Figure|Value", rows);
+        let table = table(&format!("Metrics of {name}"), "Metric|Value", rows);
         page.add("{}</details>", &[&table]);
     }
     let is_judged = |claim: &Claim| verdict.claims.iter().any(|other| other.claim == *claim);
     let others = Claim::all().filter(|claim| !is_judged(claim));
     let others: Vec<&str> = others.map(Claim::as_str).collect();
     let others = match others.as_slice() {
-        [] => "Every claim that this program knows was judged.".to_owned(),
-        others => format!("Not judged: {}.", others.join(", ")),
+        [] => "Every claim that this program knows was checked.".to_owned(),
+        others => format!("Not checked: {}.", others.join(", ")),
     };
     page.add(
         r#"<p class="note">Assumed: times are those of the control node's one clock; an operation
-        of unknown outcome may have happened at any time after its start, or never; equal times
+        of unknown outcome may have happened at any time after its invocation, or never; equal times
         are concurrent; the order of versions comes from unique values and real time. {}</p>"#,
         &[&Long(&others, 2000)],
     );
@@ -114,7 +114,7 @@ pub(crate) fn limits(story: &Story<'_>) -> Markup {
     for claim in &verdict.claims {
         if claim.verdict == Verdict::Undecided {
             let why = claim.why.as_deref().unwrap_or("no reason is given");
-            page.add("<li><b>{}</b> stayed open: {}</li>", &[&claim.claim, &why]);
+            page.add("<li><b>{}</b> is undecided: {}</li>", &[&claim.claim, &why]);
         }
     }
     page.add("</ul>", &[]);
