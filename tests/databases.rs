@@ -200,11 +200,11 @@ fn repeatable_read_of_postgresql_is_snapshot_isolation() {
         let block = said.split("\n\n").find(|part| part.starts_with(level));
         let block = block.unwrap_or_else(|| panic!("{level} is missing in {said}"));
         let line = |word: &str| block.lines().find(|line| line.trim().starts_with(word));
-        assert!(line("stands").unwrap().contains(stands), "{block}");
+        assert!(line("held").unwrap().contains(stands), "{block}");
         assert!(
-            line("refuted").unwrap_or_default().contains(refuted),
+            line("violated").unwrap_or_default().contains(refuted),
             "{block}"
         );
-        assert_eq!(line("refuted").is_none(), refuted.is_empty(), "{block}");
+        assert_eq!(line("violated").is_none(), refuted.is_empty(), "{block}");
     }
 }

@@ -46,7 +46,7 @@ fn the_marked_write_is_one_that_was_lost() {
         }
         let operation = between(article, "class=\"opg bad\"><title>", "</title>");
         let entry = operation
-            .rsplit("entry ")
+            .rsplit("event ")
             .next()
             .and_then(|entry| entry.parse().ok());
         assert!(

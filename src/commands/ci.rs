@@ -199,7 +199,7 @@ pub(crate) fn run(
 }
 
 fn describe(run: &Recorded, finding: &Finding) -> String {
-    let bars = timeline::bars(&run.calls, finding);
+    let bars = timeline::recorded_bars(run, finding);
     terminal::describe(&run.verdict, finding, &bars, 120, Charset::Unicode)
 }
 

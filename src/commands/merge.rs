@@ -182,7 +182,10 @@ pub(crate) fn draw(
         name.to_string_lossy().into_owned()
     };
     let names: Vec<String> = places.iter().map(|place| name(place)).collect();
-    let (page, picture) = pages::campaign(&name(directory), &names, runs);
+    let (mut page, picture) = pages::campaign(&name(directory), &names, runs);
+    if crate::report::isolation::levels::is_campaign(runs) {
+        page = crate::report::html::levels::page(runs);
+    }
     let path = directory.join(REPORT);
     store::write_file(&path, page.as_bytes()).map_err(Refused::failed)?;
     store::write_file(&path.with_extension("svg"), picture.as_bytes()).map_err(Refused::failed)?;

@@ -22,10 +22,12 @@ use crate::hosts::lab::{self, Entered, LabError, LabSpec, UserNamespace};
 use crate::hosts::remote::quote;
 use crate::report::campaign::{CampaignVerdict, Part, RunList, directory_of, summarise, worse};
 use crate::report::html::REPORT;
+use crate::report::recorded::Recorded;
 use crate::report::results::{COLUMNS, Results, rows};
 use crate::report::table::plain;
 use crate::report::terminal::{self, Summary};
 use crate::report::verdict::{RunVerdict, Status};
+use crate::report::{isolation, timeline};
 use crate::run::RunContext;
 use crate::run::campaign::Campaign;
 use crate::run::live::Screen;
@@ -334,13 +336,7 @@ pub(crate) fn levels(args: &LevelsArgs, console: &Console) -> Result<u8, Refused
     let job = Job {
         plans,
         name: "levels",
-        summary: Some(&|verdicts, directory| {
-            let (text, code) = levels::summary(verdicts);
-            let end = terminal::closing(None, &campaign_commands(directory, console));
-            let text = format!("{text}\n{}", end.trim_end());
-            let text = terminal::fold(&text, console.width);
-            Ok((text.trim_end().to_owned(), code))
-        }),
+        summary: Some(&|verdicts, directory| levels::report(verdicts, directory, console)),
         ..Job::default()
     };
     run_job(job, &Common::recording_in(&args.runs, None), console)
@@ -621,7 +617,18 @@ fn print_verdict(
             run.exit_code = code;
             let page = directory.join(REPORT);
             let page = page.exists().then_some(&*page);
-            console.print(&Summary::of_run(run, page).render(width, charset));
+            // Only the history has the statements of transactions.
+            let recorded = isolation::lead(run).map(|_| Recorded::read(directory));
+            let summary = Summary {
+                bars: &|finding| {
+                    recorded
+                        .iter()
+                        .flat_map(|run| timeline::recorded_bars(run, finding))
+                        .collect()
+                },
+                ..Summary::of_run(run, page)
+            };
+            console.print(&summary.render(width, charset));
         }
         (Format::Human, _) => {
             let table = if tally {

@@ -27,6 +27,7 @@ use crate::report::timeline::{self, Bar};
 use crate::report::verdict::{Environment, Recovery, RunVerdict, Status};
 use crate::report::words::many;
 use crate::store::{self, Loaded, Recording};
+use crate::systems::own::Statements;
 use crate::trial::Plan;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::{Evidence, Source};
@@ -241,7 +242,13 @@ impl CheckRequest {
         let why: Vec<String> = verdict.why.take().into_iter().chain(warnings).collect();
         verdict.why = (!why.is_empty()).then(|| why.join("; "));
         let findings = verdict.findings.iter();
-        let bars = findings.map(|finding| (finding.id.clone(), timeline::bars(&calls, finding)));
+        let sql = Statements::of(&plan.own);
+        let bars = findings.map(|finding| {
+            (
+                finding.id.clone(),
+                timeline::bars(&calls, finding, sql.as_ref()),
+            )
+        });
         CheckResult {
             name: what.display().to_string(),
             format,

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::table::thousands;
 use super::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
 use super::words::{capital, many, micros, permille, spaced};
+use super::{anomaly, isolation, promise};
 use crate::systems::{Promise, SystemName};
 use crate::trial::claim::Claim;
 
@@ -32,6 +33,9 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
 }
 
 fn result(verdict: &RunVerdict) -> String {
+    if let Some(headline) = isolation::headline(verdict) {
+        return headline + ".";
+    }
     let violated = |claim: &&ClaimVerdict| claim.verdict == Verdict::Violated;
     let mut violated: Vec<&ClaimVerdict> = verdict.claims.iter().filter(violated).collect();
     if violated.len() > 3 {
@@ -110,7 +114,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
     let is_lossy = lost > 0 && is_violated(Claim::NO_LOST_WRITES);
     let is_stale = stale > 0 && is_violated(Claim::NO_STALE_READS);
     if !is_lossy && !is_stale && verdict.status != Status::Held {
-        return vec![headline(verdict)];
+        return [vec![headline(verdict)], isolation::documentation(verdict)].concat();
     }
     let (subject, circumstance) = (capital(&system(verdict)), circumstance(verdict));
     let reads = thousands(figure("stale", "reads_judged"));
@@ -203,7 +207,7 @@ pub(crate) fn background(verdict: &RunVerdict) -> Vec<String> {
         });
         format!("Tested {began}{on}{clocks}.")
     });
-    let promise = environment.promise.as_ref();
+    let promise = promise::relevant(verdict);
     let promise = promise.map(|promise| {
         let Promise { quote, source } = promise;
         format!("Its documentation says: “{quote}” ({source})")
@@ -212,11 +216,13 @@ pub(crate) fn background(verdict: &RunVerdict) -> Vec<String> {
 }
 
 /// The system under test: its name and version, or the mode of the reference nodes.
-fn system(verdict: &RunVerdict) -> String {
+pub(super) fn system(verdict: &RunVerdict) -> String {
     let environment = &verdict.environment;
     let name = match environment.system.as_str() {
         "redis" => "Redis",
         "postgresql" => "PostgreSQL",
+        "mariadb" => "MariaDB",
+        "mongodb" => "MongoDB",
         "etcd" => "etcd",
         // A system of the user's own has the name that its file gives.
         name if !SystemName::ALL.iter().any(|system| system.as_str() == name) => name,
@@ -284,7 +290,9 @@ pub(crate) fn sign(verdict: Verdict) -> &'static str {
 /// How much there was to judge for a claim; empty if that is not known.
 pub(crate) fn checked(verdict: &RunVerdict, claim: &str) -> String {
     let measured = claim.parse::<Claim>().ok().and_then(|claim| {
-        let (figure, noun) = claim.measure()?;
+        let of_level =
+            isolation::is_level(claim.as_str()).then_some(("transactions", "transaction"));
+        let (figure, noun) = claim.measure().or(of_level)?;
         let count = verdict.figure(&claim.reported_as(), figure);
         Some(many(count.unwrap_or(0), noun))
     });
@@ -293,11 +301,12 @@ pub(crate) fn checked(verdict: &RunVerdict, claim: &str) -> String {
 
 /// A finding by its name: `F1  lost-write of r1`.
 pub(crate) fn named(finding: &Finding) -> String {
-    let key = finding.key.as_deref().map(|key| format!(" of {key}"));
+    let of = anomaly::before_key(finding);
+    let key = finding.key.as_deref().map(|key| format!(" {of} {key}"));
     format!(
         "{}  {}{}",
         finding.id,
-        finding.anomaly,
+        anomaly::label(finding),
         key.unwrap_or_default()
     )
 }
@@ -308,7 +317,8 @@ pub(crate) const CLAIMS: [&str; 4] = ["claim", "verdict", "checked", "first evid
 /// A row for each claim.
 pub(crate) fn claim_rows(verdict: &RunVerdict) -> Vec<Vec<String>> {
     let row = |claim: &ClaimVerdict| {
-        let evidence = verdict.first_finding(claim).map(named);
+        let first = verdict.first_finding(claim);
+        let evidence = first.map(|finding| named(isolation::original(verdict, finding)));
         vec![
             claim.claim.clone(),
             sign(claim.verdict).to_owned(),

@@ -73,7 +73,7 @@ pub(crate) fn run(
         text += &format!(
             "<details><summary>{}  {}, {} of this kind{}</summary>\n\n{}\n",
             line(&finding.id),
-            line(&finding.anomaly),
+            line(&super::anomaly::label(finding)),
             kind.count,
             context.state(fingerprint),
             fenced("text", &describe(finding))

@@ -123,7 +123,7 @@ pub(crate) async fn run(
     let calls = loaded.as_ref().map(|loaded| &loaded.calls);
     let mut verdict = phases::judge(plan, recorded, calls.map_err(Clone::clone));
     if let Ok(calls) = calls {
-        draw(&verdict, calls, directory);
+        draw(plan, &verdict, calls, directory);
         if let Err(error) = ledger::write_to(calls, directory) {
             tracing::warn!("failed to {error}");
         }
@@ -330,10 +330,11 @@ pub(crate) fn json(value: &Value) -> serde_json::Value {
 }
 
 /// Writes every finding into a file of its own. An error is only a warning.
-fn draw(verdict: &RunVerdict, calls: &Calls, directory: &Path) {
+fn draw(plan: &Plan, verdict: &RunVerdict, calls: &Calls, directory: &Path) {
     let place = directory.join("findings");
+    let sql = crate::systems::own::Statements::of(&plan.own);
     for finding in &verdict.findings {
-        let bars = timeline::bars(calls, finding);
+        let bars = timeline::bars(calls, finding, sql.as_ref());
         let text = terminal::describe(verdict, finding, &bars, 120, Charset::Unicode);
         let picture = dot::order(finding, calls);
         if let Err(error) = std::fs::create_dir_all(&place) {

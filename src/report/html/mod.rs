@@ -18,11 +18,13 @@ mod findings;
 pub(crate) mod grid;
 mod leaders;
 mod ledger;
+pub(crate) mod levels;
 mod markup;
 mod method;
 mod overview;
 pub mod pages;
 mod staleness;
+mod transactions;
 pub(crate) mod verdict_of_ci;
 mod windows;
 
@@ -36,7 +38,7 @@ use self::markup::Markup;
 use self::windows::Window;
 use super::recorded::Recorded;
 use super::verdict::Finding;
-use super::words::spaced;
+use super::{anomaly, isolation};
 use crate::store::{self, StoreError};
 
 pub(crate) use self::windows::{is_fault, windows};
@@ -136,11 +138,21 @@ pub(crate) fn page(recorded: &Recorded) -> String {
         .iter()
         .filter(|(id, ..)| is_known(recorded, id))
         .map(|(id, title, content)| (*id, *title, content(&story)));
-    let sections: Vec<_> = sections
+    let mut sections: Vec<_> = sections
         .filter(|(.., content)| !content.is_empty())
         .collect();
     let mut page = Markup::default();
     let verdict = &recorded.verdict;
+    if let Some(finding) = isolation::lead(verdict) {
+        sections.insert(
+            0,
+            (
+                "counterexample",
+                "Counterexample",
+                findings::lead(&story, finding),
+            ),
+        );
+    }
     head(
         &mut page,
         &format!("{} · {}", verdict.status.words(), verdict.name),
@@ -156,7 +168,11 @@ pub(crate) fn page(recorded: &Recorded) -> String {
             for group in findings::groups(verdict) {
                 page.add(
                     r##"<li class="sub"><a href="#{}">{}<b>{}</b></a></li>"##,
-                    &[&group.first(), &spaced(group.anomaly), &group.count()],
+                    &[
+                        &group.first(),
+                        &anomaly::title(group.anomaly),
+                        &group.count(),
+                    ],
                 );
             }
         }

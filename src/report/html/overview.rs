@@ -11,6 +11,7 @@ use crate::report::describe::{self, checked, counts};
 use crate::report::recorded::Recorded;
 use crate::report::verdict::{ClaimVerdict, Outcomes, RunVerdict, Status};
 use crate::report::words::{capital, many, seconds, share, spaced};
+use crate::report::{anomaly, isolation};
 use crate::trial::claim::{Claim, Expected};
 
 pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
@@ -56,7 +57,7 @@ pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
     let more = headline.iter().skip(1).map(String::as_str);
     let more: Vec<&str> = more.collect();
     if !more.is_empty() {
-        page.add(r#"<p class="lede">{}</p>"#, &[&more.join(" ")]);
+        page.add(r#"<p class="lede">{}</p>"#, &[&Long(&more.join(" "), 1000)]);
     }
     for sentence in introduction(story) {
         page.add(r#"<p class="lede">{}</p>"#, &[&sentence]);
@@ -84,8 +85,8 @@ pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
         .filter(|claim| claim.verdict == Verdict::Violated)
         // Others are refuted only because a weaker claim is.
         .filter(|claim| {
-            let first = verdict.first_finding(claim);
-            first.is_none_or(|finding| finding.claim == claim.claim)
+            let first = isolation::example(verdict, claim);
+            claim.findings.is_empty() || first.is_some_and(|finding| finding.claim == claim.claim)
         });
     let refuted: Vec<&ClaimVerdict> = refuted.take(8).collect();
     if !refuted.is_empty() {
@@ -148,10 +149,11 @@ fn introduction(story: &Story<'_>) -> Vec<String> {
     let verdict = &story.recorded.verdict;
     let why = verdict.why.as_ref().map(|why| capital(&format!("{why}.")));
     let mut sentences = Vec::from_iter(why);
-    if let Some(mark) = story.marks.iter().min_by_key(|mark| mark.call) {
+    let first = story.marks.iter().min_by_key(|mark| mark.call);
+    if let Some(mark) = first.filter(|_| isolation::lead(verdict).is_none()) {
         let calls = &story.recorded.calls;
         let at = calls.time(calls.begins[mark.call as usize]);
-        let (id, anomaly) = (&mark.finding.id, spaced(&mark.finding.anomaly));
+        let (id, anomaly) = (&mark.finding.id, anomaly::title_of(mark.finding));
         sentences.push(format!(
             "The first operation that contradicts a claim began at {}, {} ({id}, {anomaly}).",
             seconds(at),
@@ -271,7 +273,8 @@ pub(crate) fn tested(story: &Story<'_>) -> Markup {
     let is_run = recorded.is_run();
     if is_run {
         let mode = verdict.label.as_ref().map_or("", |label| &label.mode);
-        fact("System", &planned("system"), mode);
+        let system = recorded.planned("own.name");
+        fact("System", &system.unwrap_or_else(|| planned("system")), mode);
     }
     let mut names = recorded.nodes();
     let nodes = many(names.len(), "node");

@@ -15,7 +15,7 @@ use crate::report::words::{many, micros, spaced};
 use crate::trial::claim::Claim;
 
 /// A page with this title and content.
-fn page(title: &str, content: &Markup) -> String {
+pub(super) fn page(title: &str, content: &Markup) -> String {
     let mut page = Markup::default();
     head(&mut page, title);
     page.add(

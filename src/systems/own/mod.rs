@@ -17,6 +17,7 @@ mod request;
 mod resp;
 mod shipped;
 mod sql;
+mod statements;
 mod template;
 
 use std::path::Path;
@@ -25,6 +26,7 @@ use std::sync::{Arc, OnceLock};
 pub use file::{Choice, Client, Options, Process, Quote, Step, Steps, Word};
 pub(crate) use probe::{Mark, probe};
 pub(crate) use shipped::{files as shipped_files, shipped};
+pub(crate) use statements::Statements;
 
 use clients::{Clients, Shared};
 use operator::Operator;
