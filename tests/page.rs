@@ -6,9 +6,10 @@
 mod browser;
 mod harness;
 mod runs;
+mod transactions;
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 use browser::Browser;
 use harness::{Harness, say};
@@ -39,6 +40,10 @@ const TESTS: &[Test] = &[
         "without_a_script_everything_but_the_timeline_stands",
         without_a_script,
     ),
+    (
+        "transactions_are_text_side_by_side",
+        transactions_side_by_side,
+    ),
     ("a_narrow_page_does_not_scroll_sideways", a_narrow_page),
     ("both_themes_are_accessible", both_themes_are_accessible),
     ("pictures_of_both_themes", pictures_of_both_themes),
@@ -51,6 +56,8 @@ struct Pages {
     hostile: PathBuf,
     campaign: PathBuf,
     difference: PathBuf,
+    cycle: PathBuf,
+    levels: PathBuf,
 }
 
 fn main() -> ExitCode {
@@ -105,7 +112,17 @@ fn main() -> ExitCode {
         differs.document("a", runs::HOSTILE, 10).to_html(),
     );
     drawn.expect("a page can be written");
+    let levels = place.0.join("levels");
+    let skew = transactions::write_skew(runs::HOSTILE);
+    let cycle = transactions::record(&levels, "repeatable read", &skew);
+    let report = Command::new(env!("CARGO_BIN_EXE_schism"))
+        .arg("report")
+        .arg(&levels)
+        .output();
+    assert!(report.expect("it starts").status.success());
     let pages = Pages {
+        cycle: cycle.join(html::REPORT),
+        levels: levels.join(html::REPORT),
         campaign,
         difference,
         whole: html::write(&whole).expect("a page is drawn"),
@@ -177,7 +194,7 @@ fn findings_by_keyboard(browser: &mut Browser, pages: &Pages) {
     browser.press("ArrowRight");
     let second = browser.eval("document.activeElement.getAttribute('aria-label')");
     assert!(
-        first != second && second.as_str().is_some_and(|s| s.contains("entry")),
+        first != second && second.as_str().is_some_and(|s| s.contains("event")),
         "{second}"
     );
 }
@@ -259,6 +276,17 @@ fn hostile_values_do_nothing(browser: &mut Browser, pages: &Pages) {
     assert_eq!(browser.console(), Vec::<String>::new());
 }
 
+fn transactions_side_by_side(browser: &mut Browser, pages: &Pages) {
+    browser.open(&pages.cycle, READY);
+    let tops =
+        browser.eval("[...document.querySelectorAll('.txns > div')].map((t) => t.offsetTop)");
+    assert_eq!(tops, json!([tops[0], tops[0]]));
+    let shown = "document.querySelector('.txns').textContent.includes('<img src=x')";
+    assert_eq!(browser.eval(shown), true);
+    assert_eq!(browser.eval("document.images.length"), 0);
+    assert_eq!(browser.console(), Vec::<String>::new());
+}
+
 fn without_a_script(browser: &mut Browser, pages: &Pages) {
     browser.ask(
         "Emulation.setScriptExecutionDisabled",
@@ -291,8 +319,10 @@ fn a_narrow_page(browser: &mut Browser, pages: &Pages) {
         &pages.hostile,
         &pages.campaign,
         &pages.difference,
+        &pages.cycle,
+        &pages.levels,
     ] {
-        let whole = [&pages.whole, &pages.hostile].contains(&page);
+        let whole = [&pages.whole, &pages.hostile, &pages.cycle].contains(&page);
         browser.open(page, if whole { READY } else { "true" });
         browser.eval("document.querySelectorAll('details').forEach((d) => { d.open = true; })");
         let wide = browser.eval("document.documentElement.scrollWidth");
@@ -314,8 +344,10 @@ fn both_themes_are_accessible(browser: &mut Browser, pages: &Pages) {
             &pages.hostile,
             &pages.campaign,
             &pages.difference,
+            &pages.cycle,
+            &pages.levels,
         ] {
-            let whole = [&pages.whole, &pages.hostile].contains(&page);
+            let whole = [&pages.whole, &pages.hostile, &pages.cycle].contains(&page);
             browser.open(page, if whole { READY } else { "true" });
             browser.eval("document.querySelectorAll('details').forEach((d) => { d.open = true; })");
             browser.eval(&format!("{axe}; true"));
