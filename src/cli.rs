@@ -1,9 +1,11 @@
 //! The command line: reads the flags, runs the command, prints its result.
 
+mod help;
+
 use std::io::{self, LineWriter, Write};
 use std::path::PathBuf;
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
@@ -22,7 +24,7 @@ use crate::run::live::HeldLog;
 struct Cli {
     #[command(subcommand)]
     command: Command,
-    /// Signs and lines in ASCII only.
+    /// Print ASCII only.
     #[arg(long, global = true, env = "SCHISM_ASCII")]
     ascii: bool,
     /// Log more to standard error; twice for everything.
@@ -32,81 +34,86 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Carry out trial files: deploy, load, break, heal, judge.
+    /// Run trials: deploy, apply load, inject faults, heal, check.
     Run(commands::run::RunArgs),
-    /// Measure what three replication modes keep and lose, on this machine.
+    /// Compare three replication modes under faults, locally.
     Demo(commands::run::DemoArgs),
-    /// Print what a trial would do, and when; nothing is done.
+    /// Print what a trial would do and when, without running it.
     Plan(commands::plan::PlanArgs),
-    /// Carry out trials of the reference nodes in memory, in virtual time, with many seeds.
+    /// Simulate trials of the reference nodes, with many seeds.
     Sim(commands::sim::SimArgs),
-    /// Check that every deliberate bug is found and no correct mode is accused.
+    /// Check that schism finds each deliberate bug, and nothing else.
     Selftest(commands::selftest::SelftestArgs),
-    /// Look for faults that refute what a mode promises, in memory.
+    /// Search for a fault schedule that violates a claim.
     Explore(commands::explore::ExploreArgs),
-    /// Find the smallest trial that still shows what a trial or a run showed.
+    /// Minimise a trial that violates a claim.
     Shrink(commands::shrink::ShrinkArgs),
-    /// Measure every mode under every fault: what it keeps, and what that costs.
+    /// Test every replication mode under every fault.
     Matrix(commands::matrix::MatrixArgs),
-    /// Measure all quorums of reads and writes: what is stale, what is lost, how long it takes.
+    /// Measure staleness, loss and latency for all quorum sizes.
     Quorum(commands::quorum::QuorumArgs),
-    /// Measure what the levels of isolation of a database mean: what each permits, and what stands.
+    /// Test which anomalies each isolation level allows.
     Levels(commands::levels::LevelsArgs),
-    /// Write the files of a system of your own, to be filled in.
+    /// Create a system file, a client and a trial to fill in.
     Init(commands::init::InitArgs),
-    /// Try a system file once: its steps, and whether its client reports the right outcomes.
+    /// Test the steps and the client of a system file.
     Probe(commands::probe::ProbeArgs),
-    /// Delete the keys that a run could not delete on a system of your own.
+    /// Delete the test keys that a run left in your database.
     Clean(commands::clean::CleanArgs),
-    /// Judge a recorded run, or a history from another program.
+    /// Check a recorded run, or a history from another tool.
     Check(commands::check::CheckArgs),
-    /// Print the fate of every write, as comma-separated values.
+    /// Print the fate of every write as CSV.
     Ledger(commands::ledger::LedgerArgs),
-    /// Check a certificate, with code that shares nothing with the checkers.
+    /// Verify a certificate, independently of the checkers.
     Verify(commands::verify::VerifyArgs),
-    /// Write a history in another format.
+    /// Convert a history to another format.
     Convert(commands::convert::ConvertArgs),
-    /// Draw the page of a run again, from its directory alone.
+    /// Write the HTML report of a run again.
     Report(commands::report::ReportArgs),
     /// Print a run, or one of its findings.
     Show(commands::show::ShowArgs),
     /// List all runs, newest first.
     Runs(commands::runs::RunsArgs),
-    /// Show how the verdicts and figures of each trial changed over its runs.
+    /// Show how verdicts and metrics changed from run to run.
     Trend(commands::trend::TrendArgs),
-    /// Remove old runs.
+    /// Delete the directories of old runs.
     Prune(commands::prune::PruneArgs),
     /// Compare two runs or campaigns.
     Diff(commands::diff::DiffArgs),
-    /// Report a run to a build server: JUnit, summary, annotations, exit code.
+    /// Write CI reports for a run: JUnit, summary, annotations.
     Ci(commands::ci::CiArgs),
-    /// Put the runs of several machines into one campaign.
+    /// Merge the runs of several machines into one campaign.
     Merge(commands::merge::MergeArgs),
-    /// Write one archive with all that others need to check what a run found.
+    /// Archive a run so that others can check its findings.
     Pack(commands::pack::PackArgs),
     /// Write a history and its findings as CSV.
     Export(commands::export::ExportArgs),
-    /// Show runs to a browser on this machine.
+    /// Serve the HTML reports over HTTP.
     Serve(commands::serve::ServeArgs),
-    /// Start hosts on this machine.
+    /// Start and stop local test hosts.
     Lab(lab::command::LabArgs),
-    /// Build layers of software for the hosts of the lab.
+    /// Manage the software images of the lab's hosts.
     Image(commands::image::ImageArgs),
-    /// Check what is missing on this machine, and how to install it.
+    /// Find missing prerequisites, locally or on your hosts.
     Doctor(doctor::DoctorArgs),
-    /// Remove our firewall rules and resume stopped processes on all hosts.
+    /// Undo leftover faults; kill and wipe nodes that schism deployed.
     Heal(commands::heal::HealArgs),
-    /// List what can be named in a trial file.
+    /// List systems, workloads, faults, claims or models.
     List(commands::list::ListArgs),
-    /// Explain a guarantee, a claim, an anomaly, a verdict, or a finding of a run.
+    /// Explain a term, a claim, an anomaly or a finding.
     Explain(commands::explain::ExplainArgs),
-    /// Print a schema in JSON.
+    /// Print the JSON Schema of a trial, a system file or a verdict.
     Schema(commands::schema::SchemaArgs),
     /// Print completions for a shell.
     Completions {
         /// Which shell.
         shell: clap_complete::Shell,
     },
+}
+
+/// The command line with its help.
+fn command() -> clap::Command {
+    help::extend(Cli::command())
 }
 
 /// The whole command. Must be called while the process has one thread: the lab forks.
@@ -116,7 +123,8 @@ enum Command {
 /// A panic is a fault of ours; the caller turns it into [`INTERNAL`](crate::exit::INTERNAL).
 #[must_use]
 pub fn main() -> u8 {
-    let cli = match Cli::try_parse() {
+    let matches = command().try_get_matches();
+    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
             let code = if error.use_stderr() { USAGE } else { 0 };
