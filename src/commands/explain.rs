@@ -13,8 +13,8 @@ use crate::report::table::plain;
 /// Flags of `schism explain`.
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArgs {
-    /// The word, such as monotonic-reads, or a finding of a run, as F1; all words that can be
-    /// explained if left out.
+    /// A term, such as anti-dependency, or a finding of a run, such as F1. Without it, all terms
+    /// are listed.
     pub word: Option<String>,
     /// The run of the finding: its directory, or its name below --runs.
     #[arg(default_value = "latest")]

@@ -30,15 +30,19 @@ pub(crate) fn run(args: &VerifyArgs) -> Result<(String, u8), Refused> {
     let initial: String = initial.collect();
     Ok(match verify(&history, &text) {
         Verified::Proven { held: true, calls } => (
-            format!("PROVEN  linearizable: a legal order of {calls} calls was replayed{initial}"),
+            format!(
+                "PROVEN  linearizable: a legal order of {calls} operations was replayed{initial}"
+            ),
             0,
         ),
         Verified::Proven { held: false, calls } => (
-            format!("PROVEN  not linearizable: no order of these {calls} calls is legal{initial}"),
+            format!(
+                "PROVEN  not linearizable: no order of these {calls} operations is legal{initial}"
+            ),
             0,
         ),
         Verified::Circle { level, txns } => (
-            format!("PROVEN  not {level}: {txns} transactions depend on each other in a circle"),
+            format!("PROVEN  not {level}: dependency cycle of {txns} transactions"),
             0,
         ),
         Verified::Wrong(why) => (format!("WRONG  {why}"), 1),

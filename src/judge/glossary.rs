@@ -1,57 +1,25 @@
 //! `schism explain`: what a word means, of those that verdicts and reports use.
 
+mod terms;
+
 use checkers::lattice::{self, Level};
 use checkers::{About, CHECKERS};
 
+use self::terms::TERMS;
+use crate::report::anomaly::{self, COMMON_NAMES};
 use crate::suggest;
 use crate::trial::claim::Claim;
 
-/// Words that are neither a guarantee nor an anomaly.
-const WORDS: [(&str, &str); 8] = [
-    (
-        "held",
-        "Nothing in this history contradicts the claim, although something could have. It is not \
-         a proof: another run may refute the claim.",
-    ),
-    (
-        "violated",
-        "The history contradicts the claim. It is a proof: the finding names the operations.",
-    ),
-    (
-        "undecided",
-        "The history does not decide it: something is missing in it, or a search ran out of time \
-         or memory. The verdict says which, and what would settle it.",
-    ),
-    (
-        "not-valid",
-        "The harness, a host or a fault failed, so the run proves nothing about the system.",
-    ),
-    (
-        "ok",
-        "The operation happened, between its start and its end.",
-    ),
-    (
-        "fail",
-        "The operation certainly did not happen, and never will.",
-    ),
-    (
-        "info",
-        "The outcome of the operation is unknown: it may have happened at any time after its start, \
-         may still happen, or may never happen. Schism never guesses.",
-    ),
-    (
-        "power",
-        "How much a check could have found in this history: reads that could have been stale, \
-         pairs whose order could have been wrong, elements that could have been lost. A claim \
-         that nothing could have refuted is undecided, not held.",
-    ),
-];
-
 /// What a word means, at most `width` wide.
 pub(crate) fn explain(word: &str, width: usize) -> Result<String, String> {
+    let word = listed(word).unwrap_or(word);
     let mut parts: Vec<String> = Vec::new();
-    if let Some((word, meaning)) = WORDS.iter().find(|(other, _)| *other == word) {
-        parts.push(format!("{word}\n\n{}", wrapped(meaning, width)));
+    if let Some((names, meaning)) = TERMS.iter().find(|(names, _)| names.contains(&word)) {
+        parts.push(format!(
+            "{}\n\n{}",
+            names.join(", "),
+            wrapped(meaning, width)
+        ));
     }
     let claim = word.parse::<Claim>().ok();
     let level = lattice::find(word);
@@ -71,9 +39,18 @@ pub(crate) fn explain(word: &str, width: usize) -> Result<String, String> {
         Some(page) => parts.push(wrapped(page.page.trim(), width)),
         None => {}
     }
-    let checkers: Vec<(&About, String)> = About::of_anomaly(word).collect();
-    if !checkers.is_empty() {
-        parts.push(of_anomaly(word, &checkers, width));
+    let synonyms = COMMON_NAMES
+        .iter()
+        .filter(|(_, name)| is_spelling(word, name));
+    for id in std::iter::once(word).chain(synonyms.map(|(id, _)| *id)) {
+        let checkers: Vec<(&About, String)> = About::of_anomaly(id).collect();
+        if !checkers.is_empty() {
+            parts.push(of_anomaly(id, &checkers, width));
+        }
+    }
+    if let (true, Some((base, order))) = (parts.is_empty(), anomaly::split_order(word)) {
+        let meaning = format!("{word}, an anomaly: as {base}, with a {order} edge in the cycle.");
+        parts.extend([wrapped(&meaning, width), explain(base, width)?]);
     }
     if parts.is_empty() {
         let words = words();
@@ -82,9 +59,25 @@ pub(crate) fn explain(word: &str, width: usize) -> Result<String, String> {
     Ok(parts.join("\n\n"))
 }
 
+/// Whether two words differ only in case, or in spaces for hyphens.
+fn is_spelling(one: &str, other: &str) -> bool {
+    one.replace(' ', "-")
+        .eq_ignore_ascii_case(&other.replace(' ', "-"))
+}
+
+/// The word as [`words`] spells it.
+fn listed(word: &str) -> Option<&'static str> {
+    let spellings = words().into_iter().filter(|other| is_spelling(word, other));
+    spellings.min_by_key(|other| *other != word)
+}
+
 /// All that can be explained.
 pub(crate) fn words() -> Vec<&'static str> {
-    let mut words: Vec<&str> = WORDS.iter().map(|(word, _)| *word).collect();
+    let mut words: Vec<&str> = TERMS
+        .iter()
+        .flat_map(|(names, _)| *names)
+        .copied()
+        .collect();
     words.extend(
         lattice::LEVELS
             .iter()
@@ -96,6 +89,11 @@ pub(crate) fn words() -> Vec<&'static str> {
             .iter()
             .flat_map(|about| [about.name].into_iter().chain(about.names.iter().copied())),
     );
+    for (_, name) in COMMON_NAMES {
+        if !words.iter().any(|word| is_spelling(word, name)) {
+            words.push(name);
+        }
+    }
     words.sort_unstable();
     words.dedup();
     words
@@ -126,17 +124,19 @@ fn of_level(level: &Level, width: usize) -> String {
     }
     let judge = Claim::of_checker(level.checker());
     text += &match judge {
-        Some(claim) => format!("\njudged by: schism check HISTORY --claim {claim}"),
+        Some(claim) => format!("\nchecked by: schism check HISTORY --claim {claim}"),
         None if !level.refuted_by.is_empty() => {
-            format!("\nrefuted by: {}", level.refuted_by.join(", "))
+            format!("\nviolated by: {}", level.refuted_by.join(", "))
         }
-        None => "\nnot judged by a checker of its own".to_owned(),
+        None => "\nhas no checker of its own".to_owned(),
     };
     text
 }
 
 fn of_anomaly(word: &str, checkers: &[(&About, String)], width: usize) -> String {
-    let mut text = format!("{word}, an anomaly\n");
+    let common = COMMON_NAMES.iter().find(|(id, _)| *id == word);
+    let common = common.map_or(String::new(), |(_, name)| format!(": {name}"));
+    let mut text = format!("{word}, an anomaly{common}\n");
     for (page, meaning) in checkers {
         let claim = Claim::of_checker(page.name).map_or(page.name, Claim::as_str);
         let meaning = meaning
@@ -144,7 +144,7 @@ fn of_anomaly(word: &str, checkers: &[(&About, String)], width: usize) -> String
             .map_or(meaning.as_str(), |(_, rest)| rest);
         text += &format!(
             "\n{}\n",
-            wrapped(&format!("It refutes {claim}: {meaning}"), width)
+            wrapped(&format!("It violates {claim}: {meaning}"), width)
         );
     }
     text.trim_end().to_owned()
@@ -205,6 +205,24 @@ mod tests {
     }
 
     #[test]
+    fn the_usual_terms_are_known_in_any_spelling() {
+        for (word, part) in [
+            ("anti-dependency", "did not see"),
+            ("dependency cycle", "no order"),
+            ("Isolation Level", "schism levels"),
+            ("write skew", "G2-item, an anomaly"),
+            ("read-skew", "exactly one anti-dependency"),
+            ("g1a", "aborted read"),
+            ("G2-realtime", "real-time edge"),
+            ("garbage read", "phantom-read, an anomaly"),
+            ("phantom-read", "range"),
+        ] {
+            let text = explain(word, 1000).expect(word);
+            assert!(text.contains(part), "{word}: {text}");
+        }
+    }
+
+    #[test]
     fn a_guarantee_has_its_place_and_its_checker() {
         let text = explain("SC", 80).expect("a name of sequential consistency");
         assert!(
@@ -220,7 +238,7 @@ mod tests {
     fn an_anomaly_has_the_claims_that_it_refutes() {
         let text = explain("future-read", 80).expect("an anomaly");
         assert!(
-            text.contains("It refutes linearizable: a value was read before"),
+            text.contains("It violates linearizable: a value was read before"),
             "{text}"
         );
     }

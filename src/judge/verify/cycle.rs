@@ -296,7 +296,7 @@ pub(super) fn verify(
             .zip(next)
             .any(|(link, next)| link.to != next.from)
     {
-        return Err(wrong("its links are no circle".to_owned()));
+        return Err(wrong("its edges form no cycle".to_owned()));
     }
     let find = |index: usize| {
         let txn = history.txns.get(&index);
@@ -325,7 +325,7 @@ pub(super) fn verify(
     }
     let kinds: Vec<&str> = links.iter().map(|link| &*link.kind).collect();
     if !forbids(level, &kinds, readers) {
-        return Err(wrong(format!("{level} does not forbid such a circle")));
+        return Err(wrong(format!("{level} does not forbid such a cycle")));
     }
     Ok(Verified::Circle {
         level: level.to_owned(),

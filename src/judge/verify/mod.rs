@@ -178,17 +178,17 @@ fn orders(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified, Verif
         let mut latest = 0;
         for index in order {
             let Some(&place) = places.get(index) else {
-                return wrong(format!("no call begins at index {index}"));
+                return wrong(format!("no operation begins at index {index}"));
             };
             let call = &calls[place];
             if std::mem::replace(&mut ordered[place], true) {
-                return wrong(format!("the call at index {index} takes effect twice"));
+                return wrong(format!("the operation at index {index} takes effect twice"));
             }
             if !sort.has(call.invoke.f.as_str()) {
                 return wrong(format!("a {} has no {}", line.model, call.invoke.f));
             }
             if call.outcome() == Kind::Fail && !sort.is_required(call) {
-                return wrong(format!("the call at index {index} failed"));
+                return wrong(format!("the operation at index {index} failed"));
             }
             let whole = wholes.contains(call.invoke.key.as_ref().unwrap_or(&Value::Nil));
             for object in objects(sort, call, whole) {
@@ -196,23 +196,25 @@ fn orders(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified, Verif
                 if other != number {
                     let other = *other;
                     return wrong(format!(
-                        "the call at index {index} is on an object of line {other}"
+                        "the operation at index {index} is on an object of line {other}"
                     ));
                 }
             }
             if call.returned().is_some_and(|end| end < latest) {
                 return wrong(format!(
-                    "the call at index {index} was over before one began that comes before it"
+                    "the operation at index {index} was over before one began that comes before it"
                 ));
             }
             latest = latest.max(call.invoke.time);
             let Some(next) = sort.step(&state, call) else {
                 if sort == Sort::Unordered && call.outcome() == Kind::Info {
                     return Err(Verified::Unknown(format!(
-                        "line {number}: the certificate does not say which element the call at index {index} took"
+                        "line {number}: the certificate does not say which element the operation at index {index} took"
                     )));
                 }
-                return wrong(format!("the call at index {index} is not possible there"));
+                return wrong(format!(
+                    "the operation at index {index} is not possible there"
+                ));
             };
             state = next;
             count += 1;
@@ -234,13 +236,13 @@ fn orders(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified, Verif
             }
         }
         return Err(Verified::Wrong(format!(
-            "the call at index {} happened and is in no order",
+            "the operation at index {} happened and is in no order",
             call.invoke.index
         )));
     }
     if count == 0 {
         return Err(Verified::Unknown(
-            "no call is in any order: nothing is proven".to_owned(),
+            "no operation is in any order: nothing is proven".to_owned(),
         ));
     }
     Ok(Verified::Proven {
@@ -282,16 +284,16 @@ fn contradiction(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified
         }
     }
     let Some(first) = pieces.first() else {
-        return wrong("none of its entries is in the history".to_owned());
+        return wrong("none of its events is in the history".to_owned());
     };
     let key = first.call.invoke.key.clone();
     if sort != Sort::Registers && pieces.iter().any(|piece| piece.call.invoke.key != key) {
-        return wrong("its calls are not of one object".to_owned());
+        return wrong("its operations are not of one object".to_owned());
     }
     covers(sort, calls, &pieces)?;
     pieces.retain(|piece| piece.required || piece.call.outcome() != Kind::Fail);
     match any_order(sort, &initial, &pieces) {
-        Some(true) => wrong("its calls have a legal order".to_owned()),
+        Some(true) => wrong("its operations have a legal order".to_owned()),
         Some(false) => Ok(Verified::Proven {
             held: false,
             calls: pieces.len(),
@@ -331,7 +333,7 @@ fn covers(sort: Sort, calls: &[Call<'_>], pieces: &[Piece<'_>]) -> Result<(), Ve
     let unsure = |call: &Call<'_>, why: &str| {
         let index = call.invoke.index;
         Err(Verified::Unknown(format!(
-            "the call at index {index} {why}"
+            "the operation at index {index} {why}"
         )))
     };
     let others = calls.iter().filter(|call| {
