@@ -190,8 +190,9 @@ fn every_module_is_in_the_code_map() {
 
 #[test]
 fn licences_permit_ours() {
-    const PERMITTED: [&str; 12] = [
+    const PERMITTED: [&str; 13] = [
         "MIT",
+        "MIT-0",
         "Apache-2.0",
         "BSD-2-Clause",
         "BSD-3-Clause",
