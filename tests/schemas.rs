@@ -1,0 +1,99 @@
+//! `schism schema` accepts the shipped trial files and system files, and rejects mistakes.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+
+/// Validates TOML against the schema of that name.
+fn validator(name: &str) -> impl Fn(&str) -> Result<(), String> {
+    let output = Command::new(env!("CARGO_BIN_EXE_schism"))
+        .args(["schema", name])
+        .output();
+    let schema = serde_json::from_slice(&output.expect("it starts").stdout).expect("it is JSON");
+    let (mut compiler, mut schemas) = (boon::Compiler::new(), boon::Schemas::new());
+    compiler
+        .add_resource("schema.json", schema)
+        .expect("the name is valid");
+    let index = compiler
+        .compile("schema.json", &mut schemas)
+        .expect("it is a schema");
+    move |text| {
+        let data: Value = toml::from_str(text).expect("it is TOML");
+        schemas
+            .validate(&data, index)
+            .map_err(|error| format!("{error:#}"))
+    }
+}
+
+fn toml_files(path: PathBuf) -> Vec<PathBuf> {
+    if !path.is_dir() {
+        return Vec::from_iter((path.extension() == Some("toml".as_ref())).then_some(path));
+    }
+    let entries = fs::read_dir(path).expect("it can be listed");
+    entries
+        .flat_map(|entry| toml_files(entry.expect("it can be read").path()))
+        .collect()
+}
+
+#[test]
+fn every_shipped_file_is_accepted() {
+    let (trial, system) = (validator("trial"), validator("system"));
+    for directory in ["trials", "examples", "fixtures/databases"] {
+        let files = toml_files(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory));
+        assert!(files.len() > 5, "{directory}: {files:?}");
+        for file in files {
+            let text = fs::read_to_string(&file).unwrap();
+            let is_system = text.parse::<toml::Table>().unwrap().contains_key("client");
+            let result = if is_system {
+                system(&text)
+            } else {
+                trial(&text)
+            };
+            assert_eq!(result, Ok(()), "{}", file.display());
+        }
+    }
+}
+
+#[test]
+fn the_trial_that_a_run_records_is_accepted() {
+    let trial = validator("trial");
+    for name in ["raft", "postgresql", "redis", "kafka"] {
+        let plan = schism::trial::Plan::of_named(name).unwrap();
+        assert_eq!(trial(&plan.to_toml()), Ok(()), "{name}");
+    }
+}
+
+#[test]
+fn mistakes_in_a_trial_are_rejected() {
+    let trial = validator("trial");
+    assert!(trial("seed = 1").unwrap_err().contains("name"));
+    for (line, named) in [
+        ("system = 'postgress'", "/system"),
+        ("raft.reeds = 'lease'", "reeds"),
+        ("leaderless.r = 'two'", "/leaderless/r"),
+        ("host = [{ adress = 'x' }]", "adress"),
+        ("mode = [{ load.clinets = 1 }]", "clinets"),
+        ("case = [{ name = 'x' }]", "mode"),
+    ] {
+        let error = trial(&format!("name = 't'\n{line}")).expect_err(line);
+        assert!(error.contains(named), "{line}: {error}");
+    }
+}
+
+#[test]
+fn mistakes_in_a_system_file_are_rejected() {
+    let system = validator("system");
+    assert!(system("name = 's'").unwrap_err().contains("port"));
+    for (line, named) in [
+        ("steps.leeds = 'x'", "leeds"),
+        ("steps.ready = 3", "/steps/ready"),
+        ("steps.ready = { user = 'x' }", "run"),
+        ("client.sql.txn.apend = 'x'", "apend"),
+    ] {
+        let text = format!("name = 's'\nport = 1\nclient.chooses = true\n{line}");
+        let error = system(&text).expect_err(line);
+        assert!(error.contains(named), "{line}: {error}");
+    }
+}
