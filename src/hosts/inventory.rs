@@ -17,6 +17,7 @@ use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use schemars::JsonSchema;
 use serde::de::{self, value::MapAccessDeserializer};
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -32,7 +33,7 @@ struct Inventory {
 }
 
 /// One host and how to log in to it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Host {
     /// What reports call it; a jump host needs none.
@@ -40,6 +41,7 @@ pub struct Host {
     pub name: String,
     /// How commands reach it.
     #[serde(default, skip_serializing_if = "is_ssh")]
+    #[schemars(extend("default" = "ssh"))]
     pub via: Via,
     /// An IP address or a host name. Docker and Kubernetes are asked for it if it is left out.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -96,7 +98,7 @@ pub struct Host {
 }
 
 /// How commands reach a host.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Via {
     /// Over SSH.
@@ -115,7 +117,7 @@ fn is_ssh(via: &Via) -> bool {
 }
 
 /// The host to go through: short, or in full.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Jump {
     /// `user@host:port`, with the key and the policy of the host behind it.
@@ -125,7 +127,7 @@ pub enum Jump {
 }
 
 /// How a host key is checked.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum KnownHosts {
     /// It must be in `~/.ssh/known_hosts`.

@@ -58,27 +58,25 @@ pub struct Plan {
     pub system: SystemName,
     /// The switches of the leader–follower system.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(with = "serde_json::Value")]
+    #[schemars(with = "Mode")]
     pub leader_follower: Switches<Mode>,
     /// Those of the nodes that agree by Raft.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(with = "serde_json::Value")]
+    #[schemars(with = "RaftMode")]
     pub raft: Switches<RaftMode>,
     /// Those of the nodes with several leaders.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(with = "serde_json::Value")]
+    #[schemars(with = "MultiLeaderMode")]
     pub multi_leader: Switches<MultiLeaderMode>,
     /// Those of the nodes without leaders.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(with = "serde_json::Value")]
+    #[schemars(with = "LeaderlessMode")]
     pub leaderless: Switches<LeaderlessMode>,
     /// A system of your own. A trial names its file instead: `system = "orders.toml"`.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[schemars(with = "serde_json::Value")]
     pub own: own::Options,
     /// What is chosen of the options that a system's file offers.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(with = "serde_json::Value")]
     pub options: BTreeMap<String, own::Word>,
     /// Which operations, by how many clients, for how long.
     #[serde(default)]
@@ -94,7 +92,6 @@ pub struct Plan {
     pub lab: LabPlan,
     /// Hosts of your own, instead of the embedded lab.
     #[serde(default, rename = "host", skip_serializing_if = "Vec::is_empty")]
-    #[schemars(with = "Vec<serde_json::Value>")]
     pub hosts: Vec<Host>,
 }
 
@@ -713,12 +710,6 @@ fn read_text(path: &Path) -> Result<String, PlanError> {
         path: path.to_owned(),
         source,
     })
-}
-
-/// The schema of a trial file, in JSON.
-pub(crate) fn schema() -> String {
-    let schema = schemars::schema_for!(Plan);
-    serde_json::to_string_pretty(&schema).expect("the schema has a form in JSON")
 }
 
 /// Settings of a trial, each with a value of the right form.

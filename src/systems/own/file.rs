@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::de::{self, value::MapAccessDeserializer};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
@@ -20,7 +21,7 @@ use crate::settings;
 use crate::suggest;
 
 /// A system of the user's own: how to steer its nodes, and how its clients work.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Options {
     /// What reports call it.
@@ -91,7 +92,7 @@ pub struct Options {
 }
 
 /// A sentence of the makers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Quote {
     /// The options for which they say it.
@@ -104,7 +105,7 @@ pub struct Quote {
 }
 
 /// A value that can be chosen, and those that can be chosen instead. A single value stands for any.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Choice {
     /// Any text will do.
@@ -114,7 +115,7 @@ pub enum Choice {
 }
 
 /// A text, a number or a truth value.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Word {
     /// A text.
@@ -168,7 +169,7 @@ fn is_empty(path: &Path) -> bool {
 }
 
 /// Texts for the shell, by when they run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Steps {
     /// Removes all that an earlier run left, before and after each run.
@@ -220,8 +221,9 @@ pub struct Steps {
 }
 
 /// A text for the shell, or a table with more.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(remote = "Self", deny_unknown_fields)]
+#[schemars(!remote, extend("type" = ["string", "object"]))]
 pub struct Step {
     /// The text for `/bin/sh`.
     pub run: String,
@@ -234,6 +236,7 @@ pub struct Step {
         with = "humantime_serde::option",
         skip_serializing_if = "Option::is_none"
     )]
+    #[schemars(with = "Option<String>")]
     pub timeout: Option<Duration>,
     /// Whether it runs on this machine, once for each node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -271,7 +274,7 @@ impl<'de> Deserialize<'de> for Step {
 }
 
 /// How the process of a node is found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub enum Process {
     /// It is the main process of this service of systemd.
@@ -283,7 +286,7 @@ pub enum Process {
 }
 
 /// How clients ask the system: by a program, or by requests that are described here.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Client {
     /// A program that speaks JSON Lines, and its arguments.

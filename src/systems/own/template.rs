@@ -4,6 +4,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use checkers::history::Value;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
@@ -14,7 +15,7 @@ use crate::suggest;
 macro_rules! described {
     ($(#[$doc:meta])* $name:ident of $operation:ty { $($(#[$attribute:meta])* $field:ident: $type:ty,)* }) => {
         $(#[$doc])*
-        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
         #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
         pub struct $name {
             $($(#[$attribute])* pub $field: $type,)*
@@ -118,8 +119,9 @@ macro_rules! described {
 pub(super) use described;
 
 /// How a transaction begins, and its steps, of which `{key}` and `{value}` are. Then it is committed.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+#[schemars(bound = "T: JsonSchema + Default + Serialize")]
 pub struct Transaction<T> {
     /// How it begins.
     #[serde(skip_serializing_if = "Option::is_none")]
