@@ -69,7 +69,7 @@ pub(crate) struct CheckArgs {
     /// Write the proof of the verdict here, for schism verify: a legal order, or a contradiction.
     #[arg(long, value_name = "FILE")]
     pub certificate: Option<PathBuf>,
-    /// Draw the history and what was found in it as a page for a browser.
+    /// Write an HTML report.
     #[arg(long, value_name = "FILE")]
     pub page: Option<PathBuf>,
     /// A claim that must hold, or an anomaly that must be found, in every history; with it nothing

@@ -20,7 +20,7 @@ use crate::trial::Plan;
 /// Flags of `schism quorum`.
 #[derive(Debug, Args)]
 pub(crate) struct QuorumArgs {
-    /// How many replicas a key has; reads and writes wait for 1 to so many.
+    /// The number of replicas of a key; quorums range from 1 to this number.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=9))]
     n: u8,
     /// The seeds of every pair.

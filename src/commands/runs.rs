@@ -15,7 +15,7 @@ pub(crate) struct RunsArgs {
     /// Where runs are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     pub runs: PathBuf,
-    /// So many at most.
+    /// The maximum number of runs.
     #[arg(long, default_value_t = 30)]
     pub limit: usize,
     /// Only those whose name or verdict has this in it.

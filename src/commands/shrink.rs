@@ -33,7 +33,7 @@ pub(crate) struct ShrinkArgs {
     /// Where to look for a run that refutes it.
     #[arg(long, default_value = "1..100", value_parser = seed_range)]
     seeds: SeedRange,
-    /// At most so many smaller trials are tried.
+    /// The maximum number of smaller trials to try.
     #[arg(long, default_value_t = 400)]
     tries: usize,
     /// The file to write; if left out, min-schedule.toml in the run's directory or here.

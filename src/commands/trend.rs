@@ -12,13 +12,13 @@ use crate::report::trend::{HEAD, in_digits, rows, trends};
 /// Flags of `schism trend`.
 #[derive(Debug, Args)]
 pub(crate) struct TrendArgs {
-    /// Only plans whose name has this in it.
+    /// Only trials whose name has this in it.
     #[arg(default_value = "")]
     pub only: String,
     /// Where runs are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     pub runs: PathBuf,
-    /// Of each plan the last so many runs.
+    /// The number of recent runs of each trial.
     #[arg(long, default_value_t = 30)]
     pub limit: usize,
 }

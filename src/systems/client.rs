@@ -206,6 +206,6 @@ pub enum Route {
     Leader,
     /// Writes go to the leader; each client reads at one node, always the same.
     Pinned,
-    /// Writes go to the leader; each read goes to a node by chance.
+    /// Writes go to the leader; each read goes to a random node.
     Random,
 }

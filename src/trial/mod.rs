@@ -56,19 +56,19 @@ pub struct Plan {
     /// The system under test.
     #[serde(default)]
     pub system: SystemName,
-    /// The switches of the leader–follower system.
+    /// The settings for `system = "leader-follower"`.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(with = "Mode")]
     pub leader_follower: Switches<Mode>,
-    /// Those of the nodes that agree by Raft.
+    /// The settings for `system = "raft"`.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(with = "RaftMode")]
     pub raft: Switches<RaftMode>,
-    /// Those of the nodes with several leaders.
+    /// The settings for `system = "multi-leader"`.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(with = "MultiLeaderMode")]
     pub multi_leader: Switches<MultiLeaderMode>,
-    /// Those of the nodes without leaders.
+    /// The settings for `system = "leaderless"`.
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(with = "LeaderlessMode")]
     pub leaderless: Switches<LeaderlessMode>,
@@ -173,10 +173,10 @@ pub struct Load {
     #[serde(with = "humantime_serde")]
     #[schemars(with = "String")]
     pub timeout: Duration,
-    /// Which node a client asks.
+    /// The node to which a client sends its requests.
     pub clients_ask: Route,
-    /// The share of reads among the operations, in percent; left out, 50. Sets are read whole, and if
-    /// it is left out only 10 % of the operations on them are reads.
+    /// The percentage of operations that are reads. Default: 50, or 10 on sets, which are read
+    /// whole.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_percent: Option<u8>,
     /// The share of compare-and-set among the writes to registers, in percent.
@@ -187,7 +187,7 @@ pub struct Load {
     pub decrement_percent: u8,
     /// How many registers are in use at a time.
     pub keys: usize,
-    /// A register is retired after so many writes, and a fresh one takes its place.
+    /// The number of writes after which a register is replaced by a fresh one.
     pub writes_per_key: u32,
     /// How long the nodes get, after the faults are healed, to settle and take a write. By
     /// default 10 s for the reference nodes, and 60 s for other systems.

@@ -26,9 +26,9 @@ use crate::suggest;
 pub struct Options {
     /// What reports call it.
     pub name: String,
-    /// Where its nodes take clients.
+    /// The port on which its nodes accept clients.
     pub port: u16,
-    /// Where they listen besides, for each other or for an operator.
+    /// Its other ports, for replication or administration.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_ports: Vec<u16>,
     /// Variables that must be set where schism runs: for the client, and for steps there. They are
@@ -39,7 +39,7 @@ pub struct Options {
     /// nothing happens to it that is not allowed by name.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub deploy: bool,
-    /// What may be done to an attached system; see [`ALLOWED`].
+    /// What may be done to an attached system: `partition`, `kill`, `pause`, `promote`, `majority`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allow: Vec<String>,
     /// What a trial can choose under `[options]`. Steps have them as variables, the client gets
@@ -49,7 +49,7 @@ pub struct Options {
     /// Whether every node takes writes, so that no node leads.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub equals: bool,
-    /// So much memory a node needs at least, in megabytes.
+    /// The minimum memory of a node, in megabytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memory_mb: Option<u64>,
     /// The software that hosts of a lab need for it.
@@ -64,20 +64,20 @@ pub struct Options {
     /// Files of the nodes that a run keeps.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub logs: Vec<String>,
-    /// Runs once a second on this machine; when it fails, the run ends.
+    /// Runs on the control node every second; when it fails, the run ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guard: Option<Step>,
     /// What its makers say of acknowledged writes; the first that fits what is chosen.
     #[serde(rename = "promise", skip_serializing_if = "Vec::is_empty")]
     pub promises: Vec<Quote>,
-    /// How its nodes are steered.
+    /// The shell commands that manage its nodes.
     pub steps: Steps,
     /// Its process on a node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub process: Option<Process>,
     /// How its clients work.
     pub client: Client,
-    /// The directory of this file, where clients and steps on this machine start.
+    /// Set by schism: the directory of this file, where clients and local steps start.
     #[serde(skip_serializing_if = "is_empty")]
     pub directory: PathBuf,
     /// Its hosts. They become those of the trial.
@@ -168,7 +168,7 @@ fn is_empty(path: &Path) -> bool {
     path.as_os_str().is_empty()
 }
 
-/// Texts for the shell, by when they run.
+/// Shell commands, by when they run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Steps {
@@ -220,14 +220,14 @@ pub struct Steps {
     pub version: Option<Step>,
 }
 
-/// A text for the shell, or a table with more.
+/// A shell command as a string, or a table with these keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(remote = "Self", deny_unknown_fields)]
 #[schemars(!remote, extend("type" = ["string", "object"]))]
 pub struct Step {
-    /// The text for `/bin/sh`.
+    /// The command, for `/bin/sh`.
     pub run: String,
-    /// Who runs it; left out, the user of the login.
+    /// The user that runs it. Default: the login user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// How long it may take.
@@ -238,7 +238,7 @@ pub struct Step {
     )]
     #[schemars(with = "Option<String>")]
     pub timeout: Option<Duration>,
-    /// Whether it runs on this machine, once for each node.
+    /// Whether it runs on the control node, once for each node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub here: bool,
 }
@@ -273,7 +273,7 @@ impl<'de> Deserialize<'de> for Step {
     }
 }
 
-/// How the process of a node is found.
+/// How the process of a node is found: by exactly one of these keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub enum Process {
@@ -281,7 +281,7 @@ pub enum Process {
     Unit(String),
     /// It runs this program. Its children may run it, too.
     Program(String),
-    /// This file has its number.
+    /// The file with its process id.
     PidFile(String),
 }
 

@@ -42,7 +42,7 @@ pub struct HttpOperation {
     /// The body, as data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub body: Option<Json>,
-    /// Where the result stands in the answer.
+    /// A JSON pointer to the result in the response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// The key is absent.
@@ -63,13 +63,13 @@ pub struct Rule {
     /// The status.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
-    /// A place in the body; left out, all of it.
+    /// A JSON pointer into the response body. Default: the whole body.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
-    /// What stands there.
+    /// The value that `at` must have.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is: Option<Json>,
-    /// What the text there contains.
+    /// A substring that the value at `at` must contain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contains: Option<String>,
 }
@@ -81,13 +81,13 @@ pub struct ErrorRule {
     /// The status.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
-    /// A place in the body; left out, all of it.
+    /// A JSON pointer into the response body. Default: the whole body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<String>,
-    /// What stands there.
+    /// The value that `at` must have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is: Option<Json>,
-    /// What the text there contains.
+    /// A substring that the value at `at` must contain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contains: Option<String>,
     /// What follows from it.

@@ -38,7 +38,7 @@ const REFUSALS: [(&str, &str); 7] = [
 const ONLY_READS: &str = "does not allow writes";
 
 described! {
-    /// SQL statements, one for each operation. Places become parameters.
+    /// SQL statements, one for each operation. Placeholders become parameters.
     Sql of String {
         /// Where and as whom to log in, as `psql` takes it.
         connect: String,

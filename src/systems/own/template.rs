@@ -118,7 +118,7 @@ macro_rules! described {
 }
 pub(super) use described;
 
-/// How a transaction begins, and its steps, of which `{key}` and `{value}` are. Then it is committed.
+/// How a transaction begins, and the statement for each kind of step.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 #[schemars(bound = "T: JsonSchema + Default + Serialize")]
@@ -126,7 +126,7 @@ pub struct Transaction<T> {
     /// How it begins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub begin: Option<T>,
-    /// The value of a key, a whole number or a list.
+    /// The value of a key, an integer or a list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read: Option<T>,
     /// All of `{keys}` that are there, each with its value.
