@@ -1,6 +1,8 @@
 //! The command line: reads the flags, runs the command, prints its result.
 
 mod help;
+#[cfg(test)]
+mod reference;
 
 use std::io::{self, LineWriter, Write};
 use std::path::PathBuf;
