@@ -1,10 +1,5 @@
 //! schism as it is installed: one file, and no checkout.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 #[expect(dead_code, reason = "these tests leave no runs of their own making")]
 #[path = "runs/place.rs"]
 mod place;

@@ -3,8 +3,7 @@
 
 #![expect(
     clippy::unwrap_used,
-    clippy::print_stdout,
-    reason = "helpers of tests may panic and print as tests may"
+    reason = "helpers of tests may panic as tests may"
 )]
 
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! The page of a run in a real browser: what it loads, says, and lets a reader do.
 //!
 //! It needs Chromium, and axe-core in `tests/browser`; where CI is set both must be there,
-//! elsewhere the test prints how many tests were not run.
+//! elsewhere its tests are reported as ignored.
 
 mod browser;
 mod harness;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use browser::Browser;
-use harness::{Harness, say};
+use harness::Harness;
 use runs::Place;
 use schism::report::compare::compare;
 use schism::report::html::{self, pages};
@@ -74,25 +74,11 @@ fn main() -> ExitCode {
         .filter(|(name, _)| program.is_none() || (needs_axe(name) && !axe))
         .map(|(name, _)| *name)
         .collect();
-    if !skipped.is_empty() {
-        say(&format!(
-            "page: {} of {} tests WERE NOT RUN:",
-            skipped.len(),
-            chosen.len()
-        ));
-        if program.is_none() {
-            say("page:   chromium is missing: apt-get install chromium");
-        }
-        if !axe {
-            say("page:   axe-core is missing: cd tests/browser && npm install");
-        }
-        if std::env::var("CI").is_ok_and(|ci| ci == "true") {
-            say("page: and CI must run them all: scripts/setup installs what is missing");
-            return ExitCode::FAILURE;
-        }
+    for name in &skipped {
+        harness.ignore(name, "`scripts/setup tests` installs Chromium and axe-core");
     }
     let Some(program) = program else {
-        return ExitCode::SUCCESS;
+        return harness.end();
     };
     let place = Place::new("page");
     let (whole, hostile) = (place.0.join("whole"), place.0.join("hostile"));
@@ -131,8 +117,6 @@ fn main() -> ExitCode {
     for (name, test) in chosen.iter().filter(|(name, _)| !skipped.contains(name)) {
         harness.run(name, || test(&mut Browser::start(program), &pages));
     }
-    let ran = chosen.len() - skipped.len();
-    say(&format!("page: {ran} run, {} not run", skipped.len()));
     harness.end()
 }
 

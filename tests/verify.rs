@@ -259,15 +259,11 @@ fn what_was_tampered_with_is_not_proven() {
 }
 
 #[test]
+#[ignore = "needs ../shared/histories; `make test` runs it if they are there"]
 fn published_histories_are_proven() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/histories");
-    let Ok(manifest) = std::fs::read_to_string(folder.join("MANIFEST.tsv")) else {
-        println!(
-            "SKIPPED: the recorded histories are not at {}",
-            folder.display()
-        );
-        return;
-    };
+    let manifest =
+        std::fs::read_to_string(folder.join("MANIFEST.tsv")).expect("the histories are there");
     let (mut count, mut open) = (0, 0);
     for line in manifest.lines().skip(1) {
         let fields: Vec<&str> = line.split('\t').collect();

@@ -88,7 +88,6 @@ fn run(system: &str, trial: &str) -> Outcome {
 }
 
 #[test]
-#[expect(clippy::print_stdout, reason = "the counts are the result of a soak")]
 fn verdicts_agree_with_the_ledger() {
     let seeds = std::env::var("SCHISM_ORACLE_SEEDS").unwrap_or_else(|_| "1..10".into());
     let (first, last) = seeds.split_once("..").unwrap();

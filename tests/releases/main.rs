@@ -193,8 +193,8 @@ fn a_newer_format_is_refused() {
 #[test]
 #[expect(deprecated, reason = "these are the released paths")]
 fn moved_modules_keep_their_paths() {
-    let plan =
-        schism::plan::Plan::parse("name = 'a'\nload.time = '100ms'", Path::new("a")).unwrap();
-    let verdict = schism::simulate::judge(&plan, schism::simulate::simulate(&plan));
-    assert!(verdict.claim(schism::claim::Claim::LINEARIZABLE).is_some());
+    use schism::{claim, plan, simulate};
+    let plan = plan::Plan::parse("name = 'a'\nload.time = '100ms'", Path::new("a")).unwrap();
+    let verdict = simulate::judge(&plan, simulate::simulate(&plan));
+    assert!(verdict.claim(claim::Claim::LINEARIZABLE).is_some());
 }
