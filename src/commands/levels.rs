@@ -95,7 +95,6 @@ impl LevelsArgs {
                 mode: system.clone(),
                 fault: level,
             });
-            plan.count_claims();
             plan.validate().map_err(Refused::usage)?;
             Ok(plan)
         });

@@ -329,14 +329,6 @@ impl Plan {
             .build(&options)
     }
 
-    /// Has every claim of the workload counted, if the trial expects nothing.
-    pub(crate) fn count_claims(&mut self) {
-        if self.expect.is_empty() {
-            let claims = self.claims().into_iter();
-            self.expect = claims.map(|claim| (claim, Expected::Any)).collect();
-        }
-    }
-
     /// What the workload claims: every claim that one of its checkers judges.
     pub(crate) fn claims(&self) -> Vec<Claim> {
         let nothing = Calls::of(&History::default());
