@@ -14,11 +14,17 @@ use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::commands::{self, Console, Refused};
-use crate::exit::USAGE;
 use crate::hosts::{doctor, lab};
 use crate::report::escape::output;
 use crate::report::table::Charset;
 use crate::run::live::HeldLog;
+
+/// The exit code after wrong arguments.
+#[deprecated(note = "moved to `exit`")]
+pub const USAGE: u8 = crate::exit::USAGE;
+/// The exit code after a bug of schism.
+#[deprecated(note = "moved to `exit`")]
+pub const INTERNAL: u8 = crate::exit::INTERNAL;
 
 /// schism finds out what a replicated system really promises.
 #[derive(Debug, Parser)]
@@ -129,7 +135,11 @@ pub fn main() -> u8 {
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
-            let code = if error.use_stderr() { USAGE } else { 0 };
+            let code = if error.use_stderr() {
+                crate::exit::USAGE
+            } else {
+                0
+            };
             return error.print().map_or(code, |()| code);
         }
     };

@@ -201,7 +201,9 @@ impl Plan {
             own.directory.clear();
         } else if own.directory.is_relative() && !own.directory.as_os_str().is_empty() {
             let beside = trial.with_file_name(&own.directory);
-            own.directory = std::path::absolute(&beside).unwrap_or(beside);
+            if let Ok(beside) = beside.canonicalize() {
+                own.directory = beside;
+            }
         }
     }
 

@@ -91,7 +91,9 @@ pub fn verify(history: &History, certificate: &str) -> Verified {
         Err(error) => return Verified::Wrong(format!("line 1: {error}")),
     };
     if head.certificate != FORMAT {
-        return Verified::Wrong(format!("line 1: it is not of the format {FORMAT}"));
+        return Verified::Wrong(format!(
+            "line 1: it is not of the format {FORMAT}; if it is newer, upgrade schism"
+        ));
     }
     let mut parsed = Vec::new();
     for (number, line) in (2..).zip(lines) {
