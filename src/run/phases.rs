@@ -3,6 +3,7 @@
 //! A run on hosts and a simulated run go through the same code; what they run on is a
 //! [`Testbed`].
 
+mod overtime;
 mod recovery;
 mod settling;
 
@@ -14,6 +15,7 @@ use checkers::calls::Calls;
 use checkers::history::{Columns, Op, Value};
 use workloads::generator::{Context, Generator, Next, rate, time_limit};
 
+use self::overtime::{Load, Overtime, Schedule};
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::schedule::Timeline;
@@ -176,7 +178,8 @@ impl<T: Observable> Phases<'_, T> {
 
         self.begin("load");
         let begun = self.testbed.world().now();
-        let mut schedule = Timeline::new(begun, load.time, self.plan.moments());
+        let time = Overtime::new(self.plan, begun);
+        let mut schedule = Timeline::new(begun, time.limit, self.plan.moments());
         if load.stop_on_first {
             self.recorder.watch();
         }
@@ -185,8 +188,8 @@ impl<T: Observable> Phases<'_, T> {
         let loaded = self
             .interpret(
                 &mut interpreter,
-                &mut *paced(self.plan, &mut *workload),
-                &mut schedule,
+                &mut *paced(self.plan, Load(&mut *workload, &time)),
+                &mut Schedule(&mut schedule, &time),
                 load.timeout,
                 observe,
             )
@@ -311,11 +314,11 @@ impl<T: Observable> Phases<'_, T> {
 }
 
 /// The plan's operations, at its rate and for its time.
-fn paced<'g>(plan: &Plan, operations: &'g mut dyn Generator) -> Box<dyn Generator + 'g> {
-    let operations = Lent(operations);
+fn paced<'g>(plan: &Plan, operations: Load<'g>) -> Box<dyn Generator + 'g> {
+    let limit = operations.1.limit;
     match plan.load.rate {
-        Some(per_s) => Box::new(time_limit(plan.load.time, rate(per_s, operations))),
-        None => Box::new(time_limit(plan.load.time, operations)),
+        Some(per_s) => Box::new(time_limit(limit, rate(per_s, operations))),
+        None => Box::new(time_limit(limit, operations)),
     }
 }
 
@@ -331,19 +334,6 @@ fn wanted_node_states(plan: &Plan) -> Vec<&'static str> {
     let needed = |(checker, _): &(&str, _)| claims.iter().any(|claim| claim.checker() == *checker);
     let needs = needs.into_iter().filter(needed);
     needs.map(|(_, f)| f).collect()
-}
-
-/// A generator that is used again afterwards.
-struct Lent<'g>(&'g mut dyn Generator);
-
-impl Generator for Lent<'_> {
-    fn next(&mut self, ctx: &mut Context<'_>) -> Next {
-        self.0.next(ctx)
-    }
-
-    fn update(&mut self, ctx: &Context<'_>, op: &Op) {
-        self.0.update(ctx, op);
-    }
 }
 
 /// A schedule without faults.
