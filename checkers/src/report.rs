@@ -107,9 +107,22 @@ impl Report {
         self.figures.insert(name.to_owned(), Value::Int(number));
     }
 
+    /// Sets the percentiles of `name` to zero if it had no samples.
+    pub(crate) fn default_percentiles(&mut self, name: &str, suffix: &str) {
+        for percentile in ["p50", "p95", "p99", "max"] {
+            let figure = self.figures.entry(format!("{name}_{percentile}{suffix}"));
+            figure.or_insert(Value::Int(0));
+        }
+    }
+
     /// The figure of that name, as a number.
     #[must_use]
     pub fn number(&self, name: &str) -> Option<i64> {
         self.figures.get(name).and_then(Value::as_int)
     }
+}
+
+/// A count within a nested figure; it saturates like [`Report::figure`].
+pub(crate) fn int(count: impl TryInto<i64>) -> Value {
+    Value::Int(count.try_into().unwrap_or(i64::MAX))
 }

@@ -15,6 +15,8 @@ struct Simulated {
     history: History,
     /// For every read: the index of its start, and how far it was really behind.
     truths: Vec<(usize, usize, u64)>,
+    /// For every acknowledged write that a read followed: how long it was really missed.
+    missed: Vec<u64>,
 }
 
 /// What the objects are, and so what a read reveals.
@@ -67,6 +69,7 @@ fn simulate_of(seed: u64, fresh: bool, kinds: Kinds) -> Simulated {
     let lags: Vec<Nanos> = (0..3).map(|_| rng.random_range(0..span)).collect();
     let writes = made.len();
     let mut behind = Vec::new();
+    let mut last_misses = vec![None; writes];
     for _ in 0..rng.random_range(1..12) {
         let begins = rng.random_range(0..span * 2);
         let ends = begins + rng.random_range(0..span / 4 + 1);
@@ -85,6 +88,17 @@ fn simulate_of(seed: u64, fresh: bool, kinds: Kinds) -> Simulated {
             versions,
             missed.clone().next().map_or(0, |(at, _)| begins - at),
         ));
+        for (place, (_, value)) in effects.iter().enumerate() {
+            let write = usize::try_from(value - 1).expect("values begin at one");
+            if made[write].kind == Kind::Ok && begins > made[write].ends {
+                let lag = if position <= place {
+                    begins - made[write].ends
+                } else {
+                    0
+                };
+                last_misses[write] = last_misses[write].max(Some(lag));
+            }
+        }
         let mut shown = effects[..position].iter().map(|(_, value)| int(*value));
         made.push(Made {
             begins,
@@ -108,7 +122,12 @@ fn simulate_of(seed: u64, fresh: bool, kinds: Kinds) -> Simulated {
         (begun.expect("it was made").index, versions, behind)
     });
     let truths = truths.collect();
-    Simulated { history, truths }
+    let missed = last_misses.into_iter().flatten().collect();
+    Simulated {
+        history,
+        truths,
+        missed,
+    }
 }
 
 #[test]
@@ -361,4 +380,77 @@ fn the_initial_value_can_be_stale() {
     calls.begin_with(&Value::Int(0));
     let report = Stale::default().judge(&calls, &Budget::unlimited());
     assert_eq!(report.number("stale_reads"), Some(1), "{report:#?}");
+}
+
+#[test]
+fn how_long_writes_were_missed_lies_between_the_bounds() {
+    let (mut tested, mut certain) = (0, 0);
+    for seed in 0..4_000 {
+        let simulated = simulate(seed, false);
+        // The figures are in microseconds, so a tick of the simulator becomes one.
+        let mut ops = simulated.history.ops().to_vec();
+        ops.iter_mut().for_each(|op| op.time *= 1_000);
+        let history = History::new(ops).expect("lawful");
+        let report = Stale::default().check(&history, &Budget::unlimited());
+        let number = |name: &str| report.number(name).expect("it is a number");
+        // A value that was seen before its write began is not simulated: every write counts.
+        let context = || format!("seed {seed}: {:?} {report:#?}", simulated.missed);
+        let mut missed = simulated.missed.clone();
+        missed.sort_unstable();
+        let count = i64::try_from(missed.len()).expect("few");
+        assert_eq!(number("writes_visibility_tested"), count, "{}", context());
+        for (of, permille) in [("p50", 500), ("p99", 990), ("max", 1000)] {
+            let place = (missed.len() * permille).div_ceil(1000);
+            let truth = place.checked_sub(1).map_or(0, |place| missed[place]);
+            let truth = i64::try_from(truth).expect("short");
+            let low = number(&format!("visibility_lag_{of}_us"));
+            let high = number(&format!("possible_visibility_lag_{of}_us"));
+            assert!(
+                low <= truth && truth <= high,
+                "{of} is {truth}: {}",
+                context()
+            );
+        }
+        tested += count;
+        certain += i64::from(number("visibility_lag_max_us") > 0);
+    }
+    assert!(tested > 8_000 && certain > 800, "{tested}, {certain}");
+}
+
+#[test]
+fn figures_tell_nodes_roles_sessions_and_faults_apart() {
+    let report = judge(
+        "0:w1 0:ok%n1 0:w2 0:ok%n1 1:r 1:ok=2%n1 n:kill=[n3] n:kill=[n3] \
+         1:r 1:ok=1%n2 2:r 2:ok=2%n1 n:start=[n3] n:start=[n3] 1:r 1:ok=1%n2",
+    );
+    let of = |path: &[&str]| {
+        let mut value = report.figures[path[0]].clone();
+        for name in &path[1..] {
+            value = value.get(name).cloned().unwrap_or_default();
+        }
+        value
+    };
+    assert_eq!(of(&["by_node", "n2", "stale"]), Value::Int(2));
+    assert_eq!(of(&["by_node", "n1", "reads"]), Value::Int(2));
+    assert_eq!(of(&["by_node", "n2", "behind_max_us"]), Value::Int(11_000));
+    assert_eq!(of(&["by_role"]), Value::str("unknown"));
+    assert_eq!(of(&["by_session", "stale_sessions"]), Value::Int(1));
+    assert_eq!(of(&["by_session", "worst", "p1", "reads"]), Value::Int(3));
+    let faults = of(&["by_fault"]);
+    let rows = faults.as_list().expect("a list");
+    let row = |at: usize, name| rows[at].get(name).cloned().unwrap_or_default();
+    assert_eq!(rows.len(), 3);
+    assert_eq!(
+        [row(0, "window"), row(0, "reads")],
+        ["before".into(), Value::Int(1)]
+    );
+    assert_eq!(row(1, "window"), "kill of n3".into());
+    assert_eq!(
+        [row(1, "reads"), row(1, "stale")],
+        [Value::Int(2), Value::Int(1)]
+    );
+    assert_eq!(
+        [row(2, "window"), row(2, "stale")],
+        ["after".into(), Value::Int(1)]
+    );
 }

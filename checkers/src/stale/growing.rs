@@ -131,6 +131,7 @@ pub(crate) fn judge(history: &Calls, calls: &[Typed<Growth>], mut each: impl FnM
             },
             effective: usize::try_from(effective).unwrap_or(usize::MAX),
             first: certain.first().map_or(NEVER, |first| first.at),
+            last: certain.last().map_or(NEVER, |last| last.at),
         });
     }
 }

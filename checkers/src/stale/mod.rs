@@ -1,14 +1,22 @@
 //! How far reads were behind, and whether that is too far; the page is `checkers/pages/stale.md`.
 
+mod atomicity;
 mod bound;
+mod breakdown;
+mod freshness;
 pub(crate) mod growing;
+mod k_atomicity;
+mod measures;
 pub(crate) mod register;
+mod roles;
+mod visibility;
 
 use std::collections::BTreeMap;
 
 pub use bound::{Bound, NoBound};
 
 use growing::growth;
+use measures::Measures;
 use register::{Register, Seen};
 
 use crate::by_object::ObjectChecker;
@@ -18,6 +26,7 @@ use crate::calls::{BEFORE, Calls};
 use crate::explain::time;
 use crate::findings::{Findings, LISTED};
 use crate::sorting::sort_by_number;
+use crate::{Budget, Report};
 
 /// Measures how far reads were behind, and judges the claim that none was, or none further than
 /// a bound; see the [module](self).
@@ -121,7 +130,7 @@ impl ObjectChecker for Stale {
         "possibly_stale_reads",
         "possibly_behind_max_us",
     ];
-    type Memory = Register;
+    type Memory = (Register, Measures);
 
     fn title(&self) -> &str {
         &self.title
@@ -134,17 +143,20 @@ impl ObjectChecker for Stale {
     fn check_object(
         &self,
         object: &Object<'_>,
-        register: &mut Register,
+        (register, measures): &mut Self::Memory,
         findings: &mut Findings,
     ) -> Result<(), Unreadable> {
         let history = object.history;
-        if matches!(self.bound, Some(Bound::Milliseconds(_))) && history.is_untimed() {
+        if self.lacks_times(history) {
             let why = "needs times of operations: this history bears none";
             findings.undecided(|| why.to_owned());
             return Ok(());
         }
         let mut tally = Tally::new(self.bound, history);
-        let judged = judge(object, register, |seen| tally.add(seen))?;
+        let judged = judge(object, register, |seen| {
+            tally.add(seen);
+            measures.add_read(object, &seen);
+        })?;
         tally.count(findings);
         match judged {
             Judged::Done => {
@@ -152,6 +164,7 @@ impl ObjectChecker for Stale {
                     let others = register.reads().count() - tally.reads;
                     findings.count("reads_not_judged", others);
                     register.report_siblings(history, findings);
+                    measures.add_register(history, register);
                 }
                 self.list(object, register, tally.stale, findings);
             }
@@ -165,6 +178,31 @@ impl ObjectChecker for Stale {
             Judged::Shrinks => {}
         }
         Ok(())
+    }
+
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        if self.bound.is_some() {
+            findings.count("reads_beyond_bound", 0);
+            findings.count("reads_possibly_beyond_bound", 0);
+            findings.count("reads_that_test_bound", 0);
+        }
+    }
+
+    fn add_figures(
+        &self,
+        calls: &Calls,
+        memories: Vec<Self::Memory>,
+        budget: &Budget,
+        report: &mut Report,
+    ) {
+        report.default_percentiles("behind", "_us");
+        report.default_percentiles("versions_behind", "");
+        let is_complete = !self.lacks_times(calls)
+            && report.number("reads_not_judged") == Some(0)
+            && report.number("keys_skipped") == Some(0);
+        let measures = memories.into_iter().map(|(_, measures)| measures);
+        let measures = measures.reduce(Measures::join).unwrap_or_default();
+        measures.report(calls, is_complete, budget, report);
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
@@ -205,8 +243,6 @@ struct Tally<'c> {
     /// Reads that may exceed the bound, and those that could have.
     open: usize,
     tested: usize,
-    /// By node: its reads.
-    nodes: Vec<usize>,
     /// Reads that were certainly behind.
     stale: Vec<Seen>,
 }
@@ -222,7 +258,6 @@ impl<'c> Tally<'c> {
             possible_behind: 0,
             open: 0,
             tested: 0,
-            nodes: vec![0; history.nodes().len()],
             stale: Vec::new(),
         }
     }
@@ -234,9 +269,6 @@ impl<'c> Tally<'c> {
         self.power += usize::from(seen.effective > 0);
         self.possibly += usize::from(lag.versions_hi > 0);
         self.possible_behind = self.possible_behind.max(lag.behind_hi);
-        if let Some(node) = self.history.node(seen.call) {
-            self.nodes[usize::from(node)] += 1;
-        }
         if lag.versions_lo > 0 {
             self.stale.push(seen);
         }
@@ -258,16 +290,9 @@ impl<'c> Tally<'c> {
             findings.count("reads_possibly_beyond_bound", self.open);
             findings.count("reads_that_test_bound", self.tested);
         }
-        for (node, &reads) in (0..).zip(&self.nodes).filter(|(_, reads)| **reads > 0) {
-            findings.count_of_node(node, "reads", reads);
-        }
         for seen in &self.stale {
             findings.sample_time("behind", seen.lag.behind_lo);
             findings.sample("versions_behind", seen.lag.versions_lo as u64);
-            if let Some(node) = self.history.node(seen.call) {
-                findings.count_of_node(node, "stale", 1);
-                findings.largest_of_node(node, "behind_max_us", seen.lag.behind_lo / 1_000);
-            }
         }
     }
 }
@@ -280,6 +305,10 @@ impl Stale {
             bound: Some(bound),
             title: format!("stale-reads <= {bound}"),
         }
+    }
+
+    fn lacks_times(&self, history: &Calls) -> bool {
+        matches!(self.bound, Some(Bound::Milliseconds(_))) && history.is_untimed()
     }
 
     /// Reports the stale reads that violate the claim, the worst of them with their proof.

@@ -31,7 +31,7 @@ pub(crate) struct Version {
     /// The call that shows `f`, if it is not the writer.
     pub(crate) seen_by: u32,
     /// How many values can have taken effect by its `f`: all others are certainly newer.
-    newer: u32,
+    pub(super) newer: u32,
     /// The earliest `f` of a certainly newer value.
     pub(crate) replaced: Rank,
     /// How many values had certainly taken effect before its `a`: they are certainly older.
@@ -49,6 +49,8 @@ pub(crate) struct Seen {
     pub(crate) effective: usize,
     /// When the first of them had, if there are any.
     pub(crate) first: Rank,
+    /// When the last of them had.
+    pub(crate) last: Rank,
 }
 
 /// What is known of one register. Its memory is used again for the next.
@@ -173,6 +175,17 @@ impl Register {
         })
     }
 
+    /// By place of a value: the latest start of a read that returned it, or [`BEFORE`].
+    pub(super) fn last_reads(&self, history: &Calls) -> Vec<Rank> {
+        let mut last = vec![BEFORE; self.versions.len()];
+        for (call, value) in self.reads() {
+            if let Some(place) = self.place(value) {
+                last[place] = history.begins[call as usize];
+            }
+        }
+        last
+    }
+
     /// Leaves the claim undecided if a read returned several values: it shows no single version.
     pub(crate) fn report_siblings(&self, history: &Calls, findings: &mut Findings) {
         if !history.values.has_composites() {
@@ -233,6 +246,7 @@ impl Register {
                 lag,
                 effective: effective - 1,
                 first: self.by_f.get(1).map_or(NEVER, |_| f(1)),
+                last: f(effective - 1),
             });
         }
     }
