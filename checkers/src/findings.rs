@@ -59,6 +59,11 @@ impl Findings {
         self.counts.raise(name, narrow(number));
     }
 
+    /// Makes the number of contradictions a figure. Call it once, after the last is found.
+    pub(crate) fn count_contradictions(&mut self) {
+        self.count("contradictions", self.violations);
+    }
+
     /// A count so far; zero if nothing was counted.
     pub(crate) fn number(&self, name: &str) -> usize {
         self.counts.of(name)

@@ -285,6 +285,10 @@ impl ObjectChecker for Bank {
         Ok(())
     }
 
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
+    }
+
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         lacks_banks(count).or_else(|| {
             let why = "needs two reads of all accounts, one of them not over before the first \
@@ -357,6 +361,10 @@ impl ObjectChecker for Overdraft {
             }
         }
         Ok(())
+    }
+
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

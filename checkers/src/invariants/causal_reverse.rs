@@ -25,7 +25,10 @@ impl Checker for CausalReverse {
     fn judge(&self, calls: &Calls, _: &Budget) -> Report {
         let no_power = "needs a read of two keys of which one had certainly been written before \
                         the other began to be, and that saw the later one";
-        judge_order(self.name(), calls, [judge_steps, judge_lists], no_power)
+        let mut report = judge_order(self.name(), calls, [judge_steps, judge_lists], no_power);
+        let reversed = report.number("reads_out_of_order").unwrap_or(0);
+        report.figure("reversed_reads", reversed);
+        report
     }
 }
 
@@ -41,6 +44,9 @@ pub(super) fn judge_order(
     no_power: &str,
 ) -> Report {
     let mut findings = Findings::default();
+    for figure in ["reads", "reads_with_power", "reads_out_of_order"] {
+        findings.count(figure, 0);
+    }
     let steps = WriteOnce::of_steps(calls, &mut findings);
     judge_steps(calls, &steps, &mut findings);
     let lists = WriteOnce::of_lists(calls, &mut findings);
@@ -57,6 +63,7 @@ pub(super) fn judge_order(
     } else {
         (findings.number("reads_with_power") == 0).then(|| no_power.to_owned())
     };
+    findings.count_contradictions();
     findings.report(name, calls, lacking)
 }
 

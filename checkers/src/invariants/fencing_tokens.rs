@@ -4,6 +4,7 @@ use super::locks::answer;
 use super::on_node;
 use super::ordered::{Entry, repeated, sweep};
 use crate::by_object::ObjectChecker;
+use crate::calls::Calls;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::findings::Findings;
@@ -66,6 +67,10 @@ impl ObjectChecker for FencingTokens {
             }
         });
         Ok(())
+    }
+
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

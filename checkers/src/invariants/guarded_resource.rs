@@ -136,6 +136,10 @@ impl ObjectChecker for GuardedResource {
         Ok(())
     }
 
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
+    }
+
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         let unreadable = count("unreadable");
         if unreadable > 0 {

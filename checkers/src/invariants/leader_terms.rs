@@ -286,7 +286,9 @@ impl Checker for LeaderTerms {
         findings.count("nodes", asked.len());
         findings.count("terms_with_a_leader", leaders.len());
         findings.count("terms_reported_by_two_nodes", asked_of_two);
+        findings.count("terms_told_by_two_nodes", asked_of_two);
         findings.count("statuses_after_another_of_the_node", pairs);
+        findings.count_contradictions();
         let mut report = findings.report(self.name(), calls, lacking);
         statuses.dual_leaders(calls, &mut report);
         report

@@ -147,6 +147,10 @@ impl ObjectChecker for Locks {
         Ok(())
     }
 
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
+    }
+
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         let permits = self.permits;
         let why =

@@ -198,6 +198,7 @@ impl Checker for LongFork {
         findings.count("reads_of_some_and_not_all", partial);
         findings.count("forks", forks);
         findings.count("keys_left_out", once.left_out());
+        findings.count_contradictions();
         findings.report(self.name(), calls, lacking)
     }
 }

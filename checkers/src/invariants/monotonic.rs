@@ -99,6 +99,10 @@ impl ObjectChecker for Monotonic {
         Ok(())
     }
 
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
+    }
+
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         let without = count("increments_without_value");
         if without > 0 {

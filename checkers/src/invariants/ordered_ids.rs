@@ -3,6 +3,7 @@
 use super::ordered::{Entry, sweep};
 use super::unique_ids::{given, lacks_ids};
 use crate::by_object::ObjectChecker;
+use crate::calls::Calls;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::explain::short;
@@ -84,6 +85,10 @@ impl ObjectChecker for OrderedIds {
             }
         });
         Ok(())
+    }
+
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

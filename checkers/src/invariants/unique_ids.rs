@@ -2,11 +2,14 @@
 
 use super::on_node;
 use crate::by_object::{ObjectChecker, slots};
+use crate::calls::Calls;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::explain::short;
 use crate::findings::Findings;
-use crate::history::dictionary::NIL;
+use crate::history::Value;
+use crate::history::dictionary::{Interned, NIL};
+use crate::{Budget, Report};
 
 /// No id is given out twice.
 #[derive(Clone, Copy, Debug, Default)]
@@ -88,8 +91,48 @@ impl ObjectChecker for UniqueIds {
         Ok(())
     }
 
+    fn check_history(&self, _: &Calls, findings: &mut Findings) {
+        findings.count_contradictions();
+    }
+
+    fn add_figures(&self, calls: &Calls, _: Vec<Vec<u32>>, _: &Budget, report: &mut Report) {
+        let duplicates = calls.nodes().iter().filter_map(|node| {
+            let of_node = report.figures.get("by_node")?.get(node)?;
+            Some((&**node, of_node.get("duplicates")?.clone()))
+        });
+        let duplicates = Value::map(duplicates);
+        report
+            .figures
+            .insert("duplicates_by_node".to_owned(), duplicates);
+        add_nodes_and_range(calls, report);
+    }
+
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         let why = "needs two ids of one giver, so that they could be the same";
         lacks_ids(count).or_else(|| (count("ids_after_another") == 0).then(|| why.to_owned()))
+    }
+}
+
+/// How many nodes gave out ids, and the range of the ids if all are numbers.
+fn add_nodes_and_range(calls: &Calls, report: &mut Report) {
+    let mut gave = vec![false; calls.nodes().len()];
+    let (mut lowest, mut highest, mut are_numbers) = (i64::MAX, i64::MIN, true);
+    for (call, _) in calls
+        .with_roles(&[Role::Generate])
+        .filter(|(call, _)| calls.is_ok(*call))
+    {
+        match calls.values.get(calls.result(call)) {
+            Interned::Nil => continue,
+            Interned::Int(id) => (lowest, highest) = (lowest.min(id), highest.max(id)),
+            _ => are_numbers = false,
+        }
+        if let Some(node) = calls.node(call) {
+            gave[usize::from(node)] = true;
+        }
+    }
+    report.figure("nodes", gave.iter().filter(|gave| **gave).count());
+    if are_numbers && lowest <= highest {
+        report.figure("lowest", lowest);
+        report.figure("highest", highest);
     }
 }

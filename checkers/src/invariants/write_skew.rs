@@ -65,6 +65,7 @@ impl Checker for WriteSkew {
         findings.count("deciding_transactions", pairs.decided);
         findings.count("contested_decisions", pairs.contested);
         findings.count("keys_left_out", pairs.left_out);
+        findings.count_contradictions();
         findings.report(self.name(), calls, lacking)
     }
 }

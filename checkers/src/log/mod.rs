@@ -104,7 +104,9 @@ impl Checker for Log {
             Judge::of(calls, &logs, log, &mut slots).judge(&mut findings);
         }
         let lacks = lacks(&logs, |name| findings.number(name));
-        findings.report(self.name(), calls, lacks)
+        let mut report = findings.report(self.name(), calls, lacks);
+        report.default_percentiles("lag", "_us");
+        report
     }
 }
 
