@@ -4,9 +4,11 @@ mod deletes;
 mod finals;
 mod state;
 mod strong;
+mod summary;
 
 use finals::{Finals, Outcome};
 use state::State;
+use summary::Summary;
 
 use crate::by_object::ObjectChecker;
 use crate::calls::Calls;
@@ -15,6 +17,7 @@ use crate::explain::{ms, short};
 use crate::faults;
 use crate::findings::Findings;
 use crate::history::{Kind, Nanos};
+use crate::{Budget, Report};
 
 /// Judges whether all nodes became equal; see the [module](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,8 +44,8 @@ impl ObjectChecker for Convergence {
         "deletes_tested",
         "resurrected",
     ];
-    /// When the last remedy of the nemesis was done, once it is known.
-    type Memory = Option<Nanos>;
+    /// When the last remedy of the nemesis was done, once it is known, and the keys so far.
+    type Memory = (Option<Nanos>, Summary);
 
     fn judges(&self, object: &Object<'_>) -> bool {
         matches!(
@@ -60,7 +63,7 @@ impl ObjectChecker for Convergence {
     fn check_object(
         &self,
         object: &Object<'_>,
-        healed: &mut Option<Nanos>,
+        (healed, summary): &mut Self::Memory,
         findings: &mut Findings,
     ) -> Result<(), Unreadable> {
         let state = State::of(object)?;
@@ -68,13 +71,25 @@ impl ObjectChecker for Convergence {
         resurrected_deletes(&state, findings);
         if !state.changes.is_empty() {
             let healed = *healed.get_or_insert_with(|| last_remedy(object.history));
-            end_state(&state, healed, findings);
+            end_state(&state, healed, summary, findings);
         }
         Ok(())
     }
 
     fn check_history(&self, calls: &Calls, findings: &mut Findings) {
         findings.count("nodes", calls.objects().nodes().len());
+    }
+
+    fn add_figures(
+        &self,
+        calls: &Calls,
+        memories: Vec<Self::Memory>,
+        _: &Budget,
+        report: &mut Report,
+    ) {
+        let summaries = memories.into_iter().map(|(_, summary)| summary);
+        let summary = summaries.reduce(Summary::join).unwrap_or_default();
+        summary.report(calls, last_remedy(calls), report);
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
@@ -143,7 +158,7 @@ fn resurrected_deletes(state: &State<'_>, findings: &mut Findings) {
 }
 
 /// All nodes must hold the same in the end.
-fn end_state(state: &State<'_>, healed: Nanos, findings: &mut Findings) {
+fn end_state(state: &State<'_>, healed: Nanos, summary: &mut Summary, findings: &mut Findings) {
     let history = state.history;
     let key = || history.value(state.object.key);
     let acknowledged = state
@@ -170,11 +185,16 @@ fn end_state(state: &State<'_>, healed: Nanos, findings: &mut Findings) {
         "keys_fully_read",
         usize::from(unread.is_none() && !nodes.is_empty()),
     );
-    match finals.outcome(state) {
+    let outcome = finals.outcome(state);
+    if !matches!(outcome, Outcome::Equal) {
+        summary.add_differing(state.object, &finals);
+    }
+    match outcome {
         Outcome::Equal => {
             findings.count("keys_equal", usize::from(finals.by_node.len() > 1));
             if let Some(settled) = finals.settled(state).filter(|_| !history.is_untimed()) {
                 findings.count("keys_timed", 1);
+                summary.add_settled(state.object, settled);
                 let mut took = |at_least, at_most, since: Nanos| {
                     findings.sample_time(at_least, settled.not_before.saturating_sub(since));
                     findings.sample_time(at_most, settled.by.saturating_sub(since));

@@ -1,10 +1,12 @@
 //! Whether every node shows a growing prefix of one order of all writes; the page is `checkers/pages/prefix.md`.
 
+mod gaps;
 mod graph;
 mod lists;
 mod logs;
 mod order;
 
+use gaps::Shown;
 use lists::Conflict;
 use order::Step;
 
@@ -18,6 +20,7 @@ use crate::history::dictionary::{Interned, NIL};
 use crate::stale::growing::{Growth, growth};
 use crate::stale::register::{Register, proof};
 use crate::stale::{has_versions, is_register};
+use crate::{Budget, Report};
 
 /// Judges whether every node's states are prefixes of one order; see the [module](self).
 #[derive(Clone, Copy, Debug, Default)]
@@ -36,7 +39,7 @@ impl ObjectChecker for Prefix {
         "logs",
         "logs_compared",
     ];
-    type Memory = Register;
+    type Memory = (Register, Vec<Shown>);
 
     fn judges(&self, object: &Object<'_>) -> bool {
         has_versions(object) || object.has_any(&[Role::NodeLog])
@@ -45,12 +48,13 @@ impl ObjectChecker for Prefix {
     fn check_object(
         &self,
         object: &Object<'_>,
-        register: &mut Register,
+        (register, shown): &mut Self::Memory,
         findings: &mut Findings,
     ) -> Result<(), Unreadable> {
         if is_register(object) {
             if register.load(object)? {
                 one_order(object, register, findings);
+                shown.extend(gaps::shown(object.history, register));
                 register.report_siblings(object.history, findings);
             } else {
                 findings.skipped += 1;
@@ -77,6 +81,7 @@ impl ObjectChecker for Prefix {
         let (compared, conflicts) = logs::conflicts(calls, &logs);
         findings.count("logs_compared", compared);
         for conflict in conflicts {
+            findings.count("log_divergence", 1);
             findings.add("log-divergence", 0, || {
                 let [one, other] = conflict.items.map(|item| calls.value(item));
                 let conclusion = format!(
@@ -87,6 +92,17 @@ impl ObjectChecker for Prefix {
                 of_calls(calls, "log-divergence", NIL, &conflict.logs, [conclusion])
             });
         }
+    }
+
+    fn add_figures(
+        &self,
+        calls: &Calls,
+        memories: Vec<Self::Memory>,
+        _: &Budget,
+        report: &mut Report,
+    ) {
+        let shown = memories.into_iter().flat_map(|(_, shown)| shown);
+        gaps::report(calls, shown.collect(), report);
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
@@ -112,6 +128,7 @@ fn one_order(object: &Object<'_>, register: &Register, findings: &mut Findings) 
     findings.count("reads_without_node", found.reads_without_node);
     findings.count("orders_compared", found.compared);
     if let Some(steps) = found.cycle {
+        findings.count("no_single_order", 1);
         findings.violation(object, "no-single-order", || {
             describe_cycle(object.history, register, &steps)
         });
@@ -130,6 +147,7 @@ fn grown(object: &Object<'_>, calls: &[Typed<Growth>], findings: &mut Findings) 
     let (compared, shrunk) = lists::shrunk(history, &reads);
     findings.count("sizes_compared", compared);
     for conflict in shrunk {
+        findings.count("prefix_regression", 1);
         findings.violation(object, "prefix-regression", || {
             let why = "the node shows less than it had shown before.";
             describe_conflict(history, conflict, why)
@@ -139,6 +157,7 @@ fn grown(object: &Object<'_>, calls: &[Typed<Growth>], findings: &mut Findings) 
         let (compared, conflicts) = lists::not_prefixes(history, &reads);
         findings.count("lists_compared", compared);
         for conflict in conflicts {
+            findings.count("incompatible_order", 1);
             findings.violation(object, "incompatible-order", || {
                 describe_conflict(history, conflict, "neither is a prefix of the other.")
             });
