@@ -4,7 +4,7 @@ mod deletes;
 mod finals;
 mod state;
 mod strong;
-mod summary;
+pub(crate) mod summary;
 
 use finals::{Finals, Outcome};
 use state::State;

@@ -12,7 +12,7 @@ use crate::percentile::summary;
 use crate::report::int;
 
 /// How many differing keys are listed.
-pub(super) const KEYS: usize = 100;
+pub(crate) const KEYS: usize = 100;
 
 /// The end states that one core saw. A key is represented by its first call, which orders keys.
 #[derive(Default)]

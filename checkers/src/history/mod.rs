@@ -20,6 +20,8 @@ mod value;
 
 pub use columns::Columns;
 pub use event::{Entries, Event, Items, Sink, ValueRef, with_pair};
+#[expect(deprecated, reason = "these are their public paths")]
+pub use formats::deprecated::{jepsen_edn, jepsen_json, jepsen_log, porcupine};
 pub use formats::{Format, Unknown, WriteError, binary, cobra, jepsen, jsonl};
 pub use history::{Call, History, Malformed};
 pub use op::{F, Kind, Nanos, Op, Process};

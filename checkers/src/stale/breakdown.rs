@@ -14,10 +14,10 @@ use crate::percentile::summary;
 use crate::report::int;
 
 /// How many sessions are listed.
-pub(super) const SESSIONS: usize = 10;
+pub(crate) const SESSIONS: usize = 10;
 
 /// How many faults are listed.
-pub(super) const FAULTS: usize = 100;
+pub(crate) const FAULTS: usize = 100;
 
 /// The judged reads of all objects.
 #[derive(Default)]

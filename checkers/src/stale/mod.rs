@@ -2,7 +2,7 @@
 
 mod atomicity;
 mod bound;
-mod breakdown;
+pub(crate) mod breakdown;
 mod freshness;
 pub(crate) mod growing;
 mod k_atomicity;
@@ -35,6 +35,10 @@ pub struct Stale {
     bound: Option<Bound>,
     title: String,
 }
+
+/// What [`Stale::bounded_by`] returns.
+#[deprecated(note = "use `Stale`")]
+pub type Bounded = Stale;
 
 impl Default for Stale {
     fn default() -> Self {

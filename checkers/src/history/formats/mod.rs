@@ -3,6 +3,7 @@
 pub mod binary;
 mod call_lines;
 pub mod cobra;
+pub(super) mod deprecated;
 mod edn;
 mod fields;
 pub mod jepsen;
