@@ -660,6 +660,7 @@ pub(crate) fn table_of_hosts(hosts: &[Host]) -> String {
 }
 
 impl Facts {
+    #[cfg(target_os = "linux")]
     fn firewalls(&self) -> Vec<&str> {
         let is_firewall = |tool: &&str| ["iptables", "nft"].contains(tool);
         self.has

@@ -157,6 +157,11 @@ impl Format {
         if head.starts_with(&binary::MAGIC) {
             return Ok(Self::Binary);
         }
+        if head.len() > binary::MAGIC.len() && head.starts_with(&binary::MAGIC[..7]) {
+            return unknown(
+                "the file is a binary history of a newer version; upgrade schism".to_owned(),
+            );
+        }
         if cobra::is_log(head) {
             return Ok(Self::Cobra);
         }
