@@ -14,6 +14,7 @@ use crate::report::{anomaly, html};
 use crate::store;
 use crate::systems::client::Route;
 use crate::systems::{SystemName, own};
+use crate::trial::claim::Claim;
 use crate::trial::system_file::no_system;
 use crate::trial::{Label, Plan};
 
@@ -102,8 +103,8 @@ impl LevelsArgs {
     }
 }
 
-/// Writes the page of the campaign. Returns the summary, and the exit code: 0 unless a run proves
-/// nothing.
+/// Writes the page of the campaign. Returns the summary, and the exit code: anomalies are what it
+/// measures, so only a crash, a cluster that does not recover or missing evidence fails it.
 pub(crate) fn report(
     runs: &[RunVerdict],
     directory: &Path,
@@ -115,15 +116,29 @@ pub(crate) fn report(
     let is_valid = Tested::all(runs)
         .iter()
         .all(|level| level.why_not_valid().is_none());
-    let code = if is_valid {
-        0
+    let status = if !is_valid {
+        Status::NotValid
+    } else if runs.iter().any(|run| harm(run).is_some()) {
+        Status::Violated
+    } else if runs.iter().any(|run| run.why.is_some()) {
+        Status::Undecided
     } else {
-        Status::NotValid.exit_code()
+        Status::Held
     };
+    let code = status.exit_code();
     Ok((
         format!("{}\n\n{}", summary(runs, console.width), end.trim_end()),
         code,
     ))
+}
+
+/// How a run violated `no-crash` or `recovers`.
+fn harm(run: &RunVerdict) -> Option<&String> {
+    let mut findings = run.findings.iter();
+    findings
+        .find(|finding| Claim::is_of_every_run(&finding.claim))?
+        .argument
+        .last()
 }
 
 /// What held and what was violated at each level.
@@ -138,6 +153,13 @@ pub(super) fn summary(runs: &[RunVerdict], width: usize) -> String {
         if let Some(why) = level.why_not_valid() {
             text += &line("NOT VALID", why);
             continue;
+        }
+        if let Some(why) = level
+            .runs
+            .iter()
+            .find_map(|run| harm(run).or(run.why.as_ref()))
+        {
+            text += &line("warning", why);
         }
         let standing = level.standing();
         let assessment = level
