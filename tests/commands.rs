@@ -137,7 +137,7 @@ fn the_first_commands_after_a_campaign_work() {
         assert!(text.contains("\n  leader killed, seed 2 "), "{text}");
         has(&text, &["2 runs, 2 as expected   exit 0"]);
         let end = format!(
-            "  page         runs/latest/report.html\n  judge again  {program} check runs/latest\n  \
+            "  page         runs/latest/report.html\n  check again  {program} check runs/latest\n  \
              run again    {program} run runs/latest/*/plan.toml\n"
         );
         assert!(text.ends_with(&end), "{text}");

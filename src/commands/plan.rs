@@ -35,7 +35,7 @@ fn planned(plan: &Plan, console: &Console) -> String {
     let end = format!("{:?}", load.time);
     rows.push(row(&end, "heal", "all that is still broken"));
     let then = format!("nodes get {:?} to become equal", load.recovery);
-    rows.push(row(&end, "last reads", &then));
+    rows.push(row(&end, "final reads", &then));
     format!(
         "{}, seed {}\n\n{}",
         plan.name,

@@ -341,7 +341,7 @@ pub(crate) fn tested(story: &Story<'_>) -> Markup {
     page
 }
 
-/// The commands that judge again, run again, and show the smallest schedule.
+/// The commands that check again, run again, and show the smallest schedule.
 pub(crate) fn reproduce(story: &Story<'_>) -> Markup {
     let mut page = Markup::default();
     let reproduce = &story.recorded.verdict.reproduce;
