@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use browser::Browser;
-use harness::Harness;
+use harness::{Harness, say};
 use runs::Place;
 use schism::report::compare::compare;
 use schism::report::html::{self, pages};

@@ -71,18 +71,19 @@ class Store:
         self.term = [1, 1]  # epoch, leader
         self.heard = dict.fromkeys(self.peers, time.monotonic() + 1)
         self.deposed_at = None
-        self.journal = open("journal", "a+", buffering=1)
-        self.journal.seek(0)
-        for line in self.journal:
-            self.term, data = json.loads(line)
-            self.data.update(data)
+        with open("journal", "a+") as journal:
+            journal.seek(0)
+            for line in journal:
+                self.term, data = json.loads(line)
+                self.data.update(data)
 
     def leads(self):
         return self.term[1] == self.me
 
     def save(self, data):
         self.data.update(data)
-        self.journal.write(json.dumps([self.term, data]) + "\n")
+        with open("journal", "a") as journal:
+            journal.write(json.dumps([self.term, data]) + "\n")
 
     def follow(self, term, at_once=False):
         """Adopts a newer term. False while this node clings to the old one."""
