@@ -207,7 +207,7 @@ fn containers_and_pods_are_nodes() {
     let fault = |kind: &str, at: &str| {
         format!("[[fault]]\nkind = {kind:?}\ntarget = \"follower\"\nat = {at:?}\nfor = \"500ms\"\n")
     };
-    let load = "[load]\nworkload = \"register\"\nclients = 4\nrate = 200\ntime = \"4s\"\n";
+    let load = "[load]\nworkload = \"register\"\nclients = 4\nrate = 200\ntime = \"4s\"\nrecovery = \"2s\"\n";
     let both = [
         (
             "docker",
@@ -255,5 +255,39 @@ fn containers_and_pods_are_nodes() {
     has(
         parts[1],
         &["kubectl, seed 1", "partition, heal, heal: 3 of 3 proven"],
+    );
+}
+
+#[test]
+#[ignore = "needs root; `make test` runs it as root"]
+fn a_full_disk_that_the_system_does_not_use_is_not_valid() {
+    let place = Place::new("own-disk");
+    copy_kv(&place);
+    let trial = "name = 't'\nsystem = 'kv.toml'\nlab.nodes = 2\nload = { workload = 'register', rate = 50 }\n\
+                 fault = [{ kind = 'disk-full', target = 'all', at = '3s', for = '1s' }]";
+    let mut command = Command::new(SCHISM);
+    command
+        .args(["run", place.file("kv/t.toml", trial)])
+        .current_dir(&place.0);
+    has(&output(3, &mut command), &["has no file on that disk"]);
+}
+
+#[test]
+fn the_plan_shows_the_steps_that_change_a_node() {
+    let place = Place::new("own-plan");
+    place.file(
+        "orders.toml",
+        include_str!("../examples/postgresql/orders.toml"),
+    );
+    place.file(
+        "trial.toml",
+        include_str!("../examples/postgresql/trial.toml"),
+    );
+    let hosts = (1..=3)
+        .map(|n| format!("[[host]]\nname = 'n{n}'\naddress = '127.0.0.{n}'\nagent = true\n"));
+    place.file("hosts.toml", &hosts.collect::<String>());
+    has(
+        &place.run(0, "run trial.toml --plan"),
+        &["rejoin runs", "rm -rf main"],
     );
 }

@@ -792,8 +792,8 @@ mod tests {
         for (text, word) in [
             ("name = \"x\"\nsystem = \"etdc\"", "did you mean `etcd`?"),
             (
-                "name = \"x\"\nsystem = \"redis\"\n[redis]\nwait = 2",
-                "the options of redis stand under [options]",
+                "name = \"x\"\nsystem = \"kafka\"\n[kafka]\nacks = 1",
+                "the options of kafka stand under [options]",
             ),
             (
                 "name = \"x\"\n[raft]\nreads = \"local\"",
