@@ -208,7 +208,8 @@ fn run(place: &Place, code: i32, arguments: &str) -> String {
 #[test]
 fn run_resumes_only_the_same_programs_and_repeats_what_was_not_valid() {
     let place = Place::new("run-into");
-    let _port = attach(&place, "register");
+    // As with a hosted service, nothing listens on the port of its file.
+    drop(attach(&place, "register"));
     let part = "--seeds 1..2 --into c --partition 1/2";
     place.file("broken", "");
     run(&place, 3, part);

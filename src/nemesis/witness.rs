@@ -59,8 +59,8 @@ pub(crate) struct Seen {
     pub nodes: usize,
     /// Why a node could not be observed.
     pub unobserved: Option<String>,
-    /// The nodes of which only the port was observed.
-    pub by_port: Vec<String>,
+    /// The nodes that were only seen to respond.
+    pub without_process: Vec<String>,
     pub crashes: Vec<Crash>,
     /// For each partition, how many of the system's own packets it dropped.
     pub dropped_packets: Vec<u64>,
@@ -170,10 +170,17 @@ impl Witness {
             }
             let (name, port) = (self.name(*node), self.port(*node));
             match self.knock(*node, SILENCE.1).await {
-                Port::Silent | Port::Reacts(_) => held(&self.seen).by_port.push(name.to_owned()),
+                Port::Silent | Port::Reacts(_) => {
+                    held(&self.seen).without_process.push(name.to_owned())
+                }
                 Port::Refuses if watched.has_listened() => {
                     self.note_crash(*node, format!("nothing listens on port {port} any more"))
                         .await;
+                }
+                // Only its client knows where a hosted service is. The final reads and `recovers`
+                // show that it is up.
+                _ if !watched.has_listened() && !self.cluster.db.takes_hosts() => {
+                    held(&self.seen).without_process.push(name.to_owned());
                 }
                 Port::Refuses | Port::Unreachable => {
                     held(&self.seen).unobserved = Some(format!(

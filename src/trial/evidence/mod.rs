@@ -192,12 +192,14 @@ impl Evidence {
             )
         });
         let untested = run.unanswered().or_else(|| load.lack());
-        let by_port = observed.map(|observed| observed.seen.by_port.join(", "));
-        let by_port = by_port.filter(|nodes| !nodes.is_empty()).map(|nodes| {
-            format!(
-                "only the port of {nodes} was observed, so a crash with a restart would not show"
-            )
-        });
+        let without_process = observed.map(|observed| observed.seen.without_process.join(", "));
+        let without_process = without_process
+            .filter(|nodes| !nodes.is_empty())
+            .map(|nodes| {
+                format!(
+                    "no process of {nodes} was observed, so a crash with a restart would not show"
+                )
+            });
         Self {
             ended: unless(invalid, trouble.or(error)).and(unless(Doubt::CutShort, run.cut_short())),
             faults_felt: unless(invalid, run.fault_without_effect().or_else(unfelt))
@@ -206,7 +208,7 @@ impl Evidence {
                 .note()
                 .filter(|_| untested.is_none())
                 .into_iter()
-                .chain(by_port)
+                .chain(without_process)
                 .collect(),
             load_tested: unless(Doubt::Partial, untested.map(|why| load.with_error(&why))),
             settled: unless(Doubt::Partial, unsettled.or(forbidden)),
