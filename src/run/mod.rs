@@ -243,6 +243,8 @@ impl Testbed for HostTestbed {
 }
 
 impl Observable for HostTestbed {
+    const IS_REAL_TIME: bool = true;
+
     async fn statuses(&mut self) -> Option<Value> {
         let statuses = self.cluster.db.statuses(&self.cluster.nodes)?;
         Some(statuses.await.unwrap_or_default())

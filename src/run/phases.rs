@@ -72,6 +72,9 @@ pub trait Testbed {
 
 /// A testbed that gathers evidence.
 pub(crate) trait Observable: Testbed {
+    /// Whether a slow machine can delay its faults.
+    const IS_REAL_TIME: bool;
+
     /// The status of each node that answers; none if nodes have no roles.
     async fn statuses(&mut self) -> Option<Value>;
 
@@ -178,8 +181,11 @@ impl<T: Observable> Phases<'_, T> {
 
         self.begin("load");
         let begun = self.testbed.world().now();
-        let time = Overtime::new(self.plan, begun);
+        // The owner of an attached system agreed to the times of the plan.
+        let may_overrun = T::IS_REAL_TIME && !self.plan.is_attached();
+        let time = Overtime::new(self.plan, begun, may_overrun);
         let mut schedule = Timeline::new(begun, time.limit, self.plan.moments());
+        schedule.may_overrun = may_overrun;
         if load.stop_on_first {
             self.recorder.watch();
         }

@@ -220,6 +220,8 @@ impl Testbed for VirtualTime {
 }
 
 impl Observable for VirtualTime {
+    const IS_REAL_TIME: bool = false;
+
     async fn statuses(&mut self) -> Option<Value> {
         self.nodes.cluster.borrow().observe()
     }

@@ -24,15 +24,13 @@ pub(super) struct Overtime {
 }
 
 impl Overtime {
-    /// Only deployed systems get more time: the owner of an attached one agreed to the plan, and the
-    /// reference nodes have no slow steps.
-    pub(super) fn new(plan: &Plan, begun: Nanos) -> Self {
+    pub(super) fn new(plan: &Plan, begun: Nanos, may_overrun: bool) -> Self {
         let time = plan.load.time;
         let last = plan
             .moments()
             .last()
             .map_or(Duration::ZERO, |moment| moment.at);
-        let (limit, end) = match plan.own.deploy {
+        let (limit, end) = match may_overrun {
             true => (
                 time.saturating_add(Duration::from_secs(60)),
                 OnceLock::new(),
