@@ -194,7 +194,7 @@ fn attach(place: &Place, workload: &str) -> TcpListener {
     let port = listener.local_addr().unwrap().port();
     place.file("schism.py", include_str!("../examples/clients/schism.py"));
     place.file("client.py", CLIENT);
-    place.file("s.toml", &format!("name = 's'\nport = {port}\nclient.program = ['python3', 'client.py']\nhost = [{{ name = 'n1', via = 'local' }}]"));
+    place.file("s.toml", &format!("name = 's'\nport = {port}\nsteps.ready = 'true'\nclient.program = ['python3', 'client.py']\nhost = [{{ name = 'n1', via = 'local' }}]"));
     place.file("t.toml", &format!("name = 't'\nsystem = 's.toml'\nload = {{ workload = '{workload}', clients = 1, time = '3s', timeout = '30s' }}"));
     listener
 }
