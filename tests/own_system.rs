@@ -122,7 +122,7 @@ const BROKEN: [(&str, &str); 9] = [
     ),
     ("print('START')", "print to standard error"),
     ("print('hello')", "printed \"hello\", which is no answer"),
-    ("value = str(value)", "it must be a whole number or null"),
+    ("value = str(value)", "it must be an integer or null"),
     ("say(id=id, type='done')", "which is no answer"),
     ("os._exit(3)", "ended 5 times without an answer between"),
     // As a system that hangs: processes are replaced again and again, and none of them is broken.

@@ -186,7 +186,7 @@ fn wrong_entries_are_named_by_line_and_reason() {
         ("{:process 0 :f :read :value 1}", "has no type"),
         (
             "{:process 0 :type :ok :f :read :value 1.5}",
-            "1.5 is neither a whole number",
+            "1.5 is neither an integer",
         ),
         (
             "{:process 0 :type :ok :f :read :value 1/2}",

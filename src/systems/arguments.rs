@@ -29,7 +29,7 @@ pub(super) fn text(key: &Value) -> Option<String> {
 /// That it is something else, in words.
 pub(super) fn number(op: &Invocation, value: &Value) -> Result<i64, String> {
     let number = value.as_int();
-    number.ok_or_else(|| format!("{} needs a whole number, not {value}", op.f))
+    number.ok_or_else(|| format!("{} needs an integer, not {value}", op.f))
 }
 
 /// What a compare-and-set expects, none if the key must be absent, and what it writes.
@@ -67,7 +67,7 @@ mod tests {
         assert_eq!(key(&op), Err("cas needs a key, not None".into()));
         assert_eq!(old_and_new(&op), Ok((Some(1), 2)));
         let op = of(None, pair(Value::Int(1), Value::Nil));
-        let error = Err("cas needs a whole number, not nil".to_owned());
+        let error = Err("cas needs an integer, not nil".to_owned());
         assert_eq!(old_and_new(&op), error);
         assert!(old_and_new(&of(None, Value::Int(1))).is_err());
         assert_eq!(unknown(&op), "this system has no operation \"cas\"");

@@ -359,7 +359,7 @@ mod tests {
         assert!(error("bnak:total=100").contains("did you mean `bank`?"));
         assert!(error("bank:totl=100").contains("did you mean `total`?"));
         assert!(error("bank:total").contains("bank:total="));
-        assert!(error("bank:total=much").contains("a whole number"));
+        assert!(error("bank:total=much").contains("an integer"));
         assert!(error("bank:total=1,total=2").contains("twice"));
         assert!(error("locks:permits=0").contains("from 1 on"));
         assert!(error("locks:ttl=soon").contains("such as 10s"));

@@ -170,7 +170,7 @@ impl<'de> Deserialize<'de> for Value {
             type Value = Value;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("null, true, false, a whole number, text, a list or a map")
+                f.write_str("null, true, false, an integer, text, a list or a map")
             }
 
             fn visit_unit<E>(self) -> Result<Value, E> {

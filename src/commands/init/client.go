@@ -15,7 +15,7 @@ func open(node Node) (Conn, error) {
 
 func (c *conn) Do(op Op) (any, error) {
 	switch op.F {
-	case "read": // the value, a whole number, or nil if the key is absent
+	case "read": // the value, an integer, or nil if the key is absent
 		return nil, errors.New("read op.Key here")
 	case "write": // op.Value is the number, as JSON
 		return nil, errors.New("write op.Value to op.Key here")

@@ -8,7 +8,7 @@ serve({
   },
   act: async (connection, op) => {
     switch (op.f) {
-      case "read": // the value, a whole number, or null if the key is absent
+      case "read": // the value, an integer, or null if the key is absent
         throw new Error("read op.key here");
       case "write":
         throw new Error("write op.value to op.key here");

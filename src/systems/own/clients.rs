@@ -249,7 +249,8 @@ impl Client for OwnClient {
                 }
                 Err(must_be) => {
                     let trouble = format!(
-                        "the client answered {value} to {}; it must be {must_be}",
+                        "the client answered {} to {}; it must be {must_be}",
+                        excerpt(&value),
                         request.f
                     );
                     Outcome::Info(shared.trouble.get_or_init(|| trouble).clone())
@@ -268,5 +269,15 @@ impl Client for OwnClient {
             outcome,
             node: is_chosen_here.then(|| self.router.name(node)),
         }
+    }
+}
+
+/// A response for a message. Of a long list it shows the first element that is no integer.
+fn excerpt(value: &Value) -> String {
+    let long = value.as_list().filter(|items| items.len() > 10);
+    let mixed = long.filter(|items| items.iter().any(|item| item.as_int().is_some()));
+    match mixed.and_then(|items| items.iter().find(|item| item.as_int().is_none())) {
+        Some(odd) => format!("[… {odd} …]"),
+        None => value.to_string().chars().take(200).collect(),
     }
 }

@@ -170,10 +170,10 @@ impl Names {
             }
             ("read" | "dequeue", _) => {
                 let fits = matches!(value, Value::Nil | Value::Int(_));
-                only(fits, value, "a whole number or null")
+                only(fits, value, "an integer or null")
             }
-            ("send", _) => only(value.as_int().is_some(), value, "an offset, a whole number"),
-            ("read-set" | "drain", _) => only(is_numbers(&value), value, "a list of whole numbers"),
+            ("send", _) => only(value.as_int().is_some(), value, "an offset, an integer"),
+            ("read-set" | "drain", _) => only(is_numbers(&value), value, "a list of integers"),
             ("poll", _) => {
                 let is_message =
                     |item: &Value| is_numbers(item) && item.as_list().map(<[_]>::len) == Some(2);
@@ -186,12 +186,12 @@ impl Names {
             }
             ("generate", _) => {
                 let fits = matches!(value, Value::Int(_) | Value::Str(_));
-                only(fits, value, "a whole number or text")
+                only(fits, value, "an integer or text")
             }
             ("acquire", _) => {
                 let value = named(["token", "ttl-ms"], value);
                 let fits = matches!(value, Value::Nil | Value::Int(_) | Value::Map(_));
-                only(fits, value, "a token, a whole number, or null")
+                only(fits, value, "a token, an integer, or null")
             }
             ("txn", _) => {
                 const STEPS: &str = "the steps, with what was read in place of null";
@@ -203,7 +203,7 @@ impl Names {
     }
 
     fn balances(&self, value: Value) -> Result<Value, &'static str> {
-        const BALANCES: &str = "an object with the balance of each account, whole numbers";
+        const BALANCES: &str = "an object with the balance of each account, integers";
         let Value::Map(accounts) = value else {
             return Err(BALANCES);
         };

@@ -353,7 +353,7 @@ fn number(text: &str) -> Result<Json, String> {
     let number = text.trim().parse::<i64>();
     number
         .map(Json::from)
-        .map_err(|_| format!("{text:?} is no whole number"))
+        .map_err(|_| format!("{text:?} is not an integer"))
 }
 
 /// Finds a value in an answer: `/kvs/0/value|base64|int` is a JSON pointer and what is undone to

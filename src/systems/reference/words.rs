@@ -288,7 +288,7 @@ mod tests {
         };
         assert!(of("pop", Value::Nil).unwrap_err().contains("no operation"));
         let error = of("write", Value::str("x")).unwrap_err();
-        assert!(error.contains("whole number"));
+        assert!(error.contains("integer"));
         assert!(of("txn", Value::List(vec![Value::Int(1)])).is_err());
         assert!(of("guarded-write", Value::Int(1)).is_err());
     }

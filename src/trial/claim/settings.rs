@@ -156,10 +156,10 @@ fn number(known: &Known, value: &str) -> Result<i64, String> {
     let word = known.word;
     let whole = || value.parse::<i64>().ok();
     let (number, wanted) = match known.unit {
-        Unit::Number => (whole(), "a whole number, such as 100"),
+        Unit::Number => (whole(), "an integer, such as 100"),
         Unit::Count => (
             whole().filter(|count| *count > 0),
-            "a whole number from 1 on, such as 3",
+            "an integer from 1 on, such as 3",
         ),
         Unit::Time => {
             let time = humantime::parse_duration(value).ok();

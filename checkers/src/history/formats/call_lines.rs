@@ -137,7 +137,7 @@ fn call(text: &str, line: usize) -> Result<Call, String> {
     };
     let value = |(node, _): (Node<'_>, &str)| match tape.odd(node) {
         Some(odd) => Err(format!(
-            "{odd} is neither a whole number, nor text, null, true or false"
+            "{odd} is neither an integer, nor text, null, true or false"
         )),
         None => Ok(Value::from(tape.view(node))),
     };

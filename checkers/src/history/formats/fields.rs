@@ -147,7 +147,7 @@ impl<'a> Fields<'a> {
         let process = self.process.ok_or_else(|| lacks(Field::Process))?;
         if let (Process::Client(_), Some(odd)) = (process, self.odd(tape)) {
             return Err(format!(
-                "{odd} is neither a whole number, nor text, nil, true or false"
+                "{odd} is neither an integer, nor text, nil, true or false"
             ));
         }
         let text = |node: Node<'e>| match tape.view(node) {
@@ -184,7 +184,7 @@ fn whole(field: Field, node: Node<'_>) -> Result<Option<u64>, String> {
         // Our own times may be as large as 64 bits allow.
         Node::Odd(text) => match text.parse() {
             Ok(number) => Ok(Some(number)),
-            Err(_) => Err(format!("{} {text} is not a whole number", field.name())),
+            Err(_) => Err(format!("{} {text} is not an integer", field.name())),
         },
         Node::Int(number) => Err(format!("{} {number} is negative", field.name())),
         Node::Bool(_)
