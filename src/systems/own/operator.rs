@@ -1,16 +1,19 @@
 //! Steers the nodes by the steps of the file.
 
+mod pace;
 mod processes;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
+use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::Child;
 use tokio::task::JoinHandle;
 
+use self::pace::Pace;
 use super::clients::Shared;
 use super::clocks;
 use super::file::Step;
@@ -32,8 +35,6 @@ const STEP_LIMIT: Duration = Duration::from_secs(30);
 const INSTALL_LIMIT: Duration = Duration::from_secs(300);
 /// How often it is asked who leads, and whether the guard agrees.
 const EVERY: Duration = Duration::from_secs(1);
-/// How long a node may take at least to say whether it leads; see [`Stage::leads`].
-const ROLE_LIMIT: Duration = Duration::from_secs(2);
 /// How long a promoted node may take to lead. Hosts end the fault by themselves soon after.
 const PROMOTION_LIMIT: Duration = Duration::from_secs(8);
 /// After so many keys in a row that cannot be deleted the others are left, too.
@@ -47,7 +48,7 @@ pub(super) struct Operator {
     version: OnceLock<String>,
     /// Who leads, by name, as last heard.
     roles: Arc<Mutex<BTreeMap<String, bool>>>,
-    slowest_role: Arc<Mutex<Option<Duration>>>,
+    pace: Arc<Mutex<Pace>>,
     /// Where the logs ended when the run began, by node and file.
     begun: Mutex<BTreeMap<(String, String), u64>>,
     /// What runs beside the load.
@@ -82,12 +83,31 @@ enum Said {
     Nothing(String),
 }
 
+/// Runs a command in a process group of its own. If this is cancelled, the whole group is killed.
+async fn output_of_group(command: &mut tokio::process::Command) -> std::io::Result<Output> {
+    struct Group(Option<Pid>);
+    impl Drop for Group {
+        fn drop(&mut self) {
+            let _gone = self.0.map(|group| kill_process_group(group, Signal::KILL));
+        }
+    }
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let child = command.process_group(0).spawn()?;
+    let mut group = Group(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
+    let output = child.wait_with_output().await;
+    // A step may leave a server running.
+    group.0.take();
+    output
+}
+
 /// All that a step needs besides its text.
 #[derive(Clone)]
 struct Stage {
     shared: Arc<Shared>,
-    /// The longest that the step `leads` took to respond.
-    slowest_role: Arc<Mutex<Option<Duration>>>,
+    pace: Arc<Mutex<Pace>>,
 }
 
 impl Stage {
@@ -182,12 +202,7 @@ impl Stage {
         };
         let mut shell = tokio::process::Command::new("/bin/sh");
         surroundings.around(&mut shell);
-        let child = shell
-            .args(["-c", text])
-            .stdin(Stdio::null())
-            .process_group(0)
-            .kill_on_drop(true)
-            .output();
+        let child = output_of_group(shell.args(["-c", text]));
         match tokio::time::timeout(limit, child).await {
             Err(_) => Err(RemoteError::Timeout {
                 node: format!("this machine, for {}", node.name),
@@ -221,22 +236,19 @@ impl Stage {
         }
     }
 
-    /// Whether a node leads. A paused node must not hold up the others, and a slow machine must
-    /// not look like a paused node: so the limit is four times the slowest response so far.
+    /// Whether a node leads.
     async fn leads(&self, step: &Step, node: &Node) -> Said {
-        let slowest = *held(&self.slowest_role);
-        let usual = slowest.map(|slowest| (slowest * 4).clamp(ROLE_LIMIT, STEP_LIMIT));
-        let limit = step.timeout.or(usual).unwrap_or(STEP_LIMIT);
+        let limit = step.timeout.unwrap_or_else(|| held(&self.pace).timeout());
         let begun = Instant::now();
         let Ok(said) = tokio::time::timeout(limit, self.ask(step, node)).await else {
+            held(&self.pace).timed_out(begun, limit);
             return Said::Nothing(format!(
                 "the step leads took more than {limit:.1?} on {}; give it a longer timeout",
                 node.name
             ));
         };
         if !matches!(said, Said::Nothing(_)) {
-            let mut slowest = held(&self.slowest_role);
-            *slowest = (*slowest).max(Some(begun.elapsed()));
+            held(&self.pace).responded(begun, begun.elapsed());
         }
         said
     }
@@ -314,7 +326,7 @@ impl Operator {
             directory,
             version: OnceLock::new(),
             roles: Arc::default(),
-            slowest_role: Arc::default(),
+            pace: Arc::default(),
             begun: Mutex::default(),
             watches: Mutex::default(),
             promoted: Mutex::default(),
@@ -324,7 +336,7 @@ impl Operator {
     fn stage(&self) -> Stage {
         Stage {
             shared: Arc::clone(&self.shared),
-            slowest_role: Arc::clone(&self.slowest_role),
+            pace: Arc::clone(&self.pace),
         }
     }
 
