@@ -11,7 +11,7 @@ use crate::run::interpreter::nanos;
 use crate::trial::Plan;
 
 /// After the last fault the load goes on for this long, unless less was planned.
-const TAIL: Duration = Duration::from_secs(1);
+const TAIL: Duration = Duration::from_secs(5);
 
 /// When a load ends.
 pub(super) struct Overtime {
