@@ -10,7 +10,7 @@ use workloads::generator::{Context, Generator, Next};
 use crate::run::interpreter::nanos;
 use crate::trial::Plan;
 
-/// After the last fault the load goes on for this long, unless less was planned.
+/// After a late last fault the load goes on for half of the planned time, and at most for this long.
 const TAIL: Duration = Duration::from_secs(5);
 
 /// When a load ends.
@@ -40,7 +40,7 @@ impl Overtime {
         Self {
             limit,
             planned_end: begun.saturating_add(nanos(time)),
-            tail: nanos(TAIL.min(time - last)),
+            tail: nanos(TAIL.min((time - last) / 2)),
             end,
         }
     }
