@@ -28,7 +28,7 @@ fn main() {
 }
 
 fn clock_library(source: &Path, to: &Path) {
-    println!("cargo::rerun-if-changed={}", source.display());
+    println!("cargo::rerun-if-changed=fixtures/clock");
     let variable = |name| env::var(name).expect("cargo sets it");
     if variable("CARGO_CFG_TARGET_OS") != "linux" {
         return fs::write(to, "").expect("the file can be written");

@@ -131,6 +131,9 @@ fn command() -> clap::Command {
 /// A panic is a fault of ours; the caller turns it into [`INTERNAL`](crate::exit::INTERNAL).
 #[must_use]
 pub fn main() -> u8 {
+    if let Some(code) = crate::hosts::agent::main() {
+        return code;
+    }
     let matches = command().try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,

@@ -33,6 +33,14 @@ const VERSION: &str = "format-version";
 
 /// Reads a text.
 pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, Wrong> {
+    read_with(text, |_| ())
+}
+
+/// Reads a text, after `prepare` has changed its data.
+pub(crate) fn read_with<T: DeserializeOwned>(
+    text: &str,
+    prepare: fn(&mut Data),
+) -> Result<T, Wrong> {
     let mut data: Data = toml::from_str(text).map_err(|error| Wrong {
         line: line_of(text, error.span().map_or(0, |span| span.start)),
         name: None,
@@ -48,6 +56,7 @@ pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, Wrong> {
             ),
         });
     }
+    prepare(&mut data);
     of_data(data).map_err(|error| {
         let name = error.path().iter().next_back().and_then(|last| match last {
             Segment::Map { key } => Some(key.clone()),
@@ -81,7 +90,7 @@ pub(crate) fn to_data(value: &impl Serialize) -> Data {
     serde_json::to_value(table(value)).expect("a table has a form in JSON")
 }
 
-fn table(value: &impl Serialize) -> toml::Table {
+pub(crate) fn table(value: &impl Serialize) -> toml::Table {
     toml::Table::try_from(value).expect("it is a table")
 }
 

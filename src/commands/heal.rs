@@ -6,6 +6,7 @@ use clap::Args;
 
 use super::Refused;
 use crate::hosts::inventory::Host;
+use crate::hosts::remote::on_all;
 use crate::hosts::{connect, heal, inventory, lab};
 use crate::store;
 use crate::trial::Plan;
@@ -21,9 +22,9 @@ pub(crate) struct HealArgs {
     pub inventory: Option<PathBuf>,
 }
 
-/// The hosts that trials name; each once.
-fn of_trials(trials: &[PathBuf]) -> Result<Vec<Host>, Refused> {
-    let mut hosts: Vec<Host> = Vec::new();
+/// The hosts that trials name, each once, and the trials that deploy a system file.
+fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Plan>), Refused> {
+    let (mut hosts, mut deployed) = (Vec::new(), Vec::new());
     for trial in trials {
         let file = if trial.is_dir() {
             trial.join(store::PLAN)
@@ -37,19 +38,21 @@ fn of_trials(trials: &[PathBuf]) -> Result<Vec<Host>, Refused> {
                 "{place} runs on hosts of a lab, which end with it: there is nothing to heal"
             )));
         }
+        deployed.extend(plan.own.deploy.then(|| plan.clone()));
         for host in plan.hosts {
             if !hosts.contains(&host) {
                 hosts.push(host);
             }
         }
     }
-    Ok(hosts)
+    Ok((hosts, deployed))
 }
 
 /// Heals all hosts, and says how many.
 pub(crate) fn run(args: &HealArgs) -> Result<String, Refused> {
+    let (named, deployed) = of_trials(&args.trials)?;
     let hosts = match &args.inventory {
-        None if !args.trials.is_empty() => of_trials(&args.trials)?,
+        None if !args.trials.is_empty() => named,
         Some(file) => inventory::load(file)
             .map_err(|error| Refused::usage(format!("{}: {error}", file.display())))?,
         None => lab::command::running_hosts().map_err(|error| {
@@ -64,5 +67,13 @@ pub(crate) fn run(args: &HealArgs) -> Result<String, Refused> {
     runtime
         .block_on(heal::heal(&nodes))
         .map_err(Refused::not_valid)?;
+    for plan in deployed {
+        let nodes = connect::nodes(&plan.hosts).map_err(Refused::usage)?;
+        let wiped = runtime.block_on(async {
+            let db = plan.system(&nodes, "".as_ref())?.db;
+            on_all(&nodes, |node| db.wipe(node)).await
+        });
+        wiped.map_err(|error| Refused::not_valid(format!("failed to {error}")))?;
+    }
     Ok(format!("{} hosts healed", hosts.len()))
 }

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use checkers::history::Value;
 use clap::Args;
 
 use super::{Console, Refused};
-use crate::nemesis::schedule::{Moment, lasts};
+use crate::nemesis::fault::Fault;
+use crate::nemesis::timetable::Step;
 use crate::trial::{Plan, family};
 
 /// Flags of `schism plan`.
@@ -31,7 +31,23 @@ fn planned(plan: &Plan, console: &Console) -> String {
     let load = &plan.load;
     let begins = format!("{} with {} clients", load.workload, load.clients);
     let mut rows = vec![row("0s", "load", &begins)];
-    rows.extend(plan.moments().iter().map(moment));
+    let faults = plan.typed_faults();
+    for (at, step, occurrence) in plan.steps() {
+        let fault = &faults[occurrence.entry];
+        let how = if step == Step::Start {
+            how(fault)
+        } else {
+            String::new()
+        };
+        rows.push(row(&format!("{at:?}"), fault.name_of(step), &how));
+    }
+    for fault in faults.iter().filter(|fault| fault.trigger().is_some()) {
+        rows.push(row(
+            &format!("from {:?}", fault.at),
+            fault.kind(),
+            &how(fault),
+        ));
+    }
     let end = format!("{:?}", load.time);
     rows.push(row(&end, "heal", "all that is still broken"));
     let then = format!("nodes get {:?} to become equal", load.recovery);
@@ -48,29 +64,20 @@ fn row(at: &str, what: &str, how: &str) -> Vec<String> {
     [at, what, how].map(str::to_owned).to_vec()
 }
 
-fn moment(moment: &Moment) -> Vec<String> {
-    let how = match &moment.order.value {
-        Value::Map(how) => {
-            let target = how.get("target").map(names);
-            let lasts = Some(format!("for {:?}", lasts(&moment.order)));
-            let others = how
-                .iter()
-                .filter(|(name, _)| !["target", "for-ms"].contains(&&***name));
-            let others = others.map(|(name, value)| format!("{name} {value}"));
-            let parts = target.into_iter().chain(lasts).chain(others);
-            parts.collect::<Vec<_>>().join(", ")
-        }
-        _ => String::new(),
-    };
-    row(&format!("{:?}", moment.at), moment.order.f.as_str(), &how)
-}
-
-/// A target: its word, the names of nodes, or those of zones.
-fn names(target: &Value) -> String {
-    let Value::List(all) = target else {
-        return target.as_str().unwrap_or_default().to_owned();
-    };
-    let are_zones = all.iter().any(|one| one.as_list().is_some());
-    let all: Vec<String> = all.iter().map(names).collect();
-    all.join(if are_zones { " or " } else { " " })
+fn how(fault: &Fault) -> String {
+    let mut parts = vec![fault.whom()];
+    parts.extend((!fault.effect.is_instant()).then(|| format!("for {:?}", fault.lasts)));
+    parts.extend(
+        fault
+            .effect
+            .parameters()
+            .iter()
+            .map(|(name, value)| format!("{name} {value}")),
+    );
+    if let Some(trigger) = fault.trigger() {
+        let delay = fault.reaction.delay.map(|delay| format!("{delay:?} "));
+        parts.push(format!("{}after {trigger}", delay.unwrap_or_default()));
+        parts.extend(fault.every.map(|every| format!("at most every {every:?}")));
+    }
+    parts.join(", ")
 }

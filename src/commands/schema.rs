@@ -50,6 +50,7 @@ pub(crate) fn system() -> Value {
 /// namely the system's file, the modes and the cases.
 pub(crate) fn trial() -> Value {
     let mut schema = schema_for!(Plan).to_value();
+    crate::nemesis::written::complete_schema(&mut schema["$defs"]["FaultPlan"]);
     let databases: Vec<&str> = own::shipped().map(|(name, _)| name).collect();
     schema["properties"]["system"] = json!({
         "description": "The system under test: a reference mode, a shipped database, or the path \

@@ -51,7 +51,7 @@ impl Daemon {
     }
 
     /// The file that is there while the process is stopped; it names the shell that continues it.
-    fn pause_file(&self) -> String {
+    pub(crate) fn pause_file(&self) -> String {
         format!("{}/paused", self.directory)
     }
 
@@ -89,7 +89,7 @@ impl Daemon {
                 unit = quote(unit)
             ),
             Found::PidFile(file) => format!(
-                "pid=$(cat {file}) && [ -e /proc/$pid ] \
+                "pid=$(cat {file}) && grep -qs '^State:[[:space:]]*[^ZX[:space:]]' /proc/$pid/status \
                  || {{ echo \"the process of \"{file}\" is not running\" >&2; exit 8; }}\n",
                 file = quote(file)
             ),
@@ -155,8 +155,40 @@ impl Daemon {
     /// [`DbError`] when it was not running, or is still there after two seconds.
     pub async fn kill(&self, node: &Node) -> Result<String, DbError> {
         // Stopped first, it has no more children.
-        let script = self.find() + STOP + KILL + IS_GONE + GONE;
+        let script = self.find() + STOP + KILL + &self.forget_pause() + IS_GONE + GONE;
         run(node, script).await
+    }
+
+    /// Sends SIGTERM to the main process; returns it and its descendants, for [`Self::await_exit`].
+    pub(crate) async fn terminate(&self, node: &Node) -> Result<String, DbError> {
+        let term = "all=\"$pid $(children)\"\nkill -TERM $pid || exit 1\nkill -CONT $all 2>/dev/null\necho $all\n";
+        run(node, self.find() + &self.forget_pause() + term).await
+    }
+
+    /// Waits until these processes have exited; returns whether they did. After `grace` they are killed.
+    pub(crate) async fn await_exit(
+        &self,
+        node: &Node,
+        processes: &str,
+        grace: Duration,
+    ) -> Result<bool, DbError> {
+        let script = format!(
+            "{IS_GONE}{CHILDREN}all={all} end=$(($(date +%s%3N) + {ms}))\n\
+             for pid in $all; do\n\
+             until is_gone $pid; do\n\
+             [ $(date +%s%3N) -lt $end ] || {{ kill -9 $(children) $pid; echo killed; }}\n\
+             sleep 0.02\n\
+             done\n\
+             done",
+            all = quote(processes),
+            ms = grace.as_millis(),
+        );
+        let command = Command::shell(script).timeout(grace + TIMEOUT).as_root();
+        Ok(node.remote.run(&command).await?.stdout.is_empty())
+    }
+
+    fn forget_pause(&self) -> String {
+        format!("rm -f {} 2>/dev/null\n", quote(&self.pause_file()))
     }
 
     /// Stops the process and proves that it is stopped. A shell on the host continues it after
@@ -170,7 +202,7 @@ impl Daemon {
         // A later pause has a shell of its own.
         let later = format!(
             "sleep {}; read -r timer pid < {paused} && [ \"$timer\" = $$ ] || exit 0\n\
-             {CHILDREN}{CONTINUE}",
+             rm -f {paused}{CHILDREN}{CONTINUE}",
             limit.as_secs_f64(),
         );
         let script = format!(
@@ -181,7 +213,7 @@ impl Daemon {
             find = self.find(),
             directory = quote(&self.directory),
             later = quote(&later),
-            stopped = until("T", "stopped"),
+            stopped = until("[Tt]", "stopped"),
         );
         run(node, script).await
     }
@@ -195,12 +227,12 @@ impl Daemon {
     pub async fn resume(&self, node: &Node) -> Result<String, DbError> {
         let script = format!(
             "{find}early=\n\
-             [ ! -e {paused} ] || grep -q '^State:[[:space:]]*T' /proc/$pid/status || early=1\n\
+             [ ! -e {paused} ] || grep -q '^State:[[:space:]]*[Tt]' /proc/$pid/status || early=1\n\
              rm -f {paused}\n{CONTINUE}{running}\
              [ -z \"$early\" ] || {{ echo \"process $pid went on before its time\" >&2; exit 7; }}\n",
             find = self.find(),
             paused = quote(&self.pause_file()),
-            running = until("[RSDI]", "running"),
+            running = until("[RSDIt]", "running"),
         );
         run(node, script).await
     }
@@ -223,7 +255,7 @@ impl Daemon {
     /// [`DbError`] when it is not running, or is not stopped after two seconds.
     pub async fn prove_stopped(&self, node: &Node) -> Result<String, DbError> {
         let noted = format!(": > {}\n", quote(&self.pause_file()));
-        run(node, self.find() + &until("T", "stopped") + &noted).await
+        run(node, self.find() + &until("[Tt]", "stopped") + &noted).await
     }
 
     /// Proves that the process that was last started has not ended.

@@ -205,7 +205,7 @@ fn missing(status: Status, seen: impl Into<String>, costs: &'static str, fix: &s
 /// A check of this machine: its id and how it is done.
 type Check = (&'static str, fn() -> Probe);
 
-const CHECKS: [Check; 12] = [
+const CHECKS: [Check; 11] = [
     ("sshd", || installed("sshd", "openssh-server")),
     ("ssh-keygen", || installed("ssh-keygen", "openssh-client")),
     ("ip", || installed("ip", "iproute2")),
@@ -214,7 +214,6 @@ const CHECKS: [Check; 12] = [
     ("nft", nft),
     ("kernel", kernel),
     ("disks", disks),
-    ("perl", perl),
     ("cgroup", cgroup),
     ("resources", resources),
     ("node-binary", || Ok(node_program().display().to_string())),
@@ -460,19 +459,6 @@ fn disks() -> Probe {
     }
 }
 
-fn perl() -> Probe {
-    let perl = find_tool("perl").ok_or_else(|| "perl not found".to_owned());
-    let has_clock = perl.and_then(|perl| {
-        let done = Command::new(&perl).args(["-MTime::HiRes", "-e1"]).output();
-        match done.is_ok_and(|done| done.status.success()) {
-            true => Ok(perl.display().to_string()),
-            false => Err("perl has no Time::HiRes".to_owned()),
-        }
-    });
-    let costs = "the faults slow, damage and clock on this machine's lab";
-    has_clock.map_err(|said| missing(Status::Warn, said, costs, "apt-get install perl"))
-}
-
 fn cgroup() -> Probe {
     let roots = [
         "/sys/fs/cgroup/cgroup.controllers",
@@ -554,7 +540,7 @@ struct Facts {
 }
 
 /// Tools that a host needs: what for, their package, and how bad it is if one is missing.
-const HOST_TOOLS: [(&str, &str, &str, Status); 7] = [
+const HOST_TOOLS: [(&str, &str, &str, Status); 6] = [
     (
         "nft",
         "all runs: partitions, and closing the system's ports to others",
@@ -574,12 +560,6 @@ const HOST_TOOLS: [(&str, &str, &str, Status); 7] = [
         "all runs: one at a time uses a host",
         "util-linux",
         Status::Fail,
-    ),
-    (
-        "perl",
-        "the faults slow, damage and clock",
-        "perl",
-        Status::Warn,
     ),
     ("tc", "the fault throttle", "iproute2", Status::Warn),
 ];

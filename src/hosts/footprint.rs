@@ -18,7 +18,7 @@ pub const HOME: &str = "/var/lib/schism";
 /// A user without rights, for systems that need no user of a certain name. No distribution gives
 /// this number to anyone.
 pub const UNPRIVILEGED: &str = "61000";
-/// The table of the firewall that cuts nodes off from each other.
+/// The table of the firewall that cuts nodes off from each other. Those of overlapping partitions have a suffix.
 pub const CUTS: &str = "inet schism";
 /// Where a host keeps what undoes the commands of a fault.
 pub const COMMANDS: &str = "/var/lib/schism/commands";
@@ -97,7 +97,7 @@ end_all() {
   done
 }
 no_rules() {
-  for table in schism schism_loss schism_ports; do echo "table inet $table"; echo "delete table inet $table"; done
+    nft list tables | sed -n 's/^table \([a-z]* schism\(_[a-z0-9_]*\)\?\)$/delete table \1/p'
 }
 continue_all() {
   for file in $home/*/paused; do
@@ -109,8 +109,11 @@ continue_all() {
 remove_all() {
   failed=0
   for file in $home/commands/undo.*; do [ ! -e "$file" ] || sh "$file" || failed=1; done
-  continue_all
-  end_all || failed=1
+      agent=/run/schism-agent
+    [ ! -S $agent/socket ] || echo '"Quit"' | timeout 15 $agent/schism agent
+    [ ! -d $agent ] || rm -r $agent || failed=1
+    continue_all
+    end_all || failed=1
   no_rules | nft -f - || failed=1
   [ ! -d $home ] ||
     find $home -mindepth 1 -maxdepth 1 ! -name bin ! -name run -exec rm -rf {} + || failed=1
@@ -344,10 +347,7 @@ fn who_listens(port: &str) -> String {
 /// [`DbError`] with what could not be removed; all else was.
 pub async fn remove(node: &Node) -> Result<(), DbError> {
     if !node.is_taken {
-        let rules = [CUTS, LOSS].map(|table| format!("table {table}\ndelete table {table}\n"));
-        let command = Command::args(["nft", "-f", "-"])
-            .stdin(rules.concat())
-            .timeout(TIMEOUT);
+        let command = Command::shell(format!("{REMOVE_ALL}no_rules | nft -f -")).timeout(TIMEOUT);
         node.network.run(&command).await?;
         return Ok(());
     }

@@ -1,5 +1,6 @@
 //! The hosts of a run, and the interface of a system that runs on them.
 
+pub(crate) mod agent;
 pub mod connect;
 pub mod containers;
 pub mod daemon;
@@ -10,6 +11,8 @@ pub mod heal;
 pub mod image;
 pub mod inventory;
 pub mod lab;
+#[cfg(target_os = "linux")]
+mod procfs;
 pub mod remote;
 
 use std::collections::BTreeMap;
@@ -243,6 +246,11 @@ pub trait Processes: Send + Sync {
 
     /// Starts it again and waits until it answers.
     fn start<'a>(&'a self, node: &'a Node) -> Job<'a, String>;
+
+    /// Waits once more until it answers, after other faults kept [`start`](Self::start) from seeing that.
+    fn await_start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
+        self.find(node)
+    }
 
     /// Kills it with SIGKILL.
     fn kill<'a>(&'a self, node: &'a Node) -> Job<'a, String> {

@@ -12,8 +12,9 @@ use crate::hosts::footprint::{CUTS, LOSS};
 use crate::hosts::remote::{Command, on_all};
 use crate::hosts::{Cluster, Node};
 
-/// How long a probe waits for an answer; a local network answers within a millisecond.
-const PROBE: &str = "0.4";
+/// How many seconds the first probe waits for an answer, and the later ones. A local network answers
+/// within a millisecond.
+const PROBE: [&str; 2] = ["0.1", "0.4"];
 /// How long a connection that should be possible may fail.
 const PROBE_LIMIT: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -35,6 +36,7 @@ fn rules(cluster: &Cluster, grudge: &Grudge, node: usize) -> Vec<Group> {
     let no_probe = "meta l4proto { tcp, udp } th dport != @probes th sport != @probes";
     let mut groups = vec![
         (OF_SYSTEM, dropped.clone(), no_probe.to_owned(), ""),
+        ("arrived", dropped.clone(), String::new(), ""),
         ("dropped", dropped, String::new(), "drop"),
         ("counted", counted, String::new(), ""),
     ];
@@ -61,7 +63,7 @@ fn table(
     let ports = Vec::from_iter(ports).join(", ");
     let mut sets =
         format!("  set probes {{\n    type inet_service; elements = {{ {ports} }}\n  }}\n");
-    let mut chain = String::new();
+    let (mut counts, mut drops) = (String::new(), String::new());
     for (group, nodes, condition, verdict) in groups {
         for (family, kind, is_this) in FAMILIES {
             let addresses: Vec<String> = nodes
@@ -76,15 +78,28 @@ fn table(
                 sets += &format!(
                     "  set {set} {{\n    type {kind}; flags timeout; elements = {{ {elements} }}\n  }}\n"
                 );
-                chain += &format!("    {family} saddr @{set} {condition} counter {verdict}\n");
+                let chain = if verdict.is_empty() {
+                    &mut counts
+                } else {
+                    &mut drops
+                };
+                *chain += &format!("    {family} saddr @{set} {condition} counter {verdict}\n");
             }
         }
     }
-    // All of it is one transaction. The chain comes before destination NAT.
+    // All tables count before any drops, and a loss comes before a partition, so each can be proven
+    // beside the others. All of it comes before destination NAT, and is one transaction.
+    let priority = if name == LOSS { -115 } else { -110 };
+    let chains = [("count", -120, counts), ("input", priority, drops)].map(|(chain, priority, rules)| {
     format!(
-        "{}table {name} {{\n{sets}  chain input {{\n    \
-         type filter hook prerouting priority -110; policy accept;\n    iif lo accept\n{chain}  }}\n}}\n",
-        removed(name)
+        "  chain {chain} {{\n    type filter hook prerouting priority {priority}; policy accept;\n    \
+         iif lo accept\n{rules}  }}\n"
+    )
+});
+    format!(
+        "{}table {name} {{\n{sets}{}}}\n",
+        removed(name),
+        chains.concat()
     )
 }
 
@@ -107,10 +122,22 @@ pub async fn lose(
     from: &[Arc<str>],
     limit: Duration,
 ) -> Result<String, NemesisError> {
+    let senders = start_loss(cluster, node, percent, from, limit).await?;
+    prove_loss(cluster, node, percent, &senders).await
+}
+
+/// Returns the nodes whose packets are lost.
+pub(super) async fn start_loss(
+    cluster: &Cluster,
+    node: usize,
+    percent: u64,
+    from: &[Arc<str>],
+    limit: Duration,
+) -> Result<Vec<usize>, NemesisError> {
     let is_meant = |n: &usize| from.is_empty() || from.contains(&cluster.nodes[*n].name);
     let others = (0..cluster.nodes.len()).filter(|n| *n != node);
     let others: Vec<usize> = others.filter(is_meant).collect();
-    let lost = format!("numgen random mod 100 < {percent}");
+    let lost = format!("numgen random mod 100 <= {}", percent.saturating_sub(1));
     let groups = [
         ("sent", others.clone(), String::new(), ""),
         ("lost", others.clone(), lost, "drop"),
@@ -118,35 +145,42 @@ pub async fn lose(
     let addresses = addresses::of(cluster, "lose packets").await?;
     let rules = table(cluster, &addresses, LOSS, &groups, limit);
     let command = Command::args(["nft", "-f", "-"]).stdin(rules);
-    let receiver = &cluster.nodes[node];
-    run(receiver, &command, "lose packets").await?;
+    run(&cluster.nodes[node], &command, "lose packets").await?;
+    Ok(others)
+}
+
+/// Sends packets to the discard port.
+pub(super) async fn send_probes(from: &Node, to: &Node, packets: u64) -> Result<(), NemesisError> {
+    let send = format!(
+        "exec bash -c 'for one in $(seq {packets}); do echo >/dev/udp/{}/9; done; true' 2>/dev/null",
+        to.address
+    );
+    run(from, &Command::shell(send), "send test packets")
+        .await
+        .map(drop)
+}
+
+pub(super) async fn prove_loss(
+    cluster: &Cluster,
+    node: usize,
+    percent: u64,
+    senders: &[usize],
+) -> Result<String, NemesisError> {
+    let (receiver, begun) = (&cluster.nodes[node], Instant::now());
     // So many that about sixty are lost.
     let packets = 6_000 / percent.max(1);
-    let send = format!(
-        "exec bash -c 'for one in $(seq {packets}); do echo >/dev/udp/{}/9; done' 2>/dev/null",
-        receiver.address
-    );
     let (mut lost, mut sent) = (0, 0);
-    // Another fault can keep one of them from sending.
-    for sender in others {
-        run(
-            &cluster.nodes[sender],
-            &Command::shell(&send),
-            "lose packets",
-        )
-        .await?;
+    // Another fault can hold them back.
+    for sender in senders.iter().cycle() {
+        send_probes(&cluster.nodes[*sender], receiver, packets - sent).await?;
         let listed = run(receiver, &listing(LOSS), "lose packets").await?;
         [lost, sent] = ["lost", "sent"].map(|group| self::packets(&listed, group));
-        if sent >= packets {
+        if sent >= packets || begun.elapsed() > PROBE_LIMIT / 2 {
             break;
         }
     }
-    let cuts = run(receiver, &listing_of_cuts(), "lose packets").await?;
-    if sent < packets && cuts.contains("expires") {
-        return Ok(format!("{} is cut off, and gets none", receiver.name));
-    }
     let expected = sent * percent / 100;
-    if lost < expected / 2 || lost > expected * 2 || lost == 0 {
+    if lost < expected / 3 || lost > expected * 2 || lost == 0 {
         return Err(NemesisError::Unproven {
             fault: "loss".into(),
             evidence: format!("{} lost {lost} of {sent} packets", receiver.name),
@@ -162,9 +196,7 @@ pub async fn lose(
 /// [`NemesisError::Host`] when a command fails, and [`NemesisError::EndedEarly`] when nothing was lost any more.
 pub async fn lose_no_more(cluster: &Cluster, node: usize) -> Result<String, NemesisError> {
     let node = &cluster.nodes[node];
-    let listed = run(node, &listing(LOSS), "no-loss").await;
-    let command = Command::args(["nft", "-f", "-"]).stdin(removed(LOSS));
-    run(node, &command, "no-loss").await?;
+    let listed = run(node, &removal(LOSS), "no-loss").await;
     // What is over has no addresses left.
     if !listed?.contains("expires") {
         return Err(NemesisError::EndedEarly {
@@ -175,9 +207,10 @@ pub async fn lose_no_more(cluster: &Cluster, node: usize) -> Result<String, Neme
     Ok(format!("{} loses none", node.name))
 }
 
-/// As [`listing`], of the table that may not be there.
-fn listing_of_cuts() -> Command {
-    Command::shell(format!("nft list table {CUTS} 2>/dev/null || true"))
+/// Lists a table and removes it, if it is there.
+fn removal(table: &str) -> Command {
+    Command::shell(format!("nft list table {table} 2>/dev/null; exec nft -f -"))
+        .stdin(removed(table))
 }
 
 fn listing(table: &str) -> Command {
@@ -204,31 +237,9 @@ pub async fn cut(
     grudge: &Grudge,
     limit: Duration,
 ) -> Result<String, NemesisError> {
-    let nodes: Vec<usize> = (0..cluster.nodes.len()).collect();
-    let addresses = addresses::of(cluster, "partition").await?;
-    on_all(&nodes, async |node| {
-        let rules = table(
-            cluster,
-            &addresses,
-            CUTS,
-            &rules(cluster, grudge, *node),
-            limit,
-        );
-        let command = Command::args(["nft", "-f", "-"]).stdin(rules);
-        run(&cluster.nodes[*node], &command, "partition").await
-    })
-    .await?;
-    let proof = prove(cluster, grudge).await?;
-    // In containers the probes used the system's own port, whose packets count from now on.
-    let flush = Command::args(["nft", "-f", "-"]).stdin(format!("flush set {CUTS} probes\n"));
-    let counts =
-        |node: &usize| !cluster.nodes[*node].is_taken && !rules(cluster, grudge, *node).is_empty();
-    let containers: Vec<usize> = nodes.into_iter().filter(counts).collect();
-    on_all(&containers, |node| {
-        run(&cluster.nodes[*node], &flush, "partition")
-    })
-    .await?;
-    Ok(proof)
+    let cut = Cut::new(cluster, grudge, 0, &|| true);
+    cut.start(limit).await?;
+    cut.prove().await
 }
 
 /// Ends a cut everywhere and proves that all nodes reach each other. May be called at any time,
@@ -239,39 +250,195 @@ pub async fn cut(
 /// As [`cut`], and [`NemesisError::EndedEarly`] when a host did not drop packets as `cut` says any
 /// more.
 pub async fn heal(cluster: &Cluster, cut: &Grudge) -> Result<String, NemesisError> {
-    Ok(heal_and_count(cluster, cut).await?.0)
+    let cut = Cut::new(cluster, cut, 0, &|| true);
+    cut.end(&[]).await?;
+    cut.prove_ended().await
 }
 
-/// As [`heal`], with the number of the system's own packets that the partition dropped.
-pub(super) async fn heal_and_count(
-    cluster: &Cluster,
-    cut: &Grudge,
-) -> Result<(String, u64), NemesisError> {
-    let nodes: Vec<usize> = (0..cluster.nodes.len()).collect();
-    let script = format!("nft list table {CUTS} 2>/dev/null; exec nft -f -");
-    let command = Command::shell(script).stdin(removed(CUTS));
-    let tables = on_all(&nodes, async |node| {
-        run(&cluster.nodes[*node], &command, "heal").await
-    })
-    .await?;
-    let proof = prove_open(cluster).await?;
-    let is_open = |node: &&usize| {
-        let dropped = cut.drops.get(node).into_iter().flatten();
-        let mut addresses = dropped.map(|other| cluster.nodes[*other].address);
-        addresses.any(|address| !drops(&tables[**node], address))
-    };
-    match nodes.iter().find(is_open) {
-        None => Ok((
-            proof,
-            tables.iter().map(|table| packets(table, OF_SYSTEM)).sum(),
-        )),
-        Some(node) => Err(NemesisError::EndedEarly {
-            fault: "partition",
-            evidence: format!(
-                "{} dropped no packets any more when it was to be healed",
+/// One partition. Each has a table of its own, so they can overlap.
+pub(super) struct Cut<'a> {
+    cluster: &'a Cluster,
+    grudge: &'a Grudge,
+    table: String,
+    nodes: Vec<usize>,
+    /// Whether no other fault disturbs the network. Only then must the other connections form.
+    is_alone: &'a (dyn Fn() -> bool + Sync),
+}
+
+impl<'a> Cut<'a> {
+    pub(super) fn new(
+        cluster: &'a Cluster,
+        grudge: &'a Grudge,
+        slot: usize,
+        is_alone: &'a (dyn Fn() -> bool + Sync),
+    ) -> Self {
+        let table = if slot == 0 {
+            CUTS.to_owned()
+        } else {
+            format!("{CUTS}_{slot}")
+        };
+        Self {
+            cluster,
+            grudge,
+            table,
+            nodes: (0..cluster.nodes.len()).collect(),
+            is_alone,
+        }
+    }
+
+    pub(super) async fn start(&self, limit: Duration) -> Result<(), NemesisError> {
+        let cluster = self.cluster;
+        let addresses = addresses::of(cluster, "partition").await?;
+        let started = on_all(&self.nodes, async |node| {
+            let rules = table(
+                cluster,
+                &addresses,
+                &self.table,
+                &rules(cluster, self.grudge, *node),
+                limit,
+            );
+            run(
+                &cluster.nodes[*node],
+                &Command::args(["nft", "-f", "-"]).stdin(rules),
+                "partition",
+            )
+            .await
+        });
+        started.await.map(drop)
+    }
+
+    /// How many of the system's own packets it has dropped so far.
+    pub(super) async fn dropped(&self) -> Result<u64, NemesisError> {
+        Ok(self
+            .listings()
+            .await?
+            .iter()
+            .map(|table| packets(table, OF_SYSTEM))
+            .sum())
+    }
+
+    async fn listings(&self) -> Result<Vec<String>, NemesisError> {
+        let (nodes, list) = (self.with_rules(), listing(&self.table));
+        on_all(&nodes, |node| {
+            run(&self.cluster.nodes[*node], &list, "partition")
+        })
+        .await
+    }
+
+    /// Returns how many of the system's own packets were dropped. Hosts that have rebooted lost their rules.
+    pub(super) async fn end(&self, rebooted: &[usize]) -> Result<u64, NemesisError> {
+        let (nodes, command) = (&self.cluster.nodes, removal(&self.table));
+        let tables = on_all(nodes, |node| run(node, &command, "heal")).await?;
+        let is_open = |(node, dropped): &(&usize, &Vec<usize>)| {
+            !rebooted.contains(node)
+                && dropped
+                    .iter()
+                    .any(|other| !drops(&tables[**node], nodes[*other].address))
+        };
+        match self.grudge.drops.iter().find(is_open) {
+            None => Ok(tables.iter().map(|table| packets(table, OF_SYSTEM)).sum()),
+            Some((node, _)) => Err(NemesisError::EndedEarly {
+                fault: "partition",
+                evidence: format!(
+                    "{} dropped no packets any more when it was to be healed",
+                    nodes[*node].name
+                ),
+            }),
+        }
+    }
+
+    pub(super) async fn prove_ended(&self) -> Result<String, NemesisError> {
+        if !(self.is_alone)() {
+            return Ok("its rules are gone".to_owned());
+        }
+        Cut::new(self.cluster, &Grudge::default(), 0, self.is_alone)
+            .prove()
+            .await
+    }
+
+    /// Connects from node to node and compares with the grudge. A connection that should be refused and
+    /// forms disproves a cut at once; one that should form may need more than one try on busy hosts.
+    pub(super) async fn prove(&self) -> Result<String, NemesisError> {
+        let fault = if self.grudge.drops.is_empty() {
+            "heal"
+        } else {
+            "partition"
+        };
+        let (begun, mut wait) = (Instant::now(), PROBE[0]);
+        let (cut, open) = loop {
+            match self.compare(fault, wait).await? {
+                Seen::AsSaid { cut, open } => break (cut, open),
+                Seen::Silent(_) if begun.elapsed() < PROBE_LIMIT => wait = PROBE[1],
+                Seen::Silent(evidence) | Seen::Reached(evidence) => {
+                    return Err(NemesisError::Unproven {
+                        fault: fault.into(),
+                        evidence,
+                    });
+                }
+            }
+        };
+        // In containers the probes used the system's own port, whose packets count from now on.
+        let flush =
+            Command::args(["nft", "-f", "-"]).stdin(format!("flush set {} probes\n", self.table));
+        let mut containers = self.with_rules();
+        containers.retain(|node| !self.cluster.nodes[*node].is_taken);
+        on_all(&containers, |node| {
+            run(&self.cluster.nodes[*node], &flush, fault)
+        })
+        .await?;
+        Ok(format!("{cut} connections refused to form, {open} formed"))
+    }
+
+    async fn compare(&self, fault: &str, wait: &str) -> Result<Seen, NemesisError> {
+        let (cluster, grudge, is_alone) = (self.cluster, self.grudge, (self.is_alone)());
+        let seen = on_all(&self.nodes, async |from| {
+            let mut others = self.nodes.clone();
+            others.retain(|to| to != from && (is_alone || !grudge.connected(*from, *to)));
+            probe(cluster, *from, others, wait, fault).await
+        });
+        let (mut cut, mut open, mut silent) = (0, 0, None);
+        for (from, reached) in seen.await?.into_iter().enumerate() {
+            for (to, reached) in reached {
+                let (one, other) = (&cluster.nodes[from].name, &cluster.nodes[to].name);
+                match (grudge.connected(from, to), reached) {
+                    (true, true) => open += 1,
+                    (false, false) => cut += 1,
+                    (true, false) => silent = Some(format!("{one} could not reach {other}")),
+                    (false, true) => {
+                        return Ok(Seen::Reached(format!("{one} still reached {other}")));
+                    }
+                }
+            }
+        }
+        let silent = silent
+            .filter(|_| (self.is_alone)())
+            .or(self.unused_rule().await?);
+        Ok(silent.map_or(Seen::AsSaid { cut, open }, Seen::Silent))
+    }
+
+    /// In a one-way cut connections fail in both directions, so only the counters show which
+    /// direction is cut: every node with a rule must have seen packets of the others.
+    async fn unused_rule(&self) -> Result<Option<String>, NemesisError> {
+        let (cluster, nodes, tables) = (self.cluster, self.with_rules(), self.listings().await?);
+        // Another fault may drop them first.
+        let must_count = |group| group != OF_SYSTEM && (group != "dropped" || (self.is_alone)());
+        let unused = nodes.iter().zip(tables).find(|(node, table)| {
+            let mut rules = rules(cluster, self.grudge, **node).into_iter();
+            rules.any(|(group, ..)| must_count(group) && packets(table, group) == 0)
+        });
+        Ok(unused.map(|(node, _)| {
+            format!(
+                "no packet arrived at a rule on {}",
                 cluster.nodes[*node].name
-            ),
-        }),
+            )
+        }))
+    }
+
+    fn with_rules(&self) -> Vec<usize> {
+        let nodes = self.nodes.iter().copied();
+        nodes
+            .filter(|node| !rules(self.cluster, self.grudge, *node).is_empty())
+            .collect()
     }
 }
 
@@ -288,7 +455,9 @@ fn drops(table: &str, address: IpAddr) -> bool {
 /// [`NemesisError::Host`] when a command fails, [`NemesisError::Unproven`] when a node does not
 /// reach another.
 pub async fn prove_open(cluster: &Cluster) -> Result<String, NemesisError> {
-    prove(cluster, &Grudge::default()).await
+    Cut::new(cluster, &Grudge::default(), 0, &|| true)
+        .prove()
+        .await
 }
 
 pub(super) async fn run(
@@ -306,32 +475,6 @@ pub(super) async fn run(
         })
 }
 
-/// Connects from every node to every other and compares with the grudge. A connection that
-/// should be refused and forms disproves a cut at once; one that should form may need more than
-/// one try on hosts that are busy.
-async fn prove(cluster: &Cluster, grudge: &Grudge) -> Result<String, NemesisError> {
-    let fault = if grudge.drops.is_empty() {
-        "heal"
-    } else {
-        "partition"
-    };
-    let begun = Instant::now();
-    let (cut, open) = loop {
-        match compare(cluster, grudge, fault).await? {
-            Seen::AsSaid { cut, open } => break (cut, open),
-            Seen::Silent(_) if begun.elapsed() < PROBE_LIMIT => {}
-            Seen::Silent(evidence) | Seen::Reached(evidence) => {
-                return Err(NemesisError::Unproven {
-                    fault: fault.into(),
-                    evidence,
-                });
-            }
-        }
-    };
-    prove_counters(cluster, grudge).await?;
-    Ok(format!("{cut} connections refused to form, {open} formed"))
-}
-
 /// What the probes saw.
 enum Seen {
     /// As many pairs cut, and as many open, as the grudge says.
@@ -340,52 +483,6 @@ enum Seen {
     Silent(String),
     /// A pair that should be cut connected.
     Reached(String),
-}
-
-async fn compare(cluster: &Cluster, grudge: &Grudge, fault: &str) -> Result<Seen, NemesisError> {
-    let nodes: Vec<usize> = (0..cluster.nodes.len()).collect();
-    let seen = on_all(&nodes, async |node| probe(cluster, *node, fault).await).await?;
-    let (mut cut, mut open) = (0, 0);
-    let mut silent = None;
-    for (from, reached) in seen.into_iter().enumerate() {
-        for (to, reached) in reached {
-            let (one, other) = (&cluster.nodes[from].name, &cluster.nodes[to].name);
-            match (grudge.connected(from, to), reached) {
-                (true, true) => open += 1,
-                (false, false) => cut += 1,
-                (true, false) => silent = Some(format!("{one} could not reach {other}")),
-                (false, true) => return Ok(Seen::Reached(format!("{one} still reached {other}"))),
-            }
-        }
-    }
-    Ok(silent.map_or(Seen::AsSaid { cut, open }, Seen::Silent))
-}
-
-/// In a one-way cut connections fail in both directions, so only the counters show which
-/// direction is cut: every node with a rule must have seen packets of the others.
-async fn prove_counters(cluster: &Cluster, grudge: &Grudge) -> Result<(), NemesisError> {
-    let nodes: Vec<usize> = (0..cluster.nodes.len())
-        .filter(|node| !rules(cluster, grudge, *node).is_empty())
-        .collect();
-    let list = listing(CUTS);
-    let tables = on_all(&nodes, async |node| {
-        run(&cluster.nodes[*node], &list, "partition").await
-    })
-    .await?;
-    for (node, table) in nodes.iter().zip(tables) {
-        let is_unused = |(group, ..): &Group| *group != OF_SYSTEM && packets(&table, group) == 0;
-        if rules(cluster, grudge, *node).iter().any(is_unused) {
-            let evidence = format!(
-                "no packet arrived at a rule on {}",
-                cluster.nodes[*node].name
-            );
-            return Err(NemesisError::Unproven {
-                fault: "partition".into(),
-                evidence,
-            });
-        }
-    }
-    Ok(())
 }
 
 /// How many packets the rules of a group have counted, from a listing.
@@ -402,9 +499,13 @@ fn packets(table: &str, group: &str) -> u64 {
 async fn probe(
     cluster: &Cluster,
     from: usize,
+    others: Vec<usize>,
+    wait: &str,
     fault: &str,
 ) -> Result<Vec<(usize, bool)>, NemesisError> {
-    let others: Vec<usize> = (0..cluster.nodes.len()).filter(|to| *to != from).collect();
+    if others.is_empty() {
+        return Ok(Vec::new());
+    }
     let tries: String = others
         .iter()
         .map(|to| {
@@ -418,7 +519,7 @@ async fn probe(
     // timer.
     let script = format!(
         "{tries}\
-         (sleep {PROBE}; for try in $tries; do kill ${{try#*:}}; done) >/dev/null & timer=$!\n\
+         (sleep {wait}; for try in $tries; do kill ${{try#*:}}; done) >/dev/null & timer=$!\n\
          for try in $tries; do\n  \
            wait ${{try#*:}} && echo ${{try%:*}} up || echo ${{try%:*}} cut\n\
          done 2>/dev/null\n\

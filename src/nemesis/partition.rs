@@ -91,6 +91,23 @@ impl Grudge {
     }
 }
 
+/// The groups of a partition. Of two, the second is the operator's.
+pub(super) fn sides(target: &Target, nodes: usize, chosen: Vec<usize>) -> Vec<Vec<usize>> {
+    match target {
+        Target::Ring => vec![chosen],
+        Target::Bridge => {
+            let (bridge, others) = chosen.split_at(1);
+            let (one, other) = others.split_at(others.len() / 2);
+            vec![one.to_vec(), other.to_vec(), bridge.to_vec()]
+        }
+        _ => {
+            let others = (0..nodes).filter(|node| !chosen.contains(node));
+            let others = others.collect();
+            vec![chosen, others]
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

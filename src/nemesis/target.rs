@@ -225,6 +225,18 @@ impl Target {
     }
 }
 
+/// Of these nodes, the follower with the newest end of its log: its epoch, and its position.
+pub(super) fn ahead(names: &[Arc<str>], statuses: &Value, nodes: &[usize]) -> Option<usize> {
+    let follower_end = |node: &usize| {
+        let status = statuses.get(&names[*node])?;
+        let end = status.get("last")?.as_list()?.iter().map(Value::as_int);
+        let follows = status.get("role")?.as_str() != Some("leader");
+        follows.then(|| end.collect::<Vec<_>>())
+    };
+    let ends = (nodes.iter()).filter_map(|node| Some((follower_end(node)?, *node)));
+    ends.max().map(|(_, node)| node)
+}
+
 /// The positions of the nodes that a fault hits, out of those that it can hit. `one` is the node that leads, if one is
 /// known, or the one that is ahead or whose turn it is, if that is the target. None if the target cannot be found. Rising, but for a ring
 /// and a bridge, which are in the order in which they stand.

@@ -5,6 +5,7 @@
 //! that a restart by a supervisor shows.
 
 use std::io::ErrorKind;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -62,8 +63,8 @@ pub(crate) struct Seen {
     /// The nodes that were only seen to respond.
     pub without_process: Vec<String>,
     pub crashes: Vec<Crash>,
-    /// For each partition, how many of the system's own packets it dropped.
-    pub dropped_packets: Vec<u64>,
+    /// The id of each partition, and how many of the system's own packets it dropped.
+    pub dropped_by_fault: Vec<(usize, u64)>,
 }
 
 /// A node ended, and no fault explains that.
@@ -81,8 +82,8 @@ pub(crate) struct Crash {
 pub(crate) struct Service {
     /// Where nodes take clients, unless their host says otherwise.
     pub port: u16,
-    /// The main log of a node.
-    pub log: Option<String>,
+    /// The logs of a node, the main one first.
+    pub logs: Vec<String>,
     /// Whether the system restarts its own processes by design.
     pub may_restart: bool,
     /// Whether an operator's steps change the leader, which may restart nodes.
@@ -99,6 +100,8 @@ struct Process {
 #[derive(Clone, Debug, Default)]
 struct Watched {
     life: Life,
+    /// How often it was excused. An observation counts only if no fault came meanwhile.
+    excuses: u64,
     processes: Vec<Process>,
     /// What its port did while it was healthy.
     healthy: Option<Port>,
@@ -132,6 +135,8 @@ pub(crate) struct Witness {
     service: Service,
     nodes: Vec<Mutex<Watched>>,
     seen: Mutex<Seen>,
+    /// How many steps that may restart any node are under way.
+    steps: AtomicUsize,
 }
 
 fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -145,6 +150,7 @@ impl Witness {
             cluster,
             service,
             seen: Mutex::default(),
+            steps: AtomicUsize::default(),
         }
     }
 
@@ -201,6 +207,7 @@ impl Witness {
         }
         let mut nodes = self.all();
         ask_all(&nodes, |node| self.has_crashed(*node)).await;
+        self.steps.fetch_add(1, Ordering::Relaxed);
         let done = step.await;
         nodes.retain(|node| held(&self.nodes[*node]).life == Life::Running);
         ask_all(&nodes, async |node| {
@@ -216,13 +223,14 @@ impl Witness {
             }
         })
         .await;
+        self.steps.fetch_sub(1, Ordering::Relaxed);
         done
     }
 
     /// Finds the processes of a node that has just started.
     pub(super) async fn watch(&self, node: usize) {
         let (db, host) = (&self.cluster.db, &self.cluster.nodes[node]);
-        let mut script = String::new();
+        let (mut script, excuses) = (String::new(), held(&self.nodes[node]).excuses);
         if let Some(processes) = db.processes().filter(|_| host.docker.is_none()) {
             script += &format!(
                 "({}state $pid) 2>/dev/null\n",
@@ -239,22 +247,21 @@ impl Witness {
             false => Vec::new(),
         };
         let mut watched = held(&self.nodes[node]);
-        (watched.life, watched.processes) = (Life::Running, processes);
+        if watched.excuses == excuses {
+            (watched.life, watched.processes) = (Life::Running, processes);
+        }
     }
 
     /// A fault explains the end of this node, until it is [watched](Self::watch) again.
     pub(super) fn excuse(&self, node: usize) {
-        held(&self.nodes[node]).life = Life::Excused;
+        let mut watched = held(&self.nodes[node]);
+        watched.life = Life::Excused;
+        watched.excuses += 1;
     }
 
     /// A fault explains the end of this node for the rest of the run.
     pub(super) fn excuse_for_good(&self, node: usize) {
         held(&self.nodes[node]).is_harmed = true;
-    }
-
-    /// Whether the node had crashed when it was last looked at.
-    pub(super) fn is_crashed(&self, node: usize) -> bool {
-        held(&self.nodes[node]).life == Life::Crashed
     }
 
     /// Whether a process of the node has ended without a fault; records that once.
@@ -263,7 +270,14 @@ impl Witness {
         if watched.life != Life::Running || watched.is_harmed || self.service.may_restart {
             return watched.life == Life::Crashed;
         }
-        let alive = match self.alive(node).await {
+        let alive = self.alive(node).await;
+        let now = held(&self.nodes[node]).clone();
+        if (now.life, now.excuses) != (Life::Running, watched.excuses)
+            || self.steps.load(Ordering::Relaxed) > 0
+        {
+            return now.life == Life::Crashed;
+        }
+        let alive = match alive {
             Ok(alive) => alive,
             Err(why) => {
                 held(&self.seen).unobserved = Some(why);
@@ -286,6 +300,9 @@ impl Witness {
     ) -> Result<String, String> {
         let (name, port) = (self.name(node), self.port(node));
         let watched = held(&self.nodes[node]).clone();
+        if watched.healthy.is_none() {
+            return Ok("its port is not observed".to_owned());
+        }
         if !watched.has_listened() {
             return Err(format!(
                 "{name} did not listen on port {port} before, so nothing shows that it stopped; \
@@ -318,6 +335,14 @@ impl Witness {
         }
     }
 
+    /// Proves that no connection from here reaches a node.
+    pub(super) async fn prove_unreachable(&self, node: usize) -> Result<String, String> {
+        match self.knock(node, SILENCE.0).await {
+            Port::Unreachable => Ok(format!("no connection reaches {}", self.name(node))),
+            _ => Err(format!("clients still reach {}", self.name(node))),
+        }
+    }
+
     /// Proves that a node keeps data on the disk that a fault is about to hit.
     pub(super) async fn prove_disk_use(&self, node: usize) -> Result<(), String> {
         let script = format!("pid='{}'{CHILDREN}{USES_DISK}", self.ids(node));
@@ -331,14 +356,13 @@ impl Witness {
     }
 
     /// Records how many of the system's own packets a partition dropped.
-    pub(super) fn note_dropped(&self, packets: u64) {
-        held(&self.seen).dropped_packets.push(packets);
+    pub(super) fn note_dropped(&self, fault: usize, packets: u64) {
+        held(&self.seen).dropped_by_fault.push((fault, packets));
     }
 
     async fn note_crash(&self, node: usize, how: String) {
         held(&self.nodes[node]).life = Life::Crashed;
-        let of_db = self.cluster.db.log_files(&self.cluster.nodes[node]);
-        let log = match self.service.log.as_ref().or(of_db.first()) {
+        let log = match self.logs(node).first() {
             Some(log) => {
                 let tail = format!("tail -n {LOG_LINES} {} | cut -c 1-300", quote(log));
                 self.run(node, tail).await.unwrap_or_default()
@@ -410,6 +434,14 @@ impl Witness {
         }
     }
 
+    pub(super) fn logs(&self, node: usize) -> Vec<String> {
+        [
+            self.service.logs.clone(),
+            self.cluster.db.log_files(&self.cluster.nodes[node]),
+        ]
+        .concat()
+    }
+
     fn all(&self) -> Vec<usize> {
         (0..self.nodes.len()).collect()
     }
@@ -427,7 +459,7 @@ impl Witness {
         &self.cluster.nodes[node].name
     }
 
-    fn port(&self, node: usize) -> u16 {
+    pub(super) fn port(&self, node: usize) -> u16 {
         self.cluster.nodes[node]
             .service_port
             .unwrap_or(self.service.port)

@@ -373,7 +373,7 @@ fn setting((name, value): (&String, &Value)) -> String {
 
 /// The kinds of faults of a trial.
 pub(crate) fn faults(plan: &Plan) -> String {
-    let faults = plan.faults.iter().map(|fault| {
+    let faults = plan.typed_faults().into_iter().map(|fault| {
         let again = if fault.every.is_some() {
             ", again and again"
         } else {
@@ -384,7 +384,7 @@ pub(crate) fn faults(plan: &Plan) -> String {
         } else {
             ""
         };
-        let (kind, target) = (fault.kind.as_str(), fault.target.as_str());
+        let (kind, target) = (fault.kind(), fault.whom());
         format!("{kind} {target}{again}{promoted}")
     });
     let faults: BTreeSet<String> = faults.collect();

@@ -297,6 +297,19 @@ impl FaultRecord {
         self.done.get(NO_TARGET).is_some()
     }
 
+    /// One of the numbers that `checkers::faults` names.
+    pub(crate) fn number(&self, name: &str) -> Option<u64> {
+        self.done.get(name)?.as_u64()
+    }
+
+    /// How long after its plan it was applied, in milliseconds.
+    pub(crate) fn late_ms(&self) -> Option<u64> {
+        Some(
+            self.number(checkers::faults::AT_MS)?
+                .saturating_sub(self.number(checkers::faults::PLANNED_MS)?),
+        )
+    }
+
     /// The nodes that it hit, if it names any.
     pub(crate) fn nodes(&self) -> Vec<&str> {
         let nodes = self.done.get("nodes").unwrap_or(&self.done).as_array();

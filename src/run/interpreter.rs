@@ -15,6 +15,7 @@ use rand::rngs::ChaCha8Rng;
 use workloads::generator::{Context, Generator, Invocation, Next};
 
 use crate::nemesis::NemesisError;
+use crate::nemesis::scheduler::Scheduler;
 pub use crate::run::recorder::{Recorder, Seeds};
 use crate::systems::client::{Outcome, Reply};
 
@@ -186,11 +187,23 @@ impl Interpreter {
         recorder: &'a mut Recorder,
         script: Script<'a>,
     ) -> Result<Progress, InterpretError> {
+        self.run_with(world, recorder, script, None).await
+    }
+
+    /// The same, with faults that run side by side.
+    pub(crate) async fn run_with<'a, W: World>(
+        &'a mut self,
+        world: &'a mut W,
+        recorder: &'a mut Recorder,
+        script: Script<'a>,
+        faults: Option<&'a mut Scheduler>,
+    ) -> Result<Progress, InterpretError> {
         let mut turn = Turn {
             clients: self,
             world,
             recorder,
             script,
+            faults,
             order: None,
             observe_at: 0,
             progress: Progress::default(),
@@ -207,6 +220,7 @@ struct Turn<'a, W> {
     world: &'a mut W,
     recorder: &'a mut Recorder,
     script: Script<'a>,
+    faults: Option<&'a mut Scheduler>,
     /// What the nemesis is doing.
     order: Option<Invocation>,
     /// When the nodes are asked for their roles again.
@@ -221,7 +235,7 @@ impl<W: World> Turn<'_, W> {
         loop {
             let now = self.world.now();
             if self.script.stop.load(Ordering::Relaxed) || self.recorder.found_contradiction() {
-                (load_done, schedule_done) = (true, true);
+                (load_done, schedule_done, self.faults) = (true, true, None);
             }
             if now - self.progress.now > IDLE {
                 self.progress.now = now;
@@ -237,6 +251,11 @@ impl<W: World> Turn<'_, W> {
                 }
                 false
             };
+            is_done(self.step_faults(now)?);
+            let faults_done = self
+                .faults
+                .as_ref()
+                .is_none_or(|faults| faults.done_at.get().is_some());
             if !schedule_done && self.order.is_none() {
                 schedule_done = is_done(self.ask_schedule()?);
             }
@@ -246,7 +265,12 @@ impl<W: World> Turn<'_, W> {
             if !load_done {
                 load_done = is_done(self.ask_load()?);
             }
-            if load_done && schedule_done && self.clients.open == 0 && self.order.is_none() {
+            if load_done
+                && schedule_done
+                && faults_done
+                && self.clients.open == 0
+                && self.order.is_none()
+            {
                 return Ok(());
             }
             if !started {
@@ -254,7 +278,7 @@ impl<W: World> Turn<'_, W> {
             }
             // After a start only what has already ended is taken.
             let until = if started { now } else { wake };
-            self.world.wait(until, &mut events).await;
+            wait(self.world, until, &mut events, self.faults.as_deref()).await;
             let late = self.world.now().saturating_sub(until);
             self.progress.late = self.progress.late.max(late);
             for event in events.drain(..) {
@@ -268,6 +292,24 @@ impl<W: World> Turn<'_, W> {
                 return Err(InterpretError::Recording);
             }
         }
+    }
+
+    fn step_faults(&mut self, now: Nanos) -> Result<Asked, NemesisError> {
+        let Some(faults) = &mut self.faults else {
+            return Ok(Asked::Done);
+        };
+        let stepped = faults.step(Duration::from_nanos(now));
+        for (entry, error) in stepped.entries {
+            self.progress.fault = Some(entry.f.to_string());
+            self.recorder
+                .record(now, Process::Nemesis, Kind::Info, entry, error);
+        }
+        stepped.error.map_or(Ok(()), Err)?;
+        Ok(if stepped.has_ordered {
+            Asked::Started
+        } else {
+            Asked::Wait(Some(nanos(faults.alarm())))
+        })
     }
 
     fn ask_schedule(&mut self) -> Result<Asked, InterpretError> {
@@ -414,6 +456,23 @@ impl<W: World> Turn<'_, W> {
             rng: &mut self.clients.load_rng,
         };
         self.script.load.update(&ctx, op);
+    }
+}
+
+/// As [`World::wait`], but also ends when a fault can go on.
+pub(crate) async fn wait(
+    world: &mut impl World,
+    until: Nanos,
+    events: &mut Vec<Event>,
+    faults: Option<&Scheduler>,
+) {
+    let Some(faults) = faults else {
+        return world.wait(until, events).await;
+    };
+    tokio::select! {
+        biased;
+        () = world.wait(until, events) => {}
+        () = faults.woken() => {}
     }
 }
 

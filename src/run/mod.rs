@@ -29,15 +29,17 @@ use checkers::history::Value;
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
 use crate::hosts::remote::{Command, on_all};
-use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState};
+use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent};
+use crate::nemesis::backend::Roles;
+use crate::nemesis::on_hosts::OnHosts;
+use crate::nemesis::scheduler::proven;
 use crate::nemesis::witness::{Seen, Witness};
-use crate::nemesis::witnessed::Witnessed;
-use crate::nemesis::{Faults, NemesisError, net};
+use crate::nemesis::{NemesisError, net};
 use crate::report::ledger;
 use crate::report::terminal::{self, Summary};
 use crate::report::verdict::RunVerdict;
 use crate::report::{dot, html, table::Charset, timeline};
-use crate::run::interpreter::{Recorder, Seeds, World};
+use crate::run::interpreter::{Recorder, World};
 use crate::run::offsets::Offsets;
 use crate::run::phases::{Observable, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
@@ -79,12 +81,11 @@ pub(crate) async fn run(
         },
         Ok(System { db, clients }) => {
             let cluster = Arc::new(Cluster { nodes, db });
-            let targets = Seeds::new(plan.seed).source("targets");
+
             let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.service()));
-            let injector = Witnessed::new(Arc::clone(&cluster), Arc::clone(&witness));
-            let faults = Faults::new(injector, targets);
+            let roles = Roles(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
             let mut testbed = HostTestbed {
-                world: RealTime::new(clients.clone(), plan.load.clients, faults),
+                world: RealTime::new(clients.clone(), plan.load.clients, roles),
                 clients,
                 witness,
                 cluster,
@@ -96,6 +97,8 @@ pub(crate) async fn run(
                 moves_clocks: plan.has_fault(FaultKind::Clock),
                 shares_clock: plan.uses_lab(),
                 offsets: None,
+                needs_agent: plan.needs_agent(),
+                has_concurrent_faults: plan.has_concurrent_faults(),
             };
             let stop = &context.stop;
             let recorded = phases::run(plan, &mut testbed, &mut recorder, &mut display, stop).await;
@@ -152,7 +155,7 @@ pub(crate) async fn run(
 
 /// The hosts of a run, their clients and their faults.
 struct HostTestbed {
-    world: RealTime<'static, Faults<Witnessed>>,
+    world: RealTime<'static, Roles<OnHosts>>,
     cluster: Arc<Cluster>,
     clients: AnyConnect,
     witness: Arc<Witness>,
@@ -165,13 +168,15 @@ struct HostTestbed {
     /// Whether hosts have disks, which can lose what was not synced.
     has_disks: bool,
     moves_clocks: bool,
+    needs_agent: bool,
+    has_concurrent_faults: bool,
     /// Whether the hosts have the clock of this machine.
     shares_clock: bool,
     offsets: Option<Offsets>,
 }
 
 impl Testbed for HostTestbed {
-    type World = RealTime<'static, Faults<Witnessed>>;
+    type World = RealTime<'static, Roles<OnHosts>>;
 
     fn world(&mut self) -> &mut Self::World {
         &mut self.world
@@ -195,6 +200,9 @@ impl Testbed for HostTestbed {
             net::prove_open(&self.cluster).await?;
         }
         self.facts = facts::of_all(nodes).await;
+        if self.needs_agent {
+            on_all(nodes, agent::install).await?;
+        }
         on_all(nodes, async |node| db.setup(node, nodes).await).await?;
         db.await_ready(nodes, READY_LIMIT).await?;
         if self.has_disks {
@@ -206,6 +214,16 @@ impl Testbed for HostTestbed {
         if self.has_partitions && !self.are_taken() {
             // In containers only the system itself listens.
             net::prove_open(&self.cluster).await?;
+        }
+        if self.has_concurrent_faults {
+            // A login would take longer than the fault that waits for it.
+            let (sessions, hold) = (
+                Vec::from_iter(nodes.iter().flat_map(|node| [node; 5])),
+                Command::args(["sleep", "0.1"]),
+            );
+            on_all(&sessions, |node| node.remote.run(&hold))
+                .await
+                .map_err(DbError::from)?;
         }
         self.witness.begin().await;
         if self.moves_clocks || !self.shares_clock {
@@ -228,7 +246,12 @@ impl Testbed for HostTestbed {
         if !self.is_in_place || !self.cluster.db.takes_hosts() {
             return Ok(Value::Nil);
         }
-        self.world.nemesis().await.recover().await
+        // Each fault has healed itself. Containers have no tools for probes unless a partition needs them.
+        let proof = match self.are_taken() || self.has_partitions {
+            true => net::prove_open(&self.cluster).await?,
+            false => "the network was not changed".to_owned(),
+        };
+        Ok(Value::map(proven(&proof)))
     }
 
     async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError> {
@@ -243,7 +266,11 @@ impl Testbed for HostTestbed {
 }
 
 impl Observable for HostTestbed {
-    const IS_REAL_TIME: bool = true;
+    type Backend = OnHosts;
+
+    fn backend(&self) -> OnHosts {
+        OnHosts::new(Arc::clone(&self.cluster), Arc::clone(&self.witness))
+    }
 
     async fn statuses(&mut self) -> Option<Value> {
         let statuses = self.cluster.db.statuses(&self.cluster.nodes)?;
@@ -255,8 +282,6 @@ impl Observable for HostTestbed {
     }
 
     async fn seen(&mut self) -> Seen {
-        // A kill that is under way must not look like a crash.
-        self.world.nemesis().await;
         self.witness.conclude().await
     }
 }

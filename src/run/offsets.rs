@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::interpreter::nanos;
 use crate::hosts::remote::ask_all;
 use crate::hosts::{Clocks, Cluster, Node};
-use crate::nemesis::clocks::clock_ns;
+use crate::nemesis::effects::clock::clock_ns;
 
 const EVERY: Duration = Duration::from_secs(1);
 /// A node that takes longer is left out for once: it may be stopped.

@@ -12,17 +12,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use checkers::calls::Calls;
-use checkers::history::{Columns, Op, Value};
+use checkers::history::{Columns, Kind, Op, Process, Value};
 use workloads::generator::{Context, Generator, Next, rate, time_limit};
 
-use self::overtime::{Load, Overtime, Schedule};
+use self::overtime::Load;
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
-use crate::nemesis::schedule::Timeline;
+use crate::nemesis::backend::Backend;
+use crate::nemesis::scheduler::{Schedule, Scheduler};
 use crate::nemesis::witness::Seen;
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::interpreter::{
-    InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World,
+    InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World, wait,
 };
 use crate::run::json;
 use crate::run::progress::Display;
@@ -72,8 +73,10 @@ pub trait Testbed {
 
 /// A testbed that gathers evidence.
 pub(crate) trait Observable: Testbed {
-    /// Whether a slow machine can delay its faults.
-    const IS_REAL_TIME: bool;
+    type Backend: Backend + Clone + 'static;
+
+    /// Where its faults happen.
+    fn backend(&self) -> Self::Backend;
 
     /// The status of each node that answers; none if nodes have no roles.
     async fn statuses(&mut self) -> Option<Value>;
@@ -130,19 +133,20 @@ pub(crate) async fn run<T: Observable>(
         display,
         stop,
         stopped: None,
+        faults: None,
     };
     let result = phases.run().await;
     if result.is_err() {
         // A crash may be the cause.
         phases.note_evidence(Observed::default()).await;
+        // The first error is the one that is reported.
+        drop(phases.heal().await);
     }
     let stopped = phases.stopped;
-    // The first error is the one that is reported.
-    let healed = testbed.heal().await.map_err(RunError::from);
-    let (recovery, error) = match result {
-        Ok(recovery) => (recovery, healed.err()),
-        Err(error) => (Recovery::default(), Some(error)),
-    };
+    let (recovery, error) = result.map_or_else(
+        |error| (Recovery::default(), Some(error)),
+        |recovery| (recovery, None),
+    );
     let trouble = error.map(|error| error.to_string());
     if let Some(trouble) = &trouble {
         recorder.note_failure(testbed.world().now(), trouble);
@@ -170,6 +174,8 @@ struct Phases<'a, T> {
     display: &'a mut Display,
     stop: &'a AtomicBool,
     stopped: Option<String>,
+    /// From the start of the load until they are healed.
+    faults: Option<Scheduler>,
 }
 
 impl<T: Observable> Phases<'_, T> {
@@ -180,22 +186,30 @@ impl<T: Observable> Phases<'_, T> {
         let mut interpreter = Interpreter::new(load.clients, &Seeds::new(self.plan.seed));
 
         self.begin("load");
-        let begun = self.testbed.world().now();
-        // The owner of an attached system agreed to the times of the plan.
-        let may_overrun = T::IS_REAL_TIME && !self.plan.is_attached();
-        let time = Overtime::new(self.plan, begun, may_overrun);
-        let mut schedule = Timeline::new(begun, time.limit, self.plan.moments());
-        schedule.may_overrun = may_overrun;
+        let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
+        let schedule = Schedule {
+            faults: self.plan.typed_faults(),
+            seed: self.plan.seed,
+            rng: Seeds::new(self.plan.seed).source("targets"),
+            origin,
+            load: load.time,
+            is_attached,
+        };
+        self.faults = Some(Scheduler::new(self.testbed.backend(), schedule));
         if load.stop_on_first {
             self.recorder.watch();
         }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
         let mut workload = self.plan.workload().generator;
+        let awaited = self
+            .faults
+            .as_ref()
+            .filter(|_| T::Backend::IS_REAL_TIME && !is_attached);
+        let operations = Load::new(self.plan, &mut *workload, origin, awaited);
         let loaded = self
             .interpret(
                 &mut interpreter,
-                &mut *paced(self.plan, Load(&mut *workload, &time)),
-                &mut Schedule(&mut schedule, &time),
+                &mut *paced(self.plan, operations),
                 load.timeout,
                 observe,
             )
@@ -213,7 +227,7 @@ impl<T: Observable> Phases<'_, T> {
 
         self.begin("heal");
         self.note("heal", Value::Nil);
-        let healed = self.testbed.heal().await?;
+        let healed = self.heal().await?;
         self.note("heal", healed);
         self.begin("recover");
         let healed_at = self.testbed.world().now();
@@ -267,24 +281,59 @@ impl<T: Observable> Phases<'_, T> {
         })
     }
 
+    /// Undoes every fault, also after the first error.
+    async fn heal(&mut self) -> Result<Value, NemesisError> {
+        let Some(mut faults) = self.faults.take() else {
+            return Ok(Value::Nil);
+        };
+        faults.end();
+        let mut first_error = None;
+        loop {
+            let now = self.now();
+            let stepped = faults.step(Duration::from_nanos(now));
+            for (entry, error) in stepped.entries {
+                self.recorder
+                    .record(now, Process::Nemesis, Kind::Info, entry, error);
+            }
+            first_error = first_error.or(stepped.error);
+            if !faults.has_tasks() {
+                break;
+            }
+            wait(
+                self.testbed.world(),
+                now + 100_000_000,
+                &mut Vec::new(),
+                Some(&faults),
+            )
+            .await;
+        }
+        match (first_error, self.testbed.heal().await) {
+            (Some(error), _) | (_, Err(error)) => Err(error),
+            (_, Ok(Value::Nil)) => Ok(Value::Nil),
+            (_, Ok(network)) => Ok(faults.healed(network)),
+        }
+    }
+
     async fn interpret(
         &mut self,
         interpreter: &mut Interpreter,
         load: &mut dyn Generator,
-        schedule: &mut dyn Generator,
+
         timeout: Duration,
         observe: Option<Duration>,
     ) -> Result<Progress, RunError> {
         let script = Script {
             load,
-            schedule,
+            schedule: &mut NoFaults,
             timeout,
             observe,
             stop: self.stop,
             progress: &mut |progress, ops| self.display.update(progress, ops),
         };
         let world = self.testbed.world();
-        Ok(interpreter.run(world, self.recorder, script).await?)
+        Ok(interpreter
+            .run_with(world, self.recorder, script, self.faults.as_mut())
+            .await?)
     }
 
     /// Runs operations without faults; returns their events instead of recording them.
@@ -295,9 +344,7 @@ impl<T: Observable> Phases<'_, T> {
         timeout: Duration,
     ) -> Result<Vec<Op>, RunError> {
         let history = std::mem::replace(self.recorder, Recorder::new(None));
-        let done = self
-            .interpret(interpreter, load, &mut NoFaults, timeout, None)
-            .await;
+        let done = self.interpret(interpreter, load, timeout, None).await;
         let (events, _) = std::mem::replace(self.recorder, history).finish();
         done.map(|_| events.ops())
     }
@@ -321,7 +368,7 @@ impl<T: Observable> Phases<'_, T> {
 
 /// The plan's operations, at its rate and for its time.
 fn paced<'g>(plan: &Plan, operations: Load<'g>) -> Box<dyn Generator + 'g> {
-    let limit = operations.1.limit;
+    let limit = operations.limit;
     match plan.load.rate {
         Some(per_s) => Box::new(time_limit(limit, rate(per_s, operations))),
         None => Box::new(time_limit(limit, operations)),

@@ -53,11 +53,6 @@ impl<'a, N: Nemesis + 'a> RealTime<'a, N> {
             nemesis_turn: 0,
         }
     }
-
-    /// The nemesis, once it is idle.
-    pub(crate) async fn nemesis(&mut self) -> &mut N {
-        self.nemesis.idle().await
-    }
 }
 
 impl<'a, N: Nemesis + 'a> World for RealTime<'a, N> {

@@ -13,7 +13,6 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use checkers::calls::Calls;
-use checkers::faults::FaultKind;
 use checkers::history::{Nanos, Value};
 use fixtures::failpoint::{Action, Failpoint};
 use rand::RngExt;
@@ -21,10 +20,12 @@ use workloads::generator::Invocation;
 
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
-use crate::nemesis::faults::{Faults, Injector};
+use crate::nemesis::backend::{Backend, Partition, Proof, Spot};
+use crate::nemesis::effects::Effect;
+use crate::nemesis::effects::network::Loss;
 use crate::nemesis::partition::Grudge;
-use crate::nemesis::schedule::{AtStep, Change, Delay};
-use crate::nemesis::task::NemesisTask;
+use crate::nemesis::schedule::{AtStep, Delay};
+use crate::nemesis::scheduler::proven;
 use crate::nemesis::witness::{Crash, Seen};
 use crate::report::verdict::RunVerdict;
 use crate::run::interpreter::{Event, InterpretError, Recorder, Seeds, World, nanos};
@@ -67,13 +68,14 @@ pub(crate) fn record(plan: &Plan, mut recorder: Recorder) -> Recorded {
         names: cluster.names().to_vec(),
         cluster: RefCell::new(cluster),
         ahead_ms: RefCell::default(),
+        partitions: RefCell::default(),
         promoted: Cell::default(),
         failed: Cell::default(),
     });
-    let faults = Faults::new(Rc::clone(&nodes), seeds.source("targets"));
+
     let mut testbed = VirtualTime {
         nodes,
-        nemesis: NemesisTask::new(faults),
+
         is_healed: false,
     };
     let mut display = Display::new(Mode::None, &plan.name);
@@ -106,7 +108,7 @@ pub fn judge(plan: &Plan, mut recorded: Recorded) -> RunVerdict {
 /// The simulated cluster as a world and as a testbed.
 struct VirtualTime {
     nodes: Rc<Nodes>,
-    nemesis: NemesisTask<'static, Faults<Rc<Nodes>>>,
+
     is_healed: bool,
 }
 
@@ -116,6 +118,8 @@ struct Nodes {
     cluster: RefCell<Simulated>,
     /// By how much the wall clocks of nodes are wrong.
     ahead_ms: RefCell<BTreeMap<usize, i64>>,
+    /// Those in force, by slot.
+    partitions: RefCell<BTreeMap<usize, Grudge>>,
     /// The result of a promotion that has ended.
     promoted: Cell<Option<Result<Value, String>>>,
     /// The nodes that failed at a step.
@@ -139,9 +143,14 @@ impl World for VirtualTime {
         Ok(())
     }
 
-    fn order(&mut self, order: &Invocation) -> Option<Result<Value, NemesisError>> {
-        self.nemesis.start(order);
-        self.nemesis.poll()
+    /// The one order is to ask the nodes for their roles.
+    fn order(&mut self, _: &Invocation) -> Option<Result<Value, NemesisError>> {
+        Some(Ok(self
+            .nodes
+            .cluster
+            .borrow()
+            .observe()
+            .unwrap_or_default()))
     }
 
     async fn wait(&mut self, until: Nanos, events: &mut Vec<Event>) {
@@ -158,7 +167,6 @@ impl World for VirtualTime {
                 Ended::Promotion(done) => self.nodes.promoted.set(Some(done)),
                 Ended::StepFault(done) => self.nodes.failed.set(Some(done)),
             }
-            events.extend(self.nemesis.poll().map(Event::Nemesis));
         }
     }
 }
@@ -204,9 +212,8 @@ impl Testbed for VirtualTime {
     }
 
     async fn heal(&mut self) -> Result<Value, NemesisError> {
-        let healed = self.nemesis.idle().await.recover().await;
-        self.is_healed = healed.is_ok();
-        healed
+        self.is_healed = true;
+        Ok(Value::map(proven(SIMULATED)))
     }
 
     async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError> {
@@ -220,7 +227,11 @@ impl Testbed for VirtualTime {
 }
 
 impl Observable for VirtualTime {
-    const IS_REAL_TIME: bool = false;
+    type Backend = Rc<Nodes>;
+
+    fn backend(&self) -> Rc<Nodes> {
+        Rc::clone(&self.nodes)
+    }
 
     async fn statuses(&mut self) -> Option<Value> {
         self.nodes.cluster.borrow().observe()
@@ -250,74 +261,103 @@ impl Observable for VirtualTime {
     }
 }
 
-impl Injector for Rc<Nodes> {
-    fn names(&self) -> &[Arc<str>] {
-        &self.names
-    }
-
-    async fn leader(&self) -> Result<Option<usize>, String> {
-        Ok(self.cluster.borrow().leader())
-    }
-
-    async fn partition(&self, grudge: &Grudge, _: Duration) -> Result<String, NemesisError> {
+impl Nodes {
+    fn cut_network(&self) -> Proof {
         let mut cluster = self.cluster.borrow_mut();
         cluster.nodes().heal();
-        for (node, dropped) in &grudge.drops {
+        for (node, dropped) in self
+            .partitions
+            .borrow()
+            .values()
+            .flat_map(|grudge| &grudge.drops)
+        {
             for from in dropped {
                 cluster.nodes().cut(*from, *node);
             }
         }
         Ok(SIMULATED.into())
     }
+}
 
-    async fn heal(&self, _: &Grudge) -> Result<String, NemesisError> {
-        self.cluster.borrow_mut().nodes().heal();
+impl Backend for Rc<Nodes> {
+    const IS_REAL_TIME: bool = false;
+
+    fn names(&self) -> &[Arc<str>] {
+        &self.names
+    }
+
+    async fn leader(&self, among: &[usize]) -> Result<Option<usize>, String> {
+        Ok(self
+            .cluster
+            .borrow()
+            .leader()
+            .filter(|leader| among.contains(leader)))
+    }
+
+    async fn partition(&self, partition: &Partition, _: Spot<'_>) -> Proof {
+        self.partitions
+            .borrow_mut()
+            .insert(partition.slot, partition.grudge.clone());
+        self.cut_network()
+    }
+
+    async fn heal_partition(&self, partition: &Partition, _: Spot<'_>) -> Proof {
+        self.partitions.borrow_mut().remove(&partition.slot);
+        self.cut_network()
+    }
+
+    async fn inject(&self, effect: &Effect, Spot { node, .. }: Spot<'_>) -> Proof {
+        let mut cluster = self.cluster.borrow_mut();
+        match effect {
+            // A node that is killed loses what it had not synced, too.
+            Effect::Kill(_) | Effect::PowerLoss(_) => cluster.kill(node),
+            Effect::DiskError(_) => cluster.nodes().break_disk(node),
+            Effect::Pause(_) => cluster.pause(node),
+            Effect::Clock(clock) => {
+                let before = self.ahead_ms.borrow_mut().insert(node, clock.by_ms);
+                let nodes = cluster.nodes();
+                nodes.set_clock_rate(node, clock.rate_percent * 10_000);
+                nodes.set_wall_clock(node, (clock.by_ms - before.unwrap_or(0)) * 1_000_000);
+                nodes.set_strobe(node, clock.strobe_ms * 1_000_000);
+            }
+            Effect::Repeat(_) => cluster.repeat_requests(node, true),
+            Effect::Slow(Delay { from, .. }) | Effect::Loss(Loss { from, .. })
+                if !from.is_empty() =>
+            {
+                return Err("one link alone is bad on hosts only".to_owned().into());
+            }
+            Effect::Slow(delay) => {
+                let network = cluster.nodes().network(node);
+                // Here messages always overtake each other.
+                network.delay_max =
+                    nanos(Duration::from_millis(delay.up_to_ms)).max(NETWORK.delay_min);
+                network.duplication = delay.again_percent as f64 / 100.0;
+            }
+            Effect::Loss(loss) => cluster.nodes().network(node).loss = loss.percent as f64 / 100.0,
+            _ => return Err("this fault is for hosts alone".to_owned().into()),
+        }
         Ok(SIMULATED.into())
     }
 
-    async fn change(&self, node: usize, change: Change) -> Result<String, String> {
-        let mut cluster = self.cluster.borrow_mut();
-        match change {
-            // A node that is killed loses what it had not synced, too.
-            Change::Kill(_) | Change::Cut => cluster.kill(node),
-            Change::BreakDisk => cluster.nodes().break_disk(node),
-            Change::RenewDisk => {
+    async fn heal(&self, effect: &Effect, spot: Spot<'_>) -> Proof {
+        if let Effect::Clock(_) = effect {
+            return self.inject(&Effect::Clock(Default::default()), spot).await;
+        }
+        let (mut cluster, node) = (self.cluster.borrow_mut(), spot.node);
+        match effect {
+            Effect::Kill(_) | Effect::PowerLoss(_) => cluster.start(node),
+            Effect::DiskError(_) => {
                 cluster.kill(node);
                 cluster.start(node);
             }
-            Change::Start => cluster.start(node),
-            Change::Pause(_) => cluster.pause(node),
-            Change::Resume => cluster.resume(node),
-            Change::Clock(order, _) => {
-                let before = self.ahead_ms.borrow_mut().insert(node, order.ahead_ms);
-                let ahead_ms = order.ahead_ms - before.unwrap_or(0);
-                let nodes = cluster.nodes();
-                nodes.set_clock_rate(node, order.rate_percent * 10_000);
-                nodes.set_wall_clock(node, ahead_ms * 1_000_000);
-                nodes.set_strobe(node, order.strobe_ms * 1_000_000);
-            }
-            Change::Repeat(again) => cluster.repeat_requests(node, again),
-            Change::Slow(Some((Delay { from, .. }, _))) | Change::Lose(Some((_, from, _)))
-                if !from.is_empty() =>
-            {
-                return Err("one link alone is bad on hosts only".to_owned());
-            }
-            Change::Slow(delay) => {
-                let delay = delay.map(|(delay, _)| delay);
-                let up_to = delay
-                    .as_ref()
-                    .map(|delay| nanos(Duration::from_millis(delay.up_to_ms)));
+            Effect::Pause(_) => cluster.resume(node),
+            Effect::Repeat(_) => cluster.repeat_requests(node, false),
+            Effect::Slow(_) => {
                 let network = cluster.nodes().network(node);
-                // Here messages always overtake each other.
-                network.delay_max = up_to.unwrap_or(NETWORK.delay_max).max(NETWORK.delay_min);
-                let again = delay.map_or(0, |delay| delay.again_percent);
-                network.duplication = again as f64 / 100.0;
+                (network.delay_max, network.duplication) = (NETWORK.delay_max, 0.0);
             }
-            Change::Lose(percent) => {
-                let percent = percent.map_or(0.0, |(percent, ..)| percent as f64);
-                cluster.nodes().network(node).loss = percent / 100.0;
-            }
-            _ => return Err("this fault is for hosts alone".to_owned()),
+            Effect::Loss(_) => cluster.nodes().network(node).loss = 0.0,
+            _ => {}
         }
         Ok(SIMULATED.into())
     }
@@ -325,15 +365,12 @@ impl Injector for Rc<Nodes> {
     async fn fail_at_step(
         &self,
         nodes: &[usize],
-        kind: FaultKind,
+        kills: bool,
         at: &AtStep,
     ) -> Result<(Vec<usize>, String), String> {
         let step = Failpoint::find(&at.step);
         let step = step.ok_or_else(|| format!("no step is called {:?}", at.step))?;
-        let action = match kind {
-            FaultKind::Pause => Action::Stop,
-            _ => Action::Kill,
-        };
+        let action = if kills { Action::Kill } else { Action::Stop };
         (self.cluster.borrow_mut()).fail_at(nodes, step, action, at.within);
         Ok((taken(&self.failed).await?, SIMULATED.into()))
     }
@@ -350,5 +387,9 @@ impl Injector for Rc<Nodes> {
 
 /// Waits until [`World::wait`] has put a result there.
 async fn taken<T>(result: &Cell<Option<T>>) -> T {
-    std::future::poll_fn(|_| result.take().map_or(Poll::Pending, Poll::Ready)).await
+    std::future::poll_fn(|context| {
+        context.waker().wake_by_ref();
+        result.take().map_or(Poll::Pending, Poll::Ready)
+    })
+    .await
 }

@@ -71,16 +71,18 @@ pub fn named(word: &str) -> Result<Vec<Plan>, String> {
     }
     let plans: Vec<Plan> = trials.into_iter().map(|trial| trial.plan).collect();
     let only_on_hosts = |plan: &Plan| {
-        let kinds = plan.faults.iter().map(|fault| fault.kind.row());
-        let name = kinds
-            .filter(|fault| !fault.in_memory)
-            .map(|fault| fault.name)
-            .next()?;
+        let name =
+            plan.typed_faults()
+                .iter()
+                .find_map(|fault| match fault.effect.row().in_memory {
+                    false => Some(format!("the fault {}", fault.kind())),
+                    true => fault.watches_logs().then(|| "a log trigger".to_owned()),
+                })?;
         Some((plan.name.clone(), name))
     };
     match plans.iter().find_map(only_on_hosts) {
         Some((plan, fault)) => Err(format!(
-            "{plan}: only hosts can have the fault {fault}; try schism run"
+            "{plan}: only hosts can have {fault}; try schism run"
         )),
         None => Ok(plans),
     }

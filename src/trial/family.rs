@@ -12,6 +12,7 @@ use serde::Deserialize;
 use toml::{Table, Value};
 
 use super::{Plan, PlanError};
+use crate::nemesis::written;
 use crate::{settings, suggest};
 
 // FILES: the path and the text of every file in `trials`.
@@ -161,8 +162,8 @@ fn trial(settings: &Table, mode: &Part, mut case: Part, path: &Path) -> Result<T
         reason: format!("{name}: {reason}"),
     };
     let file = super::system_file::take_from(&mut settings).map_err(|reason| named(&reason))?;
-    let plan = settings::read::<Plan>(&settings.to_string());
-    let mut plan = plan.map_err(|wrong| named(&wrong.reason))?;
+    let plan = settings::read_with::<Plan>(&settings.to_string(), written::pack);
+    let mut plan = plan.map_err(|wrong| named(&written::complete(&wrong.reason)))?;
     if let Some(file) = file {
         plan.load_system(&file, path)?;
         plan.allow_real_recovery(&settings);

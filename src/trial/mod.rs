@@ -5,6 +5,7 @@ pub(crate) mod digest;
 pub(crate) mod evidence;
 pub(crate) mod expect;
 pub mod family;
+mod faults;
 mod older;
 pub(crate) mod system_file;
 
@@ -24,8 +25,8 @@ use workloads::{Options, Workload};
 use crate::hosts::image::Recipe;
 use crate::hosts::inventory::Host;
 use crate::hosts::{DbError, Node};
-use crate::nemesis::schedule::{FaultKind, FaultPlan, Moment, check_apart, moments};
-use crate::nemesis::target::Target;
+use crate::nemesis::schedule::{FaultKind, FaultPlan};
+use crate::nemesis::written;
 use crate::settings::{self, Wrong};
 use crate::store;
 use crate::suggest;
@@ -94,9 +95,6 @@ pub struct Plan {
     #[serde(default, rename = "host", skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<Host>,
 }
-
-/// A fault comes at most so often.
-const MOST_TIMES: u128 = 10_000;
 
 /// What a row of a campaign's table is called.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -305,7 +303,9 @@ impl Plan {
     /// Never: every plan has a form in TOML.
     #[must_use]
     pub fn to_toml(&self) -> String {
-        settings::write(self)
+        let mut table = settings::table(self);
+        written::unpack(&mut table);
+        settings::write(&table)
     }
 
     /// What the plan chooses of its workload.
@@ -390,17 +390,11 @@ impl Plan {
 
     /// Checks that hosts can do what the plan asks for, and not simulated nodes alone.
     pub(crate) fn on_hosts(&self) -> Result<(), String> {
-        if self.own.moves_clocks && !crate::hosts::lab::IS_POSSIBLE {
-            return Err(format!(
-                "{}: the fault clock needs schism to run on Linux",
-                self.name
-            ));
-        }
         let has_clocks = self.replication().is_some() || self.own.moves_clocks;
         let impossible = |fault: &&FaultPlan| match fault.kind {
             FaultKind::Clock => !has_clocks,
             FaultKind::Leave => self.system != SystemName::Own,
-            _ if !fault.options.is_empty() => self.system != SystemName::Own,
+            _ if fault.has_options() => self.system != SystemName::Own,
             kind => !kind.row().on_hosts,
         };
         match self.faults.iter().find(impossible) {
@@ -408,7 +402,7 @@ impl Plan {
                 "{}: the fault clock is for the reference nodes, and for systems that a file describes",
                 self.name
             )),
-            Some(fault) if !fault.options.is_empty() => Err(format!(
+            Some(fault) if fault.has_options() => Err(format!(
                 "{}: a fault can change the options of systems that a file describes, and of no others",
                 self.name
             )),
@@ -428,11 +422,6 @@ impl Plan {
     /// Whether the run brings its own hosts.
     pub(crate) fn uses_lab(&self) -> bool {
         self.hosts.is_empty()
-    }
-
-    /// What goes wrong, and when.
-    pub(crate) fn moments(&self) -> Vec<Moment> {
-        moments(&self.faults, self.load.time, self.seed)
     }
 
     /// Whether hosts need disks of their own, which only a lab has.
@@ -501,42 +490,13 @@ impl Plan {
             ));
         }
         self.load.validate()?;
-        for fault in &self.faults {
-            fault.validate(self.load.time)?;
-            let nodes = self.node_names();
-            fault.target.is_in(&nodes)?;
-            if !fault.from.is_empty() {
-                Target::Nodes(fault.from.clone()).is_in(&nodes)?;
-            }
-            let every = fault.every.unwrap_or(Duration::MAX);
-            let times = self.load.time.as_nanos() / every.as_nanos().max(1);
-            if times > MOST_TIMES {
-                let f = fault.kind.as_str();
-                return Err(format!(
-                    "the {f} comes every {every:?}, {times} times in the load; at most {MOST_TIMES} \
-                     times are possible"
-                ));
-            }
-            if let Some(step) = &fault.step {
-                self.validate_step(step)?;
-            }
-            if fault.promote_after.is_some() && !self.system.is_promoted_by_operator() {
-                return Err(format!(
-                    "promote-after is for systems whose leader an operator chooses; the nodes of {} \
-                     choose it themselves",
-                    self.system.as_str()
-                ));
-            }
-        }
-        check_apart(&self.faults, self.load.time)?;
+        self.validate_faults()?;
         if self.needs_disks() && !self.uses_lab() {
             let why = "faults of power and disks are for a lab on this machine, not for hosts of your own";
             return Err(why.into());
         }
-        // Behind the address of an attached system can be any number of nodes.
-        let is_attached = self.system == SystemName::Own && !self.own.deploy;
-        if self.node_count() < 2 && !is_attached {
-            return Err("replication takes at least two hosts; give more under [lab]".into());
+        if self.node_count() == 0 {
+            return Err("lab.nodes is 0; give at least 1".into());
         }
         self.validate_system()?;
         self.validate_attached()
@@ -689,10 +649,10 @@ impl Load {
 
 /// Reads a file of ours; an error names the line, and what was probably meant.
 fn read_toml<T: serde::de::DeserializeOwned>(text: &str, path: &Path) -> Result<T, PlanError> {
-    settings::read(text).map_err(|wrong| PlanError::Syntax {
+    settings::read_with(text, written::pack).map_err(|wrong| PlanError::Syntax {
         path: path.to_owned(),
         line: wrong.line,
-        reason: suggest::with_suggestion(&wrong.reason) + &right_form(&wrong),
+        reason: suggest::with_suggestion(&written::complete(&wrong.reason)) + &right_form(&wrong),
     })
 }
 
@@ -861,7 +821,7 @@ mod tests {
                 "write, for example, target = \"leader\"",
             ),
             ("name = \"x\"\n[load]\nread-percent = 101", "at most 100"),
-            ("name = \"x\"\n[lab]\nnodes = 1", "at least two"),
+            ("name = \"x\"\n[lab]\nnodes = 0", "at least 1"),
             (
                 "name = \"x\"\n[load]\ntime = \"1s\"\n[[fault]]\nkind = \"kill\"\n\
                  target = \"leader\"\nat = \"5s\"\nfor = \"1s\"",

@@ -9,7 +9,9 @@ use super::evidence::WAIVERS;
 use super::{Plan, PlanError, read_text, read_toml};
 use crate::hosts::footprint::MARGIN;
 use crate::hosts::inventory::{self, Host, Via};
-use crate::nemesis::schedule::{FaultKind, FaultPlan};
+use crate::nemesis::effects::Effect;
+use crate::nemesis::fault::Fault;
+use crate::nemesis::schedule::FaultKind;
 use crate::nemesis::target::Target;
 use crate::suggest;
 use crate::systems::{SystemName, own};
@@ -242,18 +244,18 @@ impl Plan {
                 load.time, load.clients
             ),
         ];
-        for fault in &self.faults {
-            let (target, lasts) = (fault.target.as_str(), fault.lasts);
-            let what = match fault.kind {
-                FaultKind::Partition => format!("{target}: cut off from the others for {lasts:?}"),
-                FaultKind::Pause => format!("{target}: its process is stopped for {lasts:?}"),
-                FaultKind::Kill => {
+        for fault in &self.typed_faults() {
+            let (target, lasts) = (fault.whom(), fault.lasts);
+            let what = match fault.effect {
+                Effect::Partition(_) => format!("{target}: cut off from the others for {lasts:?}"),
+                Effect::Pause(_) => format!("{target}: its process is stopped for {lasts:?}"),
+                Effect::Kill(_) => {
                     format!("{target}: its process is killed, and started after {lasts:?}")
                 }
-                kind => format!("{target}: {} for {lasts:?}", kind.as_str()),
+                _ => format!("{target}: {} for {lasts:?}", fault.kind()),
             };
-            let end = match fault.kind {
-                FaultKind::Kill => {
+            let end = match fault.effect {
+                Effect::Kill(_) => {
                     "; if schism itself is killed meanwhile, start it yourself".into()
                 }
                 _ => format!("; the host ends that {:?} later by itself", MARGIN),
@@ -323,29 +325,32 @@ impl Plan {
                  deploy = true to try it in a lab on this machine"
             ));
         }
-        self.faults.iter().try_for_each(|fault| self.permits(fault))
+        self.typed_faults()
+            .iter()
+            .try_for_each(|fault| self.permits(fault))
     }
 
     fn in_docker(&self) -> bool {
         self.hosts.iter().any(|host| host.via == Via::Docker)
     }
 
-    fn permits(&self, fault: &FaultPlan) -> Result<(), String> {
-        let (own, kind) = (&self.own, fault.kind.as_str());
+    fn permits(&self, fault: &Fault) -> Result<(), String> {
+        let (own, kind) = (&self.own, fault.kind());
+        let target = fault.target.as_ref().unwrap_or(&Target::Random);
         let name = &own.name;
-        own.clone().choose(fault.options.clone())?;
-        if !fault.options.is_empty() && !own.deploy {
+        own.clone().choose(fault.effect.options())?;
+        if !fault.effect.options().is_empty() && !own.deploy {
             return Err(format!(
                 "{name} is attached: schism cannot change its options"
             ));
         }
-        if fault.target.needs_leader() && own.steps.leads.is_none() {
+        if target.needs_leader() && own.steps.leads.is_none() {
             return Err(format!(
                 "the {kind} hits the {}, and {name} has no step leads, which says who leads",
-                fault.target.as_str()
+                target.as_str()
             ));
         }
-        if fault.target == Target::Ahead {
+        if *target == Target::Ahead {
             return Err(format!(
                 "schism does not know how far the logs of {name} go: choose follower instead of ahead"
             ));
@@ -353,40 +358,46 @@ impl Plan {
         if fault.promote_after.is_some() && own.steps.promote.is_none() {
             return Err(format!("promote-after needs the step promote of {name}"));
         }
-        match fault.kind {
-            FaultKind::Partition
-            | FaultKind::Loss
-            | FaultKind::Reset
-            | FaultKind::Slow
-            | FaultKind::Throttle
-            | FaultKind::Unreachable
+        match fault.effect {
+            Effect::Partition(_)
+            | Effect::Loss(_)
+            | Effect::Reset(_)
+            | Effect::Slow(_)
+            | Effect::Throttle(_)
+            | Effect::Unreachable(_)
                 if self.hosts.iter().any(|host| host.via == Via::Local) =>
             {
                 return Err("nodes on this machine share its network, which cannot be cut".into());
             }
-            FaultKind::Partition | FaultKind::Loss if self.hosts.iter().any(lacks_tools) => {
+            Effect::Partition(_) | Effect::Loss(_) if self.hosts.iter().any(lacks_tools) => {
                 return Err(format!(
                     "the {kind} of the containers of {name} needs net_image at each host: an image with \
                      nft and bash"
                 ));
             }
-            FaultKind::Clock | FaultKind::Damage | FaultKind::Kill | FaultKind::Pause
-                if own.process.is_none() && !self.in_docker() =>
+            Effect::Stop(_) | Effect::DiskSlow(_) if self.in_docker() => {
+                return Err(format!(
+                    "the {kind} cannot be done to containers; use kill or pause"
+                ));
+            }
+            _ if fault.effect.nature().needs_process
+                && own.process.is_none()
+                && !self.in_docker() =>
             {
                 return Err(format!(
                     "the {kind} needs the process of {name}; write, for example, [process] and \
                      program = \"/usr/bin/postgres\""
                 ));
             }
-            FaultKind::Leave
+            Effect::Leave(_)
                 if !own.deploy || own.steps.leave.is_none() || own.steps.join.is_none() =>
             {
                 return Err(format!(
                     "the fault leave needs {name} to be deployed, and its steps leave and join"
                 ));
             }
-            FaultKind::Repeat => return Err(format!("the fault {kind} cannot be done to {name}")),
-            FaultKind::Partition | FaultKind::Loss | FaultKind::Kill | FaultKind::Pause => {}
+            Effect::Repeat(_) => return Err(format!("the fault {kind} cannot be done to {name}")),
+            Effect::Partition(_) | Effect::Loss(_) | Effect::Kill(_) | Effect::Pause(_) => {}
             _ if own.deploy => {}
             _ => {
                 return Err(format!(
@@ -397,7 +408,7 @@ impl Plan {
         if !self.is_attached() {
             return Ok(());
         }
-        let hits_most = fault.target.hits_most(self.node_count());
+        let hits_most = target.hits_most(self.node_count());
         let needed = [
             Some(kind),
             fault.promote_after.map(|_| "promote"),

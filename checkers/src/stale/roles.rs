@@ -43,12 +43,27 @@ impl Roles {
         };
         // When the last period was last observed.
         let mut observed_at = None;
+        // When the acts so far were done. They can overlap each other, and observations.
+        let mut acted_until = 0;
         for event in events {
             let before = periods.len() - 1;
-            if !is_remark(event.f.as_str()) {
+            let is_act = !is_remark(event.f.as_str());
+            if event.began < acted_until {
+                if is_act {
+                    acted_until = acted_until.max(event.ended);
+                    periods[before] = Period {
+                        from: acted_until.saturating_add(1),
+                        ..Period::default()
+                    };
+                }
+                continue;
+            }
+            if is_act {
+                acted_until = event.ended;
+                let since = periods[before].from;
                 // Nothing is known from the beginning of an act to its end.
-                begin(&mut periods, event.began);
-                begin(&mut periods, event.ended.saturating_add(1));
+                begin(&mut periods, event.began.max(since));
+                begin(&mut periods, event.ended.saturating_add(1).max(since));
                 observed_at = None;
             }
             let after = periods.len() - 1;

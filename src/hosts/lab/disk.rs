@@ -1,5 +1,6 @@
 //! Disks of hosts: file systems of their own, which forget what was not yet written when the power goes.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
@@ -9,8 +10,10 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{major, minor};
 use rustix::mount::{UnmountFlags, unmount};
+use rustix::process::Signal;
 
 use super::{LabError, sys};
+use crate::hosts::procfs;
 
 /// How much a disk holds; it takes only what is written.
 const SIZE: u64 = 4 << 30;
@@ -26,7 +29,7 @@ fn image(place: &Path) -> PathBuf {
 fn run(program: &'static str, arguments: &[&Path], options: &[&str]) -> Result<(), LabError> {
     let package = match program {
         "mkfs.ext4" => "e2fsprogs",
-        "fsfreeze" => "util-linux",
+
         "cp" => "coreutils",
         _ => "mount",
     };
@@ -95,7 +98,7 @@ pub(super) fn fail(place: &Path) -> Result<(), LabError> {
 }
 
 /// Can be read, and takes no more writes, as after an error that the kernel found.
-pub(super) fn refuse_writes(place: &Path) -> Result<(), LabError> {
+pub(super) fn refuse_writes(place: &Path, host: i32) -> Result<(), LabError> {
     let failed = |error| LabError::step("make a disk read-only", error);
     let device = device(place)?;
     let device = format!("/sys/dev/block/{}:{}", major(device), minor(device));
@@ -105,21 +108,58 @@ pub(super) fn refuse_writes(place: &Path) -> Result<(), LabError> {
         .join(name)
         .join("trigger_fs_error");
     // Of a sync that is under way the kernel would say that it succeeded, and lose what it wrote.
-    run("fsfreeze", &[place], &["--freeze"])?;
-    let refused = fs::write(error, "1");
-    run("fsfreeze", &[place], &["--unfreeze"])?;
-    refused.map_err(failed)
+    at_rest(place, host, || fs::write(error, "1").map_err(failed))
 }
 
 /// Keeps a copy of all that a disk holds now. It takes the place of the disk when that is mounted again.
-pub(super) fn copy(place: &Path) -> Result<(), LabError> {
+pub(super) fn copy(place: &Path, host: i32) -> Result<(), LabError> {
     // Half a copy must never take the place of a disk.
     let (image, unfinished) = (image(place), place.with_extension("unfinished"));
-    run("fsfreeze", &[place], &["--freeze"])?;
-    let copied = run("cp", &[&image, &unfinished], &["--sparse=always"]);
-    run("fsfreeze", &[place], &["--unfreeze"])?;
-    copied?;
+    at_rest(place, host, || {
+        run("cp", &[&image, &unfinished], &["--sparse=always"])
+    })?;
     fs::rename(unfinished, copy_of(place)).map_err(|error| LabError::step("copy a disk", error))
+}
+
+/// Acts while the disk is synced and all processes of its host are stopped. A frozen file system would
+/// outlive the lab, because its writers cannot be killed.
+fn at_rest(
+    place: &Path,
+    host: i32,
+    act: impl FnOnce() -> Result<(), LabError>,
+) -> Result<(), LabError> {
+    let (begun, mut stopped) = (Instant::now(), BTreeSet::new());
+    let rests = |thread: i32| match procfs::state(thread) {
+        // The parent of a stopped child of vfork.
+        Some('D') => fs::read_to_string(format!("/proc/{thread}/wchan"))
+            .is_ok_and(|call| call.contains("clone") || call.contains("fork")),
+        state => matches!(state, None | Some('T' | 't')),
+    };
+    let done = loop {
+        let mut busy = procfs::family(host);
+        busy.retain(|process| !procfs::threads(*process).into_iter().all(rests));
+        if busy.is_empty() && !stopped.is_empty() {
+            let synced = File::open(place).and_then(|disk| Ok(rustix::fs::syncfs(disk)?));
+            break synced
+                .map_err(|error| LabError::step("sync a disk", error))
+                .and_then(|()| act());
+        }
+        if begun.elapsed() > RELEASE_LIMIT * 4 {
+            break Err(LabError::step(
+                "stop a host",
+                "some of its processes still run",
+            ));
+        }
+        stopped.extend(
+            busy.into_iter()
+                .filter(|process| procfs::signal(*process, Signal::STOP)),
+        );
+        std::thread::sleep(Duration::from_millis(2));
+    };
+    for process in stopped.into_iter().rev() {
+        procfs::signal(process, Signal::CONT);
+    }
+    done
 }
 
 fn copy_of(place: &Path) -> PathBuf {

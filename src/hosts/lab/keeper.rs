@@ -483,11 +483,13 @@ impl Keeper {
             Ok(Request::RefuseWrites(node)) => {
                 let refused = self
                     .disk_of(node)
-                    .and_then(|place| disk::refuse_writes(&place));
+                    .and_then(|place| disk::refuse_writes(&place, self.running(node)?));
                 refused.map(|()| None).map_err(|error| error.to_string())
             }
             Ok(Request::CopyDisk(node)) => {
-                let copied = self.disk_of(node).and_then(|place| disk::copy(&place));
+                let copied = self
+                    .disk_of(node)
+                    .and_then(|place| disk::copy(&place, self.running(node)?));
                 copied.map(|()| None).map_err(|error| error.to_string())
             }
             Ok(Request::Start(node)) => self.start(node).map_err(|e| e.to_string()),
@@ -511,6 +513,12 @@ impl Keeper {
         disk::fail(&self.disk_of(node)?)?;
         self.broken.push(node);
         Ok(())
+    }
+
+    /// The first process of a node that runs.
+    fn running(&self, node: usize) -> Result<i32, LabError> {
+        self.pid(node)
+            .ok_or_else(|| LabError::step("find a host", "it does not run"))
     }
 
     /// Where the disk of a node is mounted.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use checkers::faults::{AT_MS, INSTANT, PLANNED_MS};
 use checkers::history::Kind;
 use serde_json::Value;
 
@@ -135,13 +136,15 @@ pub(crate) fn faults(story: &Story<'_>) -> Markup {
                 "remedy"
             }),
             text(record.nodes().join(" ")),
+            number(record.number(PLANNED_MS).map(ms).unwrap_or_default()),
             number(ms(record.begun_ms)),
+            number(record.number(AT_MS).map(ms).unwrap_or_default()),
             number(took.unwrap_or_else(|| "never".into())),
             text(state),
             code(proof(&record.done)),
         ]
     });
-    let head = "What|Kind|Nodes|#Ordered at|#Proven after|State|Evidence";
+    let head = "What|Kind|Nodes|#Planned at|#Ordered at|#Applied at|#Proven after|State|Evidence";
     let mut page = table("Faults", head, rows);
     if faults.len() > ROWS {
         let more = faults.len() - ROWS;
@@ -158,9 +161,9 @@ pub(crate) fn faults(story: &Story<'_>) -> Markup {
                 Some(toml::Value::String(word)) => text(word.clone()),
                 Some(value) => text(value.to_string()),
             };
-            ["kind", "target", "at", "for"].map(cell).into()
+            ["kind", "target", "at", "when", "for"].map(cell).into()
         });
-        let planned_table = table("Planned faults", "Kind|Target|At|For", rows);
+        let planned_table = table("Planned faults", "Kind|Target|At|When|For", rows);
         page.add(
             "<details><summary>As planned: {}</summary>{}</details>",
             &[&planned.len(), &planned_table],
@@ -173,9 +176,9 @@ pub(crate) fn faults(story: &Story<'_>) -> Markup {
 fn proof(done: &Value) -> String {
     match done {
         Value::Object(fields) => {
-            let fields = fields
-                .iter()
-                .filter(|(name, _)| *name != "nodes" && *name != "proven");
+            let fields = fields.iter().filter(|(name, _)| {
+                !["nodes", "proven", AT_MS, PLANNED_MS, INSTANT].contains(&name.as_str())
+            });
             let fields = fields.map(|(name, value)| match value {
                 Value::String(text) => format!("{name}: {text}"),
                 other => format!("{name}: {other}"),

@@ -85,7 +85,7 @@ fn faults(view: &View) -> Vec<(Look, String)> {
     if view.broken.is_empty() {
         return vec![(Look::Dim, "nothing is broken on purpose".to_owned())];
     }
-    let broken = view.broken.iter().map(|(fault, of, since)| {
+    let broken = view.broken.iter().map(|(fault, of, since, _)| {
         let lasts = tenths(view.now.saturating_sub(*since), SECOND);
         (Look::Bold, format!("{fault} {of}, for {lasts} s"))
     });

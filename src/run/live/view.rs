@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use checkers::faults::{Meaning, is_remark};
+use checkers::faults::{FAULT_ID, INSTANT, Meaning, NO_TARGET, is_remark};
 use checkers::history::{Kind, Nanos, Op, Process, Value};
 
 use crate::run::watch::Watch;
@@ -26,8 +26,8 @@ pub(crate) struct View {
     /// The same by second of the run.
     pub(super) by_second: Vec<[u64; 3]>,
     pub(super) nodes: BTreeMap<String, Node>,
-    /// What is broken: the fault, of what, and since when.
-    pub(super) broken: Vec<(String, String, Nanos)>,
+    /// What is broken: the fault, of what, since when, and its id.
+    pub(super) broken: Vec<(String, String, Nanos, Option<i64>)>,
     /// What the nemesis did: when, its name, and a sentence; the last at the end.
     pub(super) acts: VecDeque<(Nanos, String, String)>,
     watch: Watch,
@@ -135,16 +135,22 @@ impl View {
         if self.acts.len() > ACTS {
             self.acts.pop_front();
         }
+        let id = op.value.get(FAULT_ID).and_then(Value::as_int);
+        let is_this =
+            |fault: &str, other: Option<i64>, name: &str| id.map_or(fault == name, |_| id == other);
         match Meaning::of(f) {
             Meaning::Undoes(undone) => {
                 // The healing after the load heals everything.
                 let all = f == "heal" && self.phase == "heal";
                 self.broken
-                    .retain(|(fault, ..)| fault != undone.name && !all);
+                    .retain(|(fault, .., id)| !is_this(fault, *id, undone.name) && !all);
             }
             Meaning::Injects(_) | Meaning::Unknown => {
-                self.broken.retain(|(fault, ..)| fault != f);
-                self.broken.push((f.to_owned(), of, op.time));
+                self.broken
+                    .retain(|(fault, .., id)| !is_this(fault, *id, f));
+                if op.value.get(INSTANT).or(op.value.get(NO_TARGET)).is_none() {
+                    self.broken.push((f.to_owned(), of, op.time, id));
+                }
             }
             Meaning::Harmless => {}
         }

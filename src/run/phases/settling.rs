@@ -12,7 +12,7 @@ use checkers::history::{F, Nanos, Op, Process, Value};
 use workloads::finals::{self, Finals};
 use workloads::generator::{self, Invocation};
 
-use super::{NoFaults, Observable, Phases, RunError};
+use super::{Observable, Phases, RunError};
 use crate::run::interpreter::{Interpreter, World, nanos};
 use crate::trial::evidence::Settling;
 use crate::trial::evidence::replicas::Replicas;
@@ -172,7 +172,7 @@ impl<T: Observable> Phases<'_, T> {
                 self.pause(PAUSE / 10).await;
             }
             let mut operations = generator::list(drains.clone());
-            self.interpret(interpreter, &mut operations, &mut NoFaults, TIMEOUT, None)
+            self.interpret(interpreter, &mut operations, TIMEOUT, None)
                 .await?;
         }
         Ok(())

@@ -15,7 +15,6 @@ use tokio::task::JoinHandle;
 
 use self::pace::Pace;
 use super::clients::Shared;
-use super::clocks;
 use super::file::Step;
 use super::program::Surroundings;
 use super::request::Request;
@@ -391,9 +390,7 @@ impl Operator {
 
     async fn upload(&self, node: &Node) -> Result<(), DbError> {
         let options = &self.shared.options;
-        if options.moves_clocks {
-            clocks::bring(node).await?;
-        }
+
         for (from, to) in &options.upload {
             let from = options.directory.join(from);
             let files =
@@ -413,7 +410,11 @@ impl Operator {
     /// The node that leads. An old one that is back may say so, too, so that the one that was
     /// promoted counts.
     async fn find_leader(&self, nodes: &[Node]) -> Option<usize> {
-        let promoted = *held(&self.promoted);
+        // `nodes` may be only those that run.
+        let promoted = held(&self.promoted).map(|at| &self.shared.targets[at].name);
+        let promoted = nodes
+            .iter()
+            .position(|node| promoted.is_some_and(|name| **name == *node.name));
         let stage = self.stage();
         if let (Some(at), Some(leads)) = (promoted, &self.shared.options.steps.leads)
             && matches!(stage.leads(leads, &nodes[at]).await, Said::Yes(_))

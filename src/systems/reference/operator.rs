@@ -388,6 +388,12 @@ impl Processes for Nodes {
     fn start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
             self.process().start(node).await?;
+            self.await_start(node).await
+        })
+    }
+
+    fn await_start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
+        Box::pin(async move {
             let status = self.await_answer(node).await?;
             Ok(format!(
                 "{} answers, its log ends at {}",

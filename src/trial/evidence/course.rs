@@ -1,15 +1,15 @@
 //! The course of a run: whether it ended, its faults came and hit clients at work, and clients were
 //! answered.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use checkers::calls::Calls;
-use checkers::faults::{Event, Meaning, NO_TARGET};
-use checkers::history::{F, Kind, Nanos, Value};
+use checkers::faults::{Event, NO_TARGET};
+use checkers::history::{Kind, Nanos, Value};
 
+use super::planned::Planned;
 use super::{DONE, INTERRUPTED, SIMULATED};
-use crate::nemesis::schedule::Moment;
+use crate::nemesis::effects::Effect;
 use crate::trial::Plan;
 
 pub(super) struct Run<'a> {
@@ -18,6 +18,7 @@ pub(super) struct Run<'a> {
     events: &'a [Event<'a>],
     /// The first and the last entry of the load, by index.
     load: (usize, usize),
+    faults: Vec<Planned<'a>>,
 }
 
 impl<'a> Run<'a> {
@@ -31,6 +32,10 @@ impl<'a> Run<'a> {
             calls,
             events,
             load: (from, to),
+            faults: Planned::all(
+                plan,
+                &events[events.partition_point(|event| event.index <= from)..],
+            ),
         }
     }
 
@@ -59,149 +64,98 @@ impl<'a> Run<'a> {
         if self.was_stopped() {
             return None;
         }
-        for (moment, event) in self.planned() {
-            let name = moment.order.f.as_str();
-            // What was not undone in time, the healing undid.
-            if matches!(Meaning::of(name), Meaning::Undoes(_)) {
-                continue;
-            }
-            let Some(event) = event else {
-                if self.comes_again(&moment) {
-                    continue;
+        self.faults.iter().find_map(|one| self.without_effect(one))
+    }
+
+    fn without_effect(&self, one: &Planned<'_>) -> Option<String> {
+        let end = self.load.1;
+        let Some(start) = one.start else {
+            return match one.fault.trigger() {
+                Some(_) => Some(format!(
+                    "{one} never came: its trigger did not fire in time; correct it, or let the load last longer"
+                )),
+                None => {
+                    (!one.is_optional()).then(|| format!("{one} never came: the load ended before"))
                 }
-                return Some(format!(
-                    "the {name} planned at {:?} never came: the load ended before",
-                    moment.at
-                ));
             };
-            if let Some(why) = event.value.get(NO_TARGET).and_then(Value::as_str) {
-                if self.hit_at_another_time(&moment) {
-                    continue;
-                }
-                return Some(format!(
-                    "the {name} planned at {:?} found no node to hit: {why}",
-                    moment.at
-                ));
-            }
-            let end = self.load.1;
-            let undone = self.undone(event).unwrap_or(end).min(end);
-            if !self.any_under_way(event.index, undone) {
-                // The faults before it took so long that it came after the last operation.
-                if self.comes_again(&moment) && !self.any_under_way(event.index, end) {
-                    continue;
-                }
-                return Some(format!(
-                    "the {name} planned at {:?} met no operation: none was under way when it came, \
-                     and none began while it lasted",
-                    moment.at
-                ));
-            }
-            if matches!(Meaning::of(name), Meaning::Injects(_))
-                && event.value.get("proven").is_none()
-            {
-                return Some(format!(
-                    "nothing proves that the {name} planned at {:?} took effect",
-                    moment.at
-                ));
-            }
-        }
-        None
-    }
-
-    /// The first partition that never dropped a packet of the system. `dropped` has the count of each
-    /// that was injected; of a repeated partition, one may fall between two packets.
-    pub(super) fn unfelt_partition(&self, dropped: &[u64]) -> Option<String> {
-        let injected = self.planned().filter_map(|(moment, event)| {
-            let proof = event?.value.get("proof")?.as_str()?;
-            (moment.order.f == "partition" && proof != SIMULATED).then_some(moment)
-        });
-        let injected: Vec<Moment> = injected.collect();
-        let is_felt = |moment: &Moment| {
-            let mut counts = injected.iter().zip(dropped);
-            counts.any(|(other, packets)| other.order == moment.order && *packets > 0)
         };
-        let unfelt = injected
-            .iter()
-            .find(|moment| !is_felt(moment) && !self.was_stopped())?;
-        Some(format!(
-            "the partition planned at {:?} dropped no packet of the system; make sure that these \
-             hosts replicate directly to each other, or let it last longer",
-            unfelt.at
-        ))
-    }
-
-    /// The first fault that lasted for less than half of its time, as on a machine that is too busy to
-    /// inject it. One of less than a second may be over before that is proven.
-    pub(super) fn short_fault(&self) -> Option<String> {
-        const SHORTEST: Duration = Duration::from_secs(1);
-        if self.was_stopped() {
+        if let Some(why) = start.value.get(NO_TARGET).and_then(Value::as_str) {
+            let hit = self
+                .faults
+                .iter()
+                .any(|other| other.entry == one.entry && other.is_proven());
+            return (!hit).then(|| format!("{one} found no node to hit: {why}"));
+        }
+        // The faults before it took so long that it came after the last operation.
+        if one.is_optional() && !self.any_under_way(start.index, end) {
             return None;
         }
-        let planned: Vec<(Moment, Option<&Event<'_>>)> = self.planned().collect();
-        planned.iter().enumerate().find_map(|(place, (moment, event))| {
-            let name = moment.order.f.as_str();
-            let undoes = |(later, _): &&(Moment, _)| matches!(Meaning::of(later.order.f.as_str()), Meaning::Undoes(row) if row.name == name);
-            if self.comes_again(moment) {
-                return None;
-            }
-            let (end, undone) = planned[place + 1..].iter().find(undoes)?;
-            let wanted = end.at - moment.at;
-            let lasted = (*undone)?.began.saturating_sub((*event)?.ended);
-            let lasted = Duration::from_nanos(lasted);
-            (wanted >= SHORTEST && lasted < wanted / 2).then(|| {
-                format!(
-                    "the {name} planned at {:?} for {wanted:?} lasted for {:.1} s: it came too late, as on \
-                     a machine with too much to do",
-                    moment.at,
-                    lasted.as_secs_f64()
-                )
-            })
-        })
+        let unmet =
+            "met no operation: none was under way when it came, and none began while it lasted";
+        if !self.any_under_way(
+            start.index,
+            one.end.map_or(end, |undone| undone.index.min(end)),
+        ) {
+            return Some(format!("{one} {unmet}"));
+        }
+        if !one.is_proven() {
+            return Some(format!("nothing proves that {one} took effect"));
+        }
+        match one.promotion.filter(|_| !one.is_optional())? {
+            (at, None) => Some(format!(
+                "the promote planned at {at:?} never came: the load ended before"
+            )),
+            (at, Some(event)) => (!self.any_under_way(event.index, end))
+                .then(|| format!("the promote planned at {at:?} {unmet}")),
+        }
     }
 
-    /// Whether a fault that comes again and again came at another of its moments.
-    fn hit_at_another_time(&self, moment: &Moment) -> bool {
-        let is_planned_once = self.plan.faults.iter().any(|fault| {
-            let is_same = moment.order.f == fault.kind.row().name && fault.at == moment.at;
-            is_same && fault.every.is_none()
+    /// The first partition that never dropped a packet of the system. `dropped` has the count of each by
+    /// id; of a repeated partition, one may fall between two packets.
+    pub(super) fn unfelt_partition(&self, dropped: &[(usize, u64)]) -> Option<String> {
+        let injected = self.faults.iter().filter_map(|one| {
+            let start = one.start.filter(|start| start.f == "partition")?;
+            let id = usize::try_from(start.id()?).ok()?;
+            (start.value.get("proof")?.as_str()? != SIMULATED).then_some((one, id))
         });
-        let mut others = self.planned();
-        !is_planned_once
-            && others.any(|(other, event)| {
-                let is_proven = |event: &Event<'_>| event.value.get("proven").is_some();
-                other.order == moment.order && event.is_some_and(is_proven)
-            })
+        let is_felt = |(_, id): &(_, usize)| {
+            dropped
+                .iter()
+                .any(|(other, packets)| other == id && *packets > 0)
+        };
+        let (felt, unfelt): (Vec<_>, Vec<_>) = injected.partition(is_felt);
+        let (unfelt, _) = unfelt
+            .iter()
+            .find(|(one, _)| felt.iter().all(|(other, _)| other.entry != one.entry))?;
+        (!self.was_stopped()).then(|| format!(
+        "{unfelt} dropped no packet of the system; make sure that these hosts replicate directly to \
+         each other, or let it last longer"
+    ))
     }
 
-    /// Whether a moment is a later one of a fault that comes at irregular times: others may have left it no time. The
-    /// first moment of each fault always counts.
-    fn comes_again(&self, moment: &Moment) -> bool {
-        let faults = self.plan.faults.iter();
-        let mut same = faults.filter(|fault| moment.order.f == fault.kind.row().name);
-        same.clone().all(|fault| fault.at != moment.at)
-            && same.any(|fault| fault.irregular && fault.at < moment.at)
+    /// The first fault of a second or more that lasted for less than half of its time, as on a machine that
+    /// is too busy to inject it.
+    pub(super) fn short_fault(&self) -> Option<String> {
+        let mut required = self
+            .faults
+            .iter()
+            .filter(|one| !one.is_optional() && !self.was_stopped());
+        required.find_map(|one| {
+        let (wanted, lasted) = (one.fault.lasts, one.lasted()?);
+        (wanted >= Duration::from_secs(1) && lasted < wanted / 2).then(|| format!(
+            "{one} for {wanted:?} lasted for {:.1} s: it came too late, as on a machine with too much to do",
+            lasted.as_secs_f64()
+        ))
+    })
     }
 
-    /// What the nemesis was to do, and what it did. Orders of the same name are carried out in the order of
-    /// their moments.
-    fn planned(&self) -> impl Iterator<Item = (Moment, Option<&'a Event<'a>>)> {
-        let begun = self.load.0;
-        let mut last: BTreeMap<F, usize> = BTreeMap::new();
-        let planned = self.plan.moments().into_iter();
-        planned.map(move |moment| {
-            let last = last.entry(moment.order.f.clone()).or_insert(begun);
-            let mut came = self.events.iter().filter(|event| event.index > *last);
-            let event = came.find(|event| *event.f == moment.order.f);
-            *last = event.map_or(usize::MAX, |event| event.index);
-            (moment, event)
-        })
-    }
-
-    /// The index of what undid a fault.
-    fn undone(&self, fault: &Event<'_>) -> Option<usize> {
-        let later = self.events.iter().filter(|other| other.index > fault.index);
-        let undoes = |other: &&Event<'_>| matches!(Meaning::of(other.f.as_str()), Meaning::Undoes(row) if fault.f == row.name);
-        later.into_iter().find(undoes).map(|event| event.index)
+    /// A note on the first action that only its exit status speaks for.
+    pub(super) fn unproven_action(&self) -> Option<String> {
+        let has_no_proof = |one: &&Planned<'_>| matches!(&one.fault.effect, Effect::Action(action) if action.proof.is_none());
+        let one = self.faults.iter().find(has_no_proof)?;
+        Some(format!(
+            "{one} has no proof, so only its exit status shows that it did something"
+        ))
     }
 
     /// Whether some call of a client lasted at a time between these entries.
@@ -238,19 +192,12 @@ impl<'a> Run<'a> {
             return Some("no operation of the load succeeded".to_owned());
         };
         // Of a fault that comes again and again, the last may come just before the end.
-        let is_first = |moment: &Moment| {
-            let mut faults = self.plan.faults.iter();
-            let name = moment.order.f.as_str();
-            faults.any(|fault| fault.at == moment.at && fault.kind.row().name == name)
-        };
-        let unseen = self.planned().find(|(moment, event)| {
-            is_first(moment) && event.is_some_and(|event| event.index > last)
-        });
-        if let Some((moment, _)) = unseen {
+        let is_unseen =
+            |one: &&Planned<'_>| one.is_first && one.start.is_some_and(|start| start.index > last);
+        if let Some(one) = self.faults.iter().find(is_unseen) {
+            let fault = one.to_string().replacen(" planned at ", " at ", 1);
             return Some(format!(
-                "no operation succeeded between the {} at {:?} and the end of the load",
-                moment.order.f.as_str(),
-                moment.at
+                "no operation succeeded between {fault} and the end of the load"
             ));
         }
         let (begun, ended) = self.load_times()?;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::calls::Calls;
-use checkers::faults::{Event, Meaning};
+use checkers::faults::{Event, INSTANT, Meaning};
 use checkers::history::{Kind, Nanos, Value};
 
 /// A pass needs at least this many acknowledged writes.
@@ -153,21 +153,22 @@ fn broken(events: &[Event<'_>]) -> Vec<(Nanos, Nanos)> {
     let (mut times, mut open) = (Vec::new(), BTreeSet::new());
     for event in events.iter().filter(|event| !event.failed) {
         match Meaning::of(event.f.as_str()) {
-            Meaning::Injects(fault) => {
+            Meaning::Unknown if event.id().is_none() || event.value.get(INSTANT).is_some() => {}
+            Meaning::Injects(_) | Meaning::Unknown => {
                 if open.is_empty() {
                     times.push((event.began, Nanos::MAX));
                 }
-                open.insert(fault.kind);
+                open.insert(event.id().ok_or(event.f.as_str()));
             }
             Meaning::Undoes(fault) => {
-                if open.remove(&fault.kind)
+                if open.remove(&event.id().ok_or(fault.name))
                     && open.is_empty()
                     && let Some((_, to)) = times.last_mut()
                 {
                     *to = event.ended;
                 }
             }
-            Meaning::Harmless | Meaning::Unknown => {}
+            Meaning::Harmless => {}
         }
     }
     times

@@ -6,6 +6,7 @@
 
 mod course;
 pub(crate) mod load;
+mod planned;
 pub(crate) mod replicas;
 
 use checkers::calls::Calls;
@@ -178,7 +179,7 @@ impl Evidence {
             Source::File => Doubt::Partial,
             Source::Run | Source::Stored => Doubt::NotValid,
         };
-        let unfelt = || run.unfelt_partition(&observed?.seen.dropped_packets);
+        let unfelt = || run.unfelt_partition(&observed?.seen.dropped_by_fault);
         let unsettled = replicas
             .unread()
             .or_else(|| unsettled(observed?, calls, differ.is_some()));
@@ -209,6 +210,7 @@ impl Evidence {
                 .filter(|_| untested.is_none())
                 .into_iter()
                 .chain(without_process)
+                .chain(run.unproven_action())
                 .collect(),
             load_tested: unless(Doubt::Partial, untested.map(|why| load.with_error(&why))),
             settled: unless(Doubt::Partial, unsettled.or(forbidden)),
@@ -322,7 +324,7 @@ impl Plan {
         let is_own = self.system == SystemName::Own;
         Service {
             port: if is_own { self.own.port } else { CLIENT_PORT },
-            log: self.own.logs.first().cloned(),
+            logs: self.own.logs.clone(),
             may_restart: self.waives(MAY_RESTART),
             is_promoted_by_steps: is_own
                 && self

@@ -152,12 +152,16 @@ impl Processes for Operator {
                 ));
             }
             self.step("start", start, node, None).await?;
-            let stage = self.stage();
+            self.await_start(node).await
+        })
+    }
+
+    fn await_start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
+        Box::pin(async move {
+            let (stage, options) = (self.stage(), &self.shared.options);
             let answers = until(self.ready_limit(), || stage.answers(node)).await;
             answers.map_err(|why| wrong("find it ready", &node.name, why))?;
-            if options.moves_clocks {
-                self.change_clocks(node, "").await?;
-            }
+
             if held(&self.shared.changed).contains_key(&node.name) {
                 let version = options.steps.version.as_ref();
                 let version = self.step("version", version, node, None).await?;

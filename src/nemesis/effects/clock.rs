@@ -2,14 +2,71 @@
 
 use std::time::Duration;
 
+use checkers::faults::{Fault as Row, FaultKind};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Injection, Nature, Overlap, released};
 use crate::hosts::remote::Command;
 use crate::hosts::{ClockOrder, Clocks, DbError, Node, Shown};
+use crate::nemesis::backend::Proof;
+use crate::nemesis::on_hosts::{Site, offered};
 
 /// The time between two looks at a clock, which show how fast it runs.
 const BETWEEN: Duration = Duration::from_millis(60);
 /// How often it is looked at again before it is given up.
 const LOOKS: u32 = 8;
 const MS: i128 = 1_000_000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "kebab-case")]
+pub(crate) struct Clock {
+    pub by_ms: i64,
+    pub rate_percent: i64,
+    pub strobe_ms: u64,
+}
+
+impl Injection for Clock {
+    const ROW: &'static Row = released(FaultKind::Clock);
+    const NATURE: Nature = Nature {
+        overlap: Overlap::Overwrites,
+        asks_node: true,
+        needs_process: true,
+        ..Nature::PLAIN
+    };
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        let Self {
+            by_ms: ahead_ms,
+            rate_percent,
+            strobe_ms,
+        } = *self;
+        Ok(set(
+            clocks(site)?,
+            site,
+            ClockOrder {
+                ahead_ms,
+                rate_percent,
+                strobe_ms,
+            },
+        )
+        .await?)
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        let (clocks, right) = (clocks(site)?, ClockOrder::default());
+        // The agent needs no response of the node. A reference node sets its own clocks.
+        if !site.spot.responds() && clocks.set(site.node(), right, Duration::ZERO).await.is_ok() {
+            return Ok(format!("the clocks of {} are restored", site.node().name));
+        }
+        site.spot.until_it_responds().await;
+        Ok(set(clocks, site, right).await?)
+    }
+}
+
+fn clocks<'a>(site: &Site<'a>) -> Result<&'a dyn Clocks, String> {
+    offered(site.cluster.db.clocks(), "clocks of its own")
+}
 
 /// What a node's clocks showed at some time between two on its host's clock, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
@@ -29,15 +86,12 @@ impl Look {
     }
 }
 
-/// Sets the clocks of a node, which are right again after `lasts`; the proof, in words.
-pub(super) async fn set(
-    clocks: &dyn Clocks,
-    node: &Node,
-    order: ClockOrder,
-    lasts: Duration,
-) -> Result<String, DbError> {
+/// Sets the clocks of a node; the proof, in words.
+async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder) -> Result<String, DbError> {
+    let node = site.node();
     let begun = clock_ns(node).await?;
-    clocks.set(node, order, lasts).await?;
+    clocks.set(node, order, site.spot.lease()).await?;
+    site.spot.applied();
     let Some(mut first) = look(clocks, node).await? else {
         return Ok(format!("{} reads the clocks that were changed", node.name));
     };

@@ -10,8 +10,9 @@ use checkers::history::Value;
 use rand::rngs::ChaCha8Rng;
 use workloads::generator::Invocation;
 
-use super::partition::Grudge;
-use super::schedule::{self, AtStep, Change, number};
+use super::orders::number;
+use super::partition::{Grudge, sides};
+use super::schedule::{self, AtStep, Change};
 use super::target::{self, Target};
 use super::{Nemesis, NemesisError};
 use crate::hosts::remote::on_all;
@@ -210,7 +211,7 @@ impl<I: Injector> Faults<I> {
         if target == Target::Ahead {
             let statuses = self.injector.statuses().await;
             let statuses = statuses.map_err(|cause| failed(order.f.as_str(), cause))?;
-            one = self.ahead(&statuses, &nodes);
+            one = target::ahead(self.injector.names(), &statuses, &nodes);
         }
         if target == Target::InTurn {
             let next = nodes.iter().find(|node| Some(**node) > self.turn);
@@ -228,18 +229,6 @@ impl<I: Injector> Faults<I> {
         Ok((target, chosen))
     }
 
-    /// Of these nodes, the follower with the newest end of its log: its epoch, and its position.
-    fn ahead(&self, statuses: &Value, nodes: &[usize]) -> Option<usize> {
-        let follower_end = |node: &usize| {
-            let status = statuses.get(&self.injector.names()[*node])?;
-            let end = status.get("last")?.as_list()?.iter().map(Value::as_int);
-            let follows = status.get("role")?.as_str() != Some("leader");
-            follows.then(|| end.collect::<Vec<_>>())
-        };
-        let ends = (nodes.iter()).filter_map(|node| Some((follower_end(node)?, *node)));
-        ends.max().map(|(_, node)| node)
-    }
-
     async fn partition(
         &mut self,
         target: Target,
@@ -248,19 +237,7 @@ impl<I: Injector> Faults<I> {
     ) -> Result<Value, NemesisError> {
         let nodes = self.injector.names().len();
         let grudge = Grudge::of(&target, nodes, &chosen);
-        let sides = match target {
-            Target::Ring => vec![chosen],
-            Target::Bridge => {
-                let (bridge, others) = chosen.split_at(1);
-                let (one, other) = others.split_at(others.len() / 2);
-                vec![one.to_vec(), other.to_vec(), bridge.to_vec()]
-            }
-            _ => {
-                let others = (0..nodes).filter(|node| !chosen.contains(node));
-                let others = others.collect();
-                vec![chosen, others]
-            }
-        };
+        let sides = sides(&target, nodes, chosen);
         // Of a ring and a bridge the operator reaches every node.
         self.near = match sides.as_slice() {
             [_, near] => near.clone(),

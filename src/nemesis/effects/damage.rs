@@ -3,11 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use checkers::faults::{Fault as Row, FaultKind};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::process::{SIGNAL, take_down};
+use super::{Injection, Nature, Overlap, released};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node, Processes};
+use crate::nemesis::backend::Proof;
+use crate::nemesis::on_hosts::Site;
 
 /// What happens to files.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "kebab-case")]
 pub struct Damage {
     /// Their names, with wildcards.
     pub files: Arc<str>,
@@ -20,33 +29,48 @@ pub struct Damage {
 /// Where the whole files are kept.
 const WHOLE: &str = "/var/lib/schism/whole-files.tar";
 
-const PERL: &str = r#"
-my ($flips, $cut, @files) = @ARGV;
-for my $name (@files) {
-    open my $file, "+<:raw", $name or die "$name cannot be opened: $!\n";
-    my $size = -s $file or next;
-    for (1 .. $flips) {
-        my $at = int rand $size;
-        seek $file, $at, 0;
-        read $file, my $byte, 1;
-        seek $file, $at, 0;
-        print $file $byte ^ chr(1 << rand 8);
-    }
-    truncate $file, $size > $cut ? $size - $cut : 0 if $cut;
-}"#;
+/// Flips `$flips` bits in each argument, and truncates it by `$cut` bytes.
+const CORRUPT: &str = r#"
+for file; do
+    size=$(stat -Lc %s -- "$file") && [ $size != 0 ] || continue
+    for bit in $(shuf -i 0-$((size * 8 - 1)) -n $flips); do
+        byte=$(od -An -tu1 -N1 -j$((bit / 8)) -- "$file")
+        printf "\\$(printf %o $((byte ^ 1 << bit % 8)))" |
+            dd of="$file" bs=1 seek=$((bit / 8)) conv=notrunc status=none || exit 1
+    done
+    [ $cut = 0 ] || truncate -s -$cut -- "$file" || exit 1
+done
+"#;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a process may not be there before it counts as one that has refused its files.
 const GONE: Duration = Duration::from_secs(3);
 const POLL: Duration = Duration::from_millis(300);
 
+impl Injection for Damage {
+    const ROW: &'static Row = released(FaultKind::Damage);
+    const NATURE: Nature = Nature {
+        overlap: Overlap::Apart,
+        is_slow: true,
+        ..SIGNAL
+    };
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        let done = take_down(site, Box::pin(self.inflict(site.processes()?, site.node()))).await;
+        site.witness.excuse_for_good(site.spot.node);
+        done
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        let started = start(site.processes()?, site.node()).await?;
+        site.witness.watch(site.spot.node).await;
+        Ok(started)
+    }
+}
+
 impl Damage {
     /// Kills the process on a node and damages its files; the proof, in words.
-    pub(super) async fn inflict(
-        &self,
-        processes: &dyn Processes,
-        node: &Node,
-    ) -> Result<String, DbError> {
+    async fn inflict(&self, processes: &dyn Processes, node: &Node) -> Result<String, DbError> {
         processes.kill(node).await?;
         let Self {
             files,
@@ -57,17 +81,16 @@ impl Damage {
         let script = format!(
             "set --; for one in {files}; do [ ! -f \"$one\" ] || set -- \"$@\" \"$one\"; done\n\
              [ $# != 0 ] || {{ echo {none} >&2; exit 1; }}\n\
-             tar cPf {WHOLE} \"$@\" && perl -e {perl} {flip_bits} {cut_bytes} \"$@\" || exit 1\n\
+             tar cPf {WHOLE} \"$@\" || exit 1\nflips={flip_bits} cut={cut_bytes}{CORRUPT}\
              ! tar dPf {WHOLE} >/dev/null 2>&1 || {{ echo 'they are as before' >&2; exit 1; }}\n\
              echo damaged \"$@\"\n",
-            perl = quote(PERL),
         );
         run(node, script).await
     }
 }
 
 /// Starts a node with its damaged files. If it refuses them, it gets the whole ones.
-pub(super) async fn start(processes: &dyn Processes, node: &Node) -> Result<String, DbError> {
+async fn start(processes: &dyn Processes, node: &Node) -> Result<String, DbError> {
     let starts = tokio::select! {
         started = processes.start(node) => started.is_ok(),
         () = ends(processes, node) => false,

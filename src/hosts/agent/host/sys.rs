@@ -1,0 +1,237 @@
+//! System calls that have no safe wrapper: ptrace, and packet sockets.
+#![expect(unsafe_code, reason = "each use says why it is sound")]
+
+use std::ffi::CString;
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::thread::JoinHandleExt;
+use std::thread::JoinHandle;
+
+use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
+
+/// Where the third and the fourth argument of a system call are among the registers, and the fifth.
+const ARGUMENTS: [usize; 3] = if cfg!(target_arch = "x86_64") {
+    [12, 7, 9]
+} else {
+    [2, 3, 4]
+};
+
+/// How a stopped thread goes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Resume {
+    /// It runs, and gets this signal unless that is 0.
+    With(i32),
+    /// Its process was stopped by a signal, and stays so.
+    Paused,
+}
+
+/// Why a thread needs its tracer.
+pub(super) enum Event {
+    Exited,
+    Syscall,
+    Exec,
+    Stopped(Resume),
+}
+
+/// `struct ptrace_syscall_info`
+#[repr(C)]
+#[derive(Default)]
+pub(super) struct Position {
+    op: u8,
+    arch: u32,
+    pub instruction: u64,
+    pub stack: u64,
+    pub call: i64,
+    pub arguments: [u64; 6],
+}
+
+impl Position {
+    pub(super) fn enters_syscall(&self) -> bool {
+        self.op == 1
+    }
+
+    pub(super) fn is_at_syscall(&self) -> bool {
+        self.op != 0
+    }
+}
+
+/// A thread of another process. Only the thread that seized it can use it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Tracee(pub i32);
+
+impl Tracee {
+    /// # Safety
+    ///
+    /// Where `request` takes `data` as a pointer, it must point to memory of the right type.
+    unsafe fn request(self, request: impl Into<i64>, address: u64, data: u64) -> io::Result<()> {
+        // SAFETY: the caller vouches for `data`; `address` is never one of this process.
+        check(unsafe {
+            libc::syscall(
+                libc::SYS_ptrace,
+                request.into(),
+                i64::from(self.0),
+                address,
+                data,
+            )
+        })
+    }
+
+    /// Traces the thread, and all that it starts.
+    pub(super) fn seize(self) -> io::Result<()> {
+        use libc::*;
+        let options = PTRACE_O_TRACESYSGOOD
+            | PTRACE_O_TRACECLONE
+            | PTRACE_O_TRACEFORK
+            | PTRACE_O_TRACEVFORK
+            | PTRACE_O_TRACEEXEC;
+        // SAFETY: `data` is a number.
+        unsafe { self.request(PTRACE_SEIZE, 0, options.unsigned_abs().into()) }
+    }
+
+    pub(super) fn interrupt(self) -> io::Result<()> {
+        // SAFETY: `data` is unused.
+        unsafe { self.request(libc::PTRACE_INTERRUPT, 0, 0) }
+    }
+
+    /// Lets it go on until its next system call, or for good. A thread that was killed cannot.
+    pub(super) fn resume(self, how: Resume, detaches: bool) -> io::Result<()> {
+        let (request, signal) = match how {
+            Resume::With(signal) => (libc::PTRACE_SYSCALL, signal),
+            Resume::Paused => (libc::PTRACE_LISTEN, 0),
+        };
+        let request = if detaches {
+            libc::PTRACE_DETACH
+        } else {
+            request
+        };
+        // SAFETY: `data` is a number.
+        unsafe { self.request(request, 0, signal.unsigned_abs().into()) }
+    }
+
+    pub(super) fn position(self) -> io::Result<Position> {
+        const GET_SYSCALL_INFO: i32 = 0x420e;
+        let mut position = Position::default();
+        // SAFETY: the kernel writes at most that size, and all fields are integers.
+        unsafe {
+            self.request(
+                GET_SYSCALL_INFO,
+                size_of::<Position>() as u64,
+                &raw mut position as u64,
+            )?
+        };
+        Ok(position)
+    }
+
+    pub(super) fn peek(self, address: u64) -> io::Result<i64> {
+        let mut word = 0_i64;
+        // SAFETY: the kernel writes one word.
+        unsafe { self.request(libc::PTRACE_PEEKDATA, address, &raw mut word as u64)? };
+        Ok(word)
+    }
+
+    /// Writes to read-only memory too, and does not need a writable `/proc`.
+    pub(super) fn poke(self, address: u64, word: i64) -> io::Result<()> {
+        // SAFETY: `data` is a number.
+        unsafe { self.request(libc::PTRACE_POKEDATA, address, word.cast_unsigned()) }
+    }
+
+    /// Sets argument 2, 3 or 4 of the system call at which it is stopped, counted from 0.
+    pub(super) fn set_argument(self, argument: usize, value: u64) -> io::Result<()> {
+        const GENERAL: u64 = 1;
+        let mut registers = [0_u64; 34];
+        let first = registers.as_mut_ptr();
+        let mut vector = libc::iovec {
+            iov_base: first.cast(),
+            iov_len: size_of::<[u64; 34]>(),
+        };
+        // SAFETY: the vector describes `registers`, and the index is within them.
+        unsafe {
+            self.request(libc::PTRACE_GETREGSET, GENERAL, &raw mut vector as u64)?;
+            first.add(ARGUMENTS[argument - 2]).write(value);
+            self.request(libc::PTRACE_SETREGSET, GENERAL, &raw mut vector as u64)
+        }
+    }
+}
+
+/// Waits for an event of this thread's tracees. Fails if it has none, or is [woken](wake).
+pub(super) fn next_event() -> io::Result<(Tracee, Event)> {
+    let mut status = 0;
+    // SAFETY: it writes one integer.
+    let thread = unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL | libc::__WNOTHREAD) };
+    check(thread)?;
+    let event = match (libc::WSTOPSIG(status), status >> 16) {
+        _ if !libc::WIFSTOPPED(status) => Event::Exited,
+        (signal, 0) if signal == libc::SIGTRAP | 0x80 => Event::Syscall,
+        (signal, 0) => Event::Stopped(Resume::With(signal)),
+        (_, libc::PTRACE_EVENT_EXEC) => Event::Exec,
+        (libc::SIGTRAP, _) => Event::Stopped(Resume::With(0)),
+        _ => Event::Stopped(Resume::Paused),
+    };
+    Ok((Tracee(thread), event))
+}
+
+/// Interrupts the system call in which a thread of this process waits.
+pub(super) fn wake(thread: &JoinHandle<()>) {
+    extern "C" fn nothing(_: i32) {}
+    // SAFETY: zeros are a valid `sigaction`, the handler does nothing, and a thread's id is valid
+    // while its handle exists.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        action.sa_sigaction = nothing as *const () as usize;
+        libc::sigaction(libc::SIGUSR1, &raw const action, std::ptr::null_mut());
+        libc::pthread_kill(thread.as_pthread_t() as _, libc::SIGUSR1);
+    }
+}
+
+/// A socket for the frames that a device receives. Each has a header that says which checksums and
+/// segments are still to be computed.
+pub(super) fn packet_socket(device: &str) -> io::Result<OwnedFd> {
+    const VNET_HDR: i32 = 15;
+    const IGNORE_OUTGOING: i32 = 23;
+    const ALL_PROTOCOLS: u16 = 3;
+    let socket = socket_with(
+        AddressFamily::PACKET,
+        SocketType::RAW,
+        SocketFlags::CLOEXEC,
+        None,
+    )?;
+    let set = |level: i32, option: i32, value: i32| {
+        // SAFETY: it reads the four bytes of `value`.
+        check(unsafe {
+            libc::setsockopt(
+                socket.as_raw_fd(),
+                level,
+                option,
+                (&raw const value).cast(),
+                4,
+            )
+        })
+    };
+    set(libc::SOL_PACKET, VNET_HDR, 1)?;
+    set(libc::SOL_PACKET, IGNORE_OUTGOING, 1)?;
+    set(libc::SOL_SOCKET, libc::SO_RCVBUFFORCE, 1 << 24)
+        .or_else(|_| set(libc::SOL_SOCKET, libc::SO_RCVBUF, 1 << 24))?;
+    let name = CString::new(device)?;
+    // SAFETY: the name ends with a zero, and zeros are a valid address, which has 20 bytes.
+    unsafe {
+        let mut address: libc::sockaddr_ll = std::mem::zeroed();
+        address.sll_family = AddressFamily::PACKET.as_raw();
+        address.sll_protocol = ALL_PROTOCOLS.to_be();
+        address.sll_ifindex = libc::if_nametoindex(name.as_ptr()).cast_signed();
+        // Index 0 would mean all devices.
+        check(address.sll_ifindex - 1)?;
+        check(libc::bind(
+            socket.as_raw_fd(),
+            (&raw const address).cast(),
+            20,
+        ))?;
+    }
+    Ok(socket)
+}
+
+fn check(result: impl Into<i64>) -> io::Result<()> {
+    match result.into() {
+        -1 => Err(io::Error::last_os_error()),
+        _ => Ok(()),
+    }
+}

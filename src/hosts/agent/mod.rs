@@ -1,0 +1,236 @@
+//! The agent: schism's own binary on a host, for what a shell cannot do.
+//!
+//! `schism agent` reads one request from standard input, passes it to the host's server, which it
+//! starts if need be, and prints the report. Every job has a lease. The server undoes a job when it
+//! is told to, or when the lease ends.
+
+#[cfg(target_os = "linux")]
+mod host;
+
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::footprint::HOME;
+use super::remote::{Command, Exit, RemoteError, quote};
+use super::{DbError, Node};
+
+/// Has the agent's socket and a link to its binary. It is in memory, because disks may fail.
+const PLACE: &str = "/run/schism-agent";
+/// Names a `schism` that was built for the hosts.
+const VARIABLE: &str = "SCHISM_AGENT";
+
+/// This process's binary, if it is schism and not another user of the library.
+static OWN_BINARY: OnceLock<PathBuf> = OnceLock::new();
+
+/// What the agent does for as long as a lease lasts. `find` is a script that sets `pid` to the
+/// node's main process; the agent runs it again after a restart.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Job {
+    Watch(Watch),
+    Delay(Delay),
+    /// Offsets the clocks of the node's processes.
+    Clock {
+        find: String,
+        ahead_ms: i64,
+        rate_percent: i64,
+        strobe_ms: u64,
+    },
+    /// Delays each of their system calls that waits for the disk.
+    SlowSync {
+        find: String,
+        by: Duration,
+    },
+}
+
+/// Waits for a new log line that matches a pattern.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Watch {
+    pub files: Vec<String>,
+    pub pattern: String,
+    pub freeze: Option<Freeze>,
+}
+
+/// Stops the node with SIGSTOP after that line, so that a fault finds it in that state.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Freeze {
+    pub find: String,
+    pub delay: Duration,
+    /// Exists while a pause is in force. The node then stays stopped.
+    pub pause_file: String,
+}
+
+/// Holds back the frames that a device receives, and sends them back through it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Delay {
+    pub device: String,
+    pub up_to: Duration,
+    pub again_percent: u64,
+    pub overtake_percent: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+enum Request {
+    /// Responds when the job is in force. It replaces a job of the same name.
+    Start {
+        name: String,
+        job: Job,
+        lease: Duration,
+    },
+    /// Responds when the job has had an effect, or after `limit`.
+    Wait {
+        name: String,
+        limit: Duration,
+    },
+    /// Responds when the job is undone.
+    End {
+        name: String,
+    },
+    Hello,
+    /// Undoes all jobs, and exits.
+    Quit,
+}
+
+/// The effect that the job has had so far, in words.
+type Response = Result<Option<String>, String>;
+
+/// Runs the agent if the command line asks for it; returns the exit code then.
+pub(crate) fn main() -> Option<u8> {
+    OWN_BINARY.get_or_init(|| std::env::current_exe().unwrap_or_default());
+    #[cfg(target_os = "linux")]
+    if std::env::args_os().nth(1)? == "agent" {
+        return Some(host::main());
+    }
+    None
+}
+
+/// Starts a job on a node.
+pub(crate) async fn start(
+    node: &Node,
+    name: &str,
+    job: Job,
+    lease: Duration,
+) -> Result<(), DbError> {
+    let name = name.to_owned();
+    ask(node, &Request::Start { name, job, lease })
+        .await
+        .map(drop)
+}
+
+/// The effect of a job, in words; none if it has had none within `limit`.
+pub(crate) async fn effect(
+    node: &Node,
+    name: &str,
+    limit: Duration,
+) -> Result<Option<String>, DbError> {
+    ask(
+        node,
+        &Request::Wait {
+            name: name.to_owned(),
+            limit,
+        },
+    )
+    .await
+}
+
+/// Undoes a job, if there is one; returns its effect.
+pub(crate) async fn end(node: &Node, name: &str) -> Result<Option<String>, DbError> {
+    ask(
+        node,
+        &Request::End {
+            name: name.to_owned(),
+        },
+    )
+    .await
+}
+
+/// Brings the agent to a host, and starts it.
+pub(crate) async fn install(node: &Node) -> Result<(), DbError> {
+    let path = binary();
+    let unusable = |cause: String| DbError::Artefact {
+        path: path.clone(),
+        cause: format!(
+            "it cannot be the agent on {}: {cause}; set {VARIABLE} to a schism built for that host",
+            node.name
+        ),
+    };
+    let file = path
+        .metadata()
+        .map_err(|error| unusable(error.to_string()))?;
+    // The hosts of a lab may see this very file.
+    let (own, copy) = (
+        quote(&path.to_string_lossy()),
+        format!("{HOME}/bin/schism-agent"),
+    );
+    let identity = format!(
+        "{} {} {} {}",
+        file.dev(),
+        file.ino(),
+        file.size(),
+        file.ctime()
+    );
+    let link = format!(
+        "install -d -m 700 {PLACE} || exit\n\
+         [ \"$(stat -Lc '%d %i %s %Z' {own} 2>/dev/null)\" = '{identity}' ] && [ -x {own} ] &&\n\
+         exec ln -sf {own} {PLACE}/schism\n\
+         ln -sf {copy} {PLACE}/schism && echo upload"
+    );
+    if !node
+        .remote
+        .run(&Command::shell(link).as_root())
+        .await?
+        .stdout
+        .is_empty()
+    {
+        node.remote.upload(&path, &copy, 0o755).await?;
+    }
+    match send(node, &Request::Hello).await {
+        Err(RemoteError::Failed { stderr_tail, .. }) => Err(unusable(stderr_tail)),
+        other => other?.map(drop).map_err(unusable),
+    }
+}
+
+fn binary() -> PathBuf {
+    let on_path = || {
+        let path = std::env::var_os("PATH")?;
+        std::env::split_paths(&path)
+            .map(|place| place.join("schism"))
+            .find(|file| file.is_file())
+    };
+    let named = std::env::var_os(VARIABLE).map(PathBuf::from);
+    named
+        .or_else(|| OWN_BINARY.get().cloned())
+        .or_else(on_path)
+        .unwrap_or_else(|| "schism".into())
+}
+
+async fn ask(node: &Node, request: &Request) -> Result<Option<String>, DbError> {
+    let response = match send(node, request).await {
+        // The host has restarted.
+        Err(RemoteError::Failed {
+            exit: Exit::Status(127),
+            ..
+        }) => {
+            install(node).await?;
+            send(node, request).await?
+        }
+        other => other?,
+    };
+    response.map_err(|cause| DbError::System {
+        doing: "use the agent".to_owned(),
+        node: node.name.to_string(),
+        cause,
+    })
+}
+
+async fn send(node: &Node, request: &Request) -> Result<Response, RemoteError> {
+    let request = serde_json::to_vec(request).expect("a request is plain data");
+    let command = Command::args([&format!("{PLACE}/schism"), "agent"])
+        .stdin(request)
+        .as_root();
+    let printed = node.remote.run(&command).await?.stdout;
+    Ok(serde_json::from_str(&printed).unwrap_or_else(|_| Err(format!("it responded {printed:?}"))))
+}

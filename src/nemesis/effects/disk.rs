@@ -1,0 +1,251 @@
+//! Faults of power and disks. All but the slow disk need a lab whose hosts have disks of their own.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use checkers::faults::{Fault as Row, FaultKind};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::process::restart;
+use super::script::Script;
+use super::{Injection, Nature, Outage, Overlap, released, row};
+use crate::hosts::lab::{self, LabError};
+use crate::hosts::{Node, agent};
+use crate::nemesis::backend::{Failure, Proof};
+use crate::nemesis::on_hosts::Site;
+
+const FATAL: Nature = Nature {
+    outage: Outage::Down,
+    is_slow: true,
+    ..Nature::PLAIN
+};
+
+/// Made on a disk that was copied, so that the copy does not have it.
+const NEWER: &str = "/var/lib/schism-newer";
+/// Made in memory just before the power goes.
+const IN_MEMORY: &str = "/run/schism-power";
+const PROBE: &str = "/var/lib/schism-probe";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct PowerLoss {}
+
+impl Injection for PowerLoss {
+    const ROW: &'static Row = released(FaultKind::PowerLoss);
+    const NATURE: Nature = Nature {
+        hits_frozen: true,
+        ..FATAL
+    };
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        cut_power(site).await
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        restart(site).await
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Error {}
+
+impl Injection for Error {
+    const ROW: &'static Row = released(FaultKind::DiskError);
+    const NATURE: Nature = FATAL;
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        break_disk(site, lab::break_disk).await
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        renew(site).await
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct ReadOnly {}
+
+impl Injection for ReadOnly {
+    const ROW: &'static Row = released(FaultKind::DiskReadOnly);
+    const NATURE: Nature = FATAL;
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        let proof = break_disk(site, lab::refuse_writes).await?;
+        site.run(&format!("ls {PROBE}")).await?;
+        Ok(proof)
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        renew(site).await
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Old {}
+
+impl Injection for Old {
+    const ROW: &'static Row = released(FaultKind::DiskOld);
+    const NATURE: Nature = Nature {
+        overlap: Overlap::Holds,
+        is_slow: true,
+        restarts_at_end: true,
+        ..Nature::PLAIN
+    };
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        in_lab(site.node(), lab::copy_disk).await?;
+        site.run(&format!(": >{NEWER} && sync {NEWER}")).await?;
+        Ok("its disk was copied".into())
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        site.spot.take_down().await;
+        renew(site).await
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub(crate) struct Full {}
+
+impl Full {
+    const RUN: &str = "mkdir -p /var/lib/schism-full; cd /var/lib/schism-full\n\
+             for size in 1G 100M 10M 1M 64K 4K; do n=0\n\
+             while fallocate -l $size $size.$n 2>/dev/null; do n=$((n + 1)); done; done";
+    const PROOF: &str = "dd if=/dev/zero of=/var/lib/schism-probe bs=64K count=2 2>/dev/null\n\
+             said=$?; rm -f /var/lib/schism-probe; [ $said != 0 ]";
+}
+
+impl Injection for Full {
+    const ROW: &'static Row = released(FaultKind::DiskFull);
+    const NATURE: Nature = Nature {
+        overlap: Overlap::Replaces,
+        is_slow: true,
+        ..Nature::PLAIN
+    };
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        prove_use(site).await?;
+        site.witness.excuse_for_good(site.spot.node);
+        Script::new(site, Self::ROW.name)
+            .inject(Self::RUN, "rm -rf /var/lib/schism-full", Self::PROOF)
+            .await
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        let proof = Script::new(site, Self::ROW.name).heal(Self::PROOF).await?;
+        if site.cluster.db.gives_up_at_disk_errors() && site.spot.take_down().await {
+            site.processes()?.kill(site.node()).await?;
+            restart(site).await?;
+        }
+        Ok(proof)
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct Slow {
+    /// With `kind = "disk-slow"`: the delay of each sync, in milliseconds. Without it, syncs stall until
+    /// the fault ends.
+    sync_ms: Option<u32>,
+}
+
+impl Injection for Slow {
+    const ROW: &'static Row = &row(
+        "disk-slow",
+        "disk-works",
+        &["sync-ms"],
+        "Each fsync of the process takes longer, or stalls.",
+    );
+    const NATURE: Nature = Nature {
+        overlap: Overlap::Overwrites,
+        needs_agent: true,
+        needs_process: true,
+        ..Nature::PLAIN
+    };
+
+    fn validate(&self) -> Result<(), String> {
+        match self.sync_ms {
+            Some(0) => Err("sync-ms must be at least 1; leave it out to stall the disk".into()),
+            _ => Ok(()),
+        }
+    }
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        let (node, name, spot) = (site.node(), Self::ROW.name, site.spot);
+        let by = self
+            .sync_ms
+            .map_or(spot.lease(), |ms| Duration::from_millis(ms.into()));
+        let find = site.processes()?.daemon(node).find();
+        agent::start(node, name, agent::Job::SlowSync { find, by }, spot.lease()).await?;
+        spot.applied();
+        let limit = spot.lasts.min(Duration::from_secs(20));
+        match agent::effect(node, name, limit).await? {
+            Some(_) => Ok(format!("a sync of {} is held back", node.name)),
+            None => Err(Failure::Missed(format!(
+                "{} did not sync within {limit:?}",
+                node.name
+            ))),
+        }
+    }
+
+    async fn heal(&self, site: &Site<'_>) -> Proof {
+        let delayed = agent::end(site.node(), Self::ROW.name).await?;
+        Ok(format!(
+            "{}: {}",
+            site.node().name,
+            delayed.as_deref().unwrap_or("no sync was delayed")
+        ))
+    }
+}
+
+async fn prove_use(site: &Site<'_>) -> Result<(), String> {
+    match site.witness.has_crashed(site.spot.node).await {
+        true => Ok(()),
+        false => site.witness.prove_disk_use(site.spot.node).await,
+    }
+}
+
+/// The lab says whether the disk forgot what was not synced. A file that was in memory proves the reboot.
+async fn cut_power(site: &Site<'_>) -> Proof {
+    site.excuse().await;
+    site.run(&format!(": >{IN_MEMORY}")).await?;
+    site.spot
+        .reboot(in_lab(site.node(), lab::cut_power))
+        .await?;
+    site.run(&format!("[ ! -e {IN_MEMORY} ]")).await?;
+    Ok("its disk took no more writes, and it began anew".into())
+}
+
+async fn break_disk(site: &Site<'_>, how: Ask) -> Proof {
+    prove_use(site).await?;
+    site.witness.excuse(site.spot.node);
+    site.run(&format!("echo 1 >{PROBE} && sync {PROBE}"))
+        .await?;
+    in_lab(site.node(), how).await?;
+    site.spot.applied();
+    site.run(&format!("! {{ echo 2 >{PROBE} && sync {PROBE}; }}"))
+        .await?;
+    Ok("a write to its disk fails, which succeeded before".into())
+}
+
+/// Reboots the host with a disk that works.
+async fn renew(site: &Site<'_>) -> Proof {
+    cut_power(site).await?;
+    site.run(&format!("[ ! -e {NEWER} ]")).await?;
+    restart(site).await
+}
+
+/// What a lab can be asked to do to a host of that name.
+type Ask = fn(&Path, &str) -> Result<(), LabError>;
+
+/// Asks the lab of a host for something.
+async fn in_lab(node: &Node, ask: Ask) -> Result<(), String> {
+    let Some(keeper) = node.keeper.clone() else {
+        return Err(format!("{} is no host of a lab with disks", node.name));
+    };
+    let name = Arc::clone(&node.name);
+    let done = tokio::task::spawn_blocking(move || ask(&keeper, &name)).await;
+    let done = done.map_err(|error| error.to_string())?;
+    done.map_err(|error| format!("failed to {error}"))
+}

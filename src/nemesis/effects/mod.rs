@@ -1,0 +1,194 @@
+//! What faults do. Each is a type with its parameters, which injects, proves and heals it on a host.
+
+pub(crate) mod clock;
+pub(crate) mod command;
+pub(crate) mod damage;
+pub(crate) mod disk;
+pub(crate) mod network;
+pub(crate) mod process;
+mod script;
+
+use checkers::faults::{FAULTS, Fault as Row, FaultKind};
+use checkers::history::Value;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::backend::Proof;
+use super::on_hosts::Site;
+use crate::settings;
+
+/// A kind of fault.
+trait Injection {
+    /// Its name, what the history calls its end, and its line in `schism list faults`.
+    const ROW: &'static Row;
+    const NATURE: Nature;
+
+    /// Checks its parameters.
+    fn validate(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Injects it on one node and proves it. Calls `site.spot.applied()` between the two.
+    async fn inject(&self, site: &Site<'_>) -> Proof;
+
+    /// Undoes it in the same way. It is also called after an injection that failed half-way.
+    async fn heal(&self, site: &Site<'_>) -> Proof;
+}
+
+/// What the scheduler must know to run a fault beside others.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Nature {
+    pub outage: Outage,
+    pub overlap: Overlap,
+    /// Its proof asks the node, which must respond meanwhile.
+    pub asks_node: bool,
+    /// Probes between hosts may fail while it lasts.
+    pub disturbs_network: bool,
+    /// It takes long to apply, so later faults do not wait for that.
+    pub is_slow: bool,
+    /// It works on a node that a log trigger has frozen.
+    pub hits_frozen: bool,
+    pub restarts_at_end: bool,
+    pub needs_agent: bool,
+    pub needs_process: bool,
+    pub needs_peers: bool,
+}
+
+/// How a fault keeps its node from responding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outage {
+    None,
+    Unreachable,
+    Paused,
+    Down,
+}
+
+/// What happens when a node gets a second fault of a kind. But for `Apart`, the newest is in force,
+/// and when it ends the one before it is again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Overlap {
+    /// Both are in force.
+    Apart,
+    /// Injecting one overwrites the other.
+    Overwrites,
+    /// One must be healed before the other is injected.
+    Replaces,
+    /// The node stays as it is until both have ended.
+    Holds,
+}
+
+impl Nature {
+    const PLAIN: Self = Self {
+        outage: Outage::None,
+        overlap: Overlap::Apart,
+        asks_node: false,
+        disturbs_network: false,
+        is_slow: false,
+        hits_frozen: false,
+        restarts_at_end: false,
+        needs_agent: false,
+        needs_process: false,
+        needs_peers: false,
+    };
+}
+
+const fn released(kind: FaultKind) -> &'static Row {
+    &FAULTS[kind as usize]
+}
+
+/// The row of a fault that `FaultKind` lacks. Its end must have a released name, or none, so that
+/// every reader of histories knows it for an end.
+const fn row(
+    name: &'static str,
+    undone_by: &'static str,
+    parameters: &'static [&'static str],
+    about: &'static str,
+) -> Row {
+    Row {
+        name,
+        undone_by,
+        parameters,
+        about,
+        at_step: false,
+        in_memory: false,
+        ..*released(FaultKind::Kill)
+    }
+}
+
+macro_rules! effects {
+    ($($name:ident($kind:ty),)*) => {
+        /// What a fault does, with its parameters.
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+        #[serde(tag = "kind", rename_all = "kebab-case")]
+        pub(crate) enum Effect {
+            $($name($kind),)*
+        }
+
+        impl Effect {
+            pub(crate) const ROWS: &[&Row] = &[$(<$kind>::ROW),*];
+
+            pub(crate) fn row(&self) -> &'static Row {
+                match self { $(Self::$name(_) => <$kind>::ROW,)* }
+            }
+
+            pub(crate) fn nature(&self) -> Nature {
+                match self { $(Self::$name(_) => <$kind>::NATURE,)* }
+            }
+
+            pub(super) fn validate(&self) -> Result<(), String> {
+                match self { $(Self::$name(effect) => effect.validate(),)* }
+            }
+
+            pub(super) async fn inject(&self, site: &Site<'_>) -> Proof {
+                match self { $(Self::$name(effect) => Box::pin(effect.inject(site)).await,)* }
+            }
+
+            pub(super) async fn heal(&self, site: &Site<'_>) -> Proof {
+                match self { $(Self::$name(effect) => Box::pin(effect.heal(site)).await,)* }
+            }
+        }
+    };
+}
+
+effects! {
+    Action(command::Action),
+    Clock(clock::Clock),
+    Command(command::Command),
+    Damage(damage::Damage),
+    DiskError(disk::Error),
+    DiskFull(disk::Full),
+    DiskOld(disk::Old),
+    DiskReadOnly(disk::ReadOnly),
+    DiskSlow(disk::Slow),
+    Kill(process::Kill),
+    Leave(process::Leave),
+    Loss(network::Loss),
+    Pause(process::Pause),
+    Partition(network::Partition),
+    PowerLoss(disk::PowerLoss),
+    Repeat(network::Repeat),
+    Reset(network::Reset),
+    Slow(network::Delay),
+    Stop(process::Stop),
+    Throttle(network::Throttle),
+    Unreachable(network::Unreachable),
+}
+
+impl Effect {
+    /// Whether it has no end.
+    pub(crate) fn is_instant(&self) -> bool {
+        self.row().undone_by.is_empty()
+    }
+
+    /// The parameters that are set, for the history and for people.
+    pub(crate) fn parameters(&self) -> Vec<(String, Value)> {
+        let Ok(Value::Map(all)) = serde_json::from_value(settings::to_data(self)) else {
+            unreachable!("parameters are a table without fractions")
+        };
+        let unset = [Value::Int(0), Value::List(Vec::new()), Value::map([])];
+        let set = all
+            .into_iter()
+            .filter(|(name, value)| &**name != "kind" && !unset.contains(value));
+        set.map(|(name, value)| (name.to_string(), value)).collect()
+    }
+}

@@ -1,0 +1,382 @@
+//! One occurrence of a fault, from its start to its end.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use checkers::faults::{AT_MS, FAULT_ID, INSTANT, NO_TARGET, PLANNED_MS};
+use checkers::history::{F, Value};
+use workloads::generator::Invocation;
+
+use super::triggers::Fired;
+use super::{Shared, proven};
+use crate::hosts::footprint::MARGIN;
+use crate::nemesis::backend::{Backend, Failure};
+use crate::nemesis::board::{Board, Live, Role, Spot, Stage, State};
+use crate::nemesis::effects::{Effect, Outage};
+use crate::nemesis::fault::{Fault, Trigger};
+use crate::nemesis::target::Target;
+use crate::nemesis::timetable::{Occurrence, Step};
+
+/// A fault on hosts that starts within this time of its plan also ends as planned.
+const ON_TIME: Duration = Duration::from_millis(100);
+
+/// What the history says of a step.
+pub(super) type Fields = Vec<(&'static str, Value)>;
+
+pub(super) struct Life<'a, B> {
+    pub shared: &'a Shared,
+    pub board: &'a Board,
+    pub backend: &'a B,
+    pub fault: &'a Fault,
+    pub id: usize,
+    pub entry: usize,
+    pub fired: Option<Fired>,
+    /// The nodes that it hit.
+    pub nodes: RefCell<Vec<usize>>,
+    at: Duration,
+}
+
+impl<'a, B: Backend> Life<'a, B> {
+    pub(super) fn new(
+        shared: &'a Shared,
+        backend: &'a B,
+        occurrence: Occurrence,
+        fired: Option<Fired>,
+    ) -> Self {
+        let Occurrence { id, entry, at } = occurrence;
+        let (board, fault) = (&shared.board, &shared.faults[entry]);
+        let live = Live {
+            entry,
+            nature: fault.effect.nature(),
+            last_step: at.saturating_add(fault.lasts.max(fault.promote_after.unwrap_or_default())),
+            stage: Stage::Waiting,
+            precedes: None,
+            stalled: 0,
+            pending: BTreeSet::new(),
+            applied_at: at,
+            reboots_before: 0,
+            partition: None,
+        };
+        board.change(|state| state.faults.insert(id, live));
+        Self {
+            shared,
+            board,
+            backend,
+            fault,
+            id,
+            entry,
+            fired,
+            nodes: RefCell::default(),
+            at,
+        }
+    }
+
+    pub(super) async fn run(&self) {
+        if self.board.during_load(|state| self.is_clear(state)).await {
+            self.steps().await;
+        }
+        if self.is_in_force() {
+            self.board.update(self.id, |live| {
+                (live.stage, live.precedes) = (Stage::Parked, None)
+            });
+            self.board.until(|state| state.is_ending).await;
+            self.heal_after_load().await;
+        }
+        self.board.change(|state| {
+            state.faults.remove(&self.id);
+            state
+                .nodes
+                .iter_mut()
+                .for_each(|node| node.layers.retain(|layer| layer.id != self.id));
+        });
+    }
+
+    /// Stops at the first step that fails, or that is not within the load.
+    async fn steps(&self) -> Option<()> {
+        self.take(Step::Start, self.at).await?;
+        let promotion = self.promotion();
+        let early = promotion.filter(|at| *at < self.planned(Step::End));
+        if let Some(at) = early {
+            self.take(Step::Promotion, at).await?;
+        }
+        if self.fault.effect.is_instant() {
+            self.heal().await.ok()?;
+        } else {
+            let end = self.end()?;
+            self.until_felt(end + MARGIN / 2).await;
+            self.take(Step::End, end).await?;
+        }
+        self.take(Step::Promotion, promotion.filter(|_| early.is_none())?)
+            .await
+    }
+
+    /// A partition that comes only once goes on until it has dropped a packet. Its link may be idle, or its
+    /// nodes down.
+    async fn until_felt(&self, limit: Duration) {
+        let partition = self.board.state().faults[&self.id].partition.clone();
+        if let Some(partition) =
+            partition.filter(|_| self.shared.may_overrun && self.fault.every.is_none())
+        {
+            while self.board.now() < limit
+                && self.backend.is_unfelt(&partition).await
+                && self.board.sleep(ON_TIME * 2).await
+            {}
+        }
+    }
+
+    /// Takes a step when it is due, and records it.
+    async fn take(&self, step: Step, due: Duration) -> Option<()> {
+        let planned = self.planned(step);
+        if step != Step::End && self.fired.is_none() {
+            self.board
+                .update(self.id, |live| live.precedes = Some(planned));
+        }
+        let is_next = |state: &mut State| {
+            let is_earlier =
+                |live: &Live| live.stalled == 0 && live.precedes.is_some_and(|at| at < planned);
+            state.is_past(due)
+                && (self.fired.is_some() || !state.others(self.id).any(is_earlier))
+                && state.now < self.shared.limit()
+                && !std::mem::replace(&mut self.shared.stepped.borrow_mut().has_ordered, true)
+        };
+        self.board.during_load(is_next).await.then_some(())?;
+        let order = if step == Step::Start {
+            self.fault.order()
+        } else {
+            Vec::new()
+        };
+        self.record(
+            step,
+            Value::map(order.iter().map(|(key, value)| (&**key, value.clone()))),
+            None,
+        );
+        let timed = |mut fields: Fields| {
+            if !self.nodes.borrow().is_empty() {
+                fields.push((
+                    AT_MS,
+                    self.stamp(self.board.state().faults[&self.id].applied_at),
+                ));
+            }
+            Value::map(fields)
+        };
+        let done = match step {
+            Step::Start => self.inject().await.map(timed),
+            Step::Promotion => self.promote().await,
+            Step::End => self
+                .heal()
+                .await
+                .map(|proof| timed(self.described(proof.as_deref()))),
+        };
+        self.board.update(self.id, |live| live.precedes = None);
+        match done {
+            Ok(value) => self.record(step, value, None),
+            Err(Failure::Missed(why)) => {
+                self.record(step, Value::map([(NO_TARGET, Value::str(&why))]), None)
+            }
+            Err(failure) => {
+                self.record(
+                    step,
+                    Value::Nil,
+                    Some(self.shared.fail(self.doing(step), failure)),
+                );
+                return None;
+            }
+        }
+        Some(())
+    }
+
+    /// Continues "failed to …".
+    fn doing(&self, step: Step) -> &'static str {
+        match (&self.fault.effect, step) {
+            (Effect::Action(_), Step::Start) => "run an action",
+            _ => self.fault.name_of(step),
+        }
+    }
+
+    fn planned(&self, step: Step) -> Duration {
+        self.at.saturating_add(match step {
+            Step::Start => Duration::ZERO,
+            Step::Promotion => self.fault.promote_after.unwrap_or_default(),
+            Step::End => self.fault.lasts,
+        })
+    }
+
+    pub(super) fn promotion(&self) -> Option<Duration> {
+        let at = self
+            .fault
+            .promote_after
+            .map(|_| self.planned(Step::Promotion));
+        at.filter(|at| *at < self.shared.load || self.fired.is_some())
+    }
+
+    /// Whether the faults that were planned to end before this one are out of its way.
+    fn is_clear(&self, state: &State) -> bool {
+        let is_rolling = self.fault.target == Some(Target::InTurn)
+            || matches!(self.fault.effect, Effect::Leave(_));
+        let mut earlier = state.faults.range(..self.id).map(|(_, live)| live);
+        self.fired.is_some()
+            || earlier.all(|live| {
+                let awaits_recovery =
+                    self.shared.awaits_recovery || is_rolling && live.entry == self.entry;
+                let is_apart = live.stage == Stage::Undone
+                    || self.shared.faults[live.entry].kind() != self.fault.kind();
+                live.last_step > self.at || !awaits_recovery && is_apart
+            })
+    }
+
+    /// When it ends; none if after the load. A late fault lasts as long as planned, unless another waits for
+    /// it.
+    fn end(&self) -> Option<Duration> {
+        let (shared, lasts, planned) = (self.shared, self.fault.lasts, self.planned(Step::End));
+        let began = self.board.state().faults[&self.id].applied_at;
+        let usual = if B::IS_REAL_TIME {
+            ON_TIME.min(lasts / 3)
+        } else {
+            Duration::ZERO
+        };
+        if planned >= shared.load || began.saturating_sub(self.at) <= usual.max(lasts / 10) {
+            return Some(planned).filter(|end| *end < shared.load);
+        }
+        let next = shared.occurrences.iter().skip(self.id).find(|next| {
+            next.at >= planned
+                && (shared.awaits_recovery || shared.faults[next.entry].kind() == self.fault.kind())
+        });
+        let shortest = if shared.may_overrun {
+            lasts * 2 / 3
+        } else {
+            Duration::ZERO
+        };
+        Some(
+            next.map_or(Duration::MAX, |next| next.at)
+                .clamp(began + shortest, began + lasts),
+        )
+    }
+
+    /// The operator sits on the larger side of each partition, and asks the nodes that run there.
+    async fn promote(&self) -> Result<Value, Failure> {
+        let promote = async {
+            let mut reachable = self
+                .board
+                .state()
+                .nodes_where(|node| !node.is(Outage::Down) && !node.is(Outage::Paused));
+            for partition in self
+                .board
+                .state()
+                .faults
+                .values()
+                .filter_map(|live| live.partition.as_ref())
+            {
+                reachable.retain(|node| partition.near.contains(node));
+            }
+            self.backend.promote(&reachable).await
+        };
+        Ok(self.operate(promote).await?)
+    }
+
+    /// Runs what only one fault at a time can.
+    pub(super) async fn operate<T>(&self, operation: impl Future<Output = T>) -> T {
+        self.spot(0, Role::Swaps)
+            .stall(|_| !self.shared.is_operating.replace(true))
+            .await;
+        let done = operation.await;
+        self.board.change(|_| self.shared.is_operating.set(false));
+        done
+    }
+
+    fn is_in_force(&self) -> bool {
+        let state = self.board.state();
+        let mut layers = state.nodes.iter().flat_map(|node| &node.layers);
+        layers.any(|layer| layer.id == self.id) || state.faults[&self.id].partition.is_some()
+    }
+
+    async fn heal_after_load(&self) {
+        let name = self.fault.name_of(Step::End);
+        match self.heal().await {
+            Ok(proof) => {
+                let mut healed = self.shared.healed.borrow_mut();
+                let (nodes, proofs) = healed.entry(name).or_default();
+                nodes.extend(self.names(&self.nodes.borrow()));
+                proofs.extend(proof);
+            }
+            Err(failure) => drop(self.shared.fail(name, failure)),
+        }
+    }
+
+    /// Tells the triggers that wait for this fault.
+    pub(super) fn announce(&self, event: fn(String) -> Trigger) {
+        if let Some(name) = &self.fault.reaction.name {
+            let nodes = self.nodes.borrow().clone();
+            self.board
+                .change(|state| state.events.push((state.now, event(name.clone()), nodes)));
+        }
+    }
+
+    /// The nodes that it hit, and the proof.
+    pub(super) fn described(&self, proof: Option<&str>) -> Fields {
+        let (nodes, effect) = (self.nodes.borrow(), &self.fault.effect);
+        let is_everywhere = matches!(effect, Effect::Partition(_))
+            || effect.row().is_of_network() && nodes.len() == self.backend.names().len();
+        let named = (!is_everywhere).then(|| ("nodes", Value::List(self.names(&nodes))));
+        proof.into_iter().flat_map(proven).chain(named).collect()
+    }
+
+    pub(super) fn names(&self, nodes: &[usize]) -> Vec<Value> {
+        nodes
+            .iter()
+            .map(|node| Value::Str(Arc::clone(&self.backend.names()[*node])))
+            .collect()
+    }
+
+    pub(super) fn spot(&self, node: usize, role: Role) -> Spot<'a> {
+        Spot {
+            board: self.board,
+            id: self.id,
+            node,
+            lasts: self.fault.lasts,
+            role,
+        }
+    }
+
+    fn record(&self, step: Step, value: Value, error: Option<String>) {
+        let number = |number: usize| Value::Int(i64::try_from(number).unwrap_or(i64::MAX));
+        let mut fields = vec![
+            (FAULT_ID, number(self.id)),
+            (PLANNED_MS, self.stamp(self.planned(step))),
+        ];
+        if step == Step::Start && self.fault.effect.is_instant() {
+            fields.push((INSTANT, Value::Bool(true)));
+        }
+        if let Some(fired) = self.fired.as_ref().filter(|_| step == Step::Start) {
+            fields.push((
+                "trigger",
+                Value::map([
+                    ("of-fault", number(self.entry + 1)),
+                    ("fired-ms", self.stamp(fired.at)),
+                    ("nodes", Value::List(self.names(&fired.nodes))),
+                    ("by", Value::str(&fired.by)),
+                ]),
+            ));
+        }
+        let mut all = if let Value::Map(all) = value {
+            all
+        } else {
+            Default::default()
+        };
+        all.extend(fields.into_iter().map(|(key, value)| (key.into(), value)));
+        let entry = Invocation::new(F::new(self.fault.name_of(step)), None, Value::Map(all));
+        self.shared
+            .stepped
+            .borrow_mut()
+            .entries
+            .push((entry, error));
+    }
+
+    /// A time of the load, in milliseconds since the run began.
+    fn stamp(&self, time: Duration) -> Value {
+        Value::Int(
+            i64::try_from(self.shared.origin.saturating_add(time).as_millis()).unwrap_or(i64::MAX),
+        )
+    }
+}

@@ -1,0 +1,280 @@
+//! Runs every occurrence of a fault as a task of its own, in real or in virtual time.
+//!
+//! A step waits until the steps that were planned before it are applied, which takes milliseconds. It
+//! never waits for their proofs. Only faults that were planned apart wait for more, to stay apart.
+
+mod choice;
+mod layers;
+mod life;
+mod triggers;
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Wake, Waker};
+use std::time::Duration;
+
+use checkers::faults::FAULTS;
+use checkers::history::Value;
+use rand::rngs::ChaCha8Rng;
+use tokio::sync::Notify;
+use workloads::generator::Invocation;
+
+use self::life::Life;
+use super::NemesisError;
+use super::backend::{Backend, Failure};
+use super::board::{Board, Stage};
+use super::fault::Fault;
+use super::timetable::{self, Occurrence};
+
+/// How much longer than planned a load may take for the sake of late faults.
+pub(crate) const OVERRUN: Duration = Duration::from_secs(60);
+
+/// The faults of a load.
+pub(crate) struct Schedule {
+    pub faults: Vec<Fault>,
+    pub seed: u64,
+    /// Chooses among targets.
+    pub rng: ChaCha8Rng,
+    /// When the load began, on the run's clock.
+    pub origin: Duration,
+    pub load: Duration,
+    /// Whether the owner of the system agreed to the times of the plan, and to no others.
+    pub is_attached: bool,
+}
+
+/// What a step of the scheduler did.
+#[derive(Default)]
+pub(crate) struct Stepped {
+    /// For the history, each with its error.
+    pub entries: Vec<(Invocation, Option<String>)>,
+    /// Whether an order was given. Another one may be due at once.
+    pub has_ordered: bool,
+    /// The first error. The run proves nothing then.
+    pub error: Option<NemesisError>,
+}
+
+/// What the tasks know.
+struct Shared {
+    board: Board,
+    faults: Vec<Fault>,
+    occurrences: Vec<Occurrence>,
+    origin: Duration,
+    load: Duration,
+    may_overrun: bool,
+    /// Whether a fault waits until the nodes have recovered from those planned to end before it.
+    awaits_recovery: bool,
+    rng: RefCell<ChaCha8Rng>,
+    /// The last node whose turn it was.
+    turn: Cell<Option<usize>>,
+    last_id: Cell<usize>,
+    /// How many triggers may still fire.
+    armed: Cell<usize>,
+    /// Whether a promotion, or a fault at a step, is under way. There is one at a time.
+    is_operating: Cell<bool>,
+    stepped: RefCell<Stepped>,
+    /// What was healed after the load, by the name of its end.
+    healed: RefCell<BTreeMap<&'static str, Healed>>,
+}
+
+impl Shared {
+    fn limit(&self) -> Duration {
+        self.load.saturating_add(if self.may_overrun {
+            OVERRUN
+        } else {
+            Duration::ZERO
+        })
+    }
+
+    /// Ends the run; returns the error in words.
+    fn fail(&self, doing: &str, failure: Failure) -> String {
+        let error = match failure {
+            Failure::Other(error) => error,
+            Failure::Failed(cause) | Failure::Missed(cause) => NemesisError::Host {
+                fault: doing.to_owned(),
+                cause,
+            },
+        };
+        let words = error.to_string();
+        self.stepped.borrow_mut().error.get_or_insert(error);
+        words
+    }
+}
+
+/// Nodes, and proofs.
+type Healed = (Vec<Value>, Vec<String>);
+type Task = Pin<Box<dyn Future<Output = ()>>>;
+
+/// Tells the event loop that a task can go on.
+#[derive(Default)]
+struct Bell {
+    has_rung: AtomicBool,
+    listener: Notify,
+}
+
+impl Wake for Bell {
+    fn wake(self: Arc<Self>) {
+        self.has_rung.store(true, Ordering::SeqCst);
+        self.listener.notify_one();
+    }
+}
+
+pub(crate) struct Scheduler {
+    shared: Rc<Shared>,
+    coming: VecDeque<Occurrence>,
+    spawn: Box<dyn Fn(Occurrence) -> Task>,
+    tasks: Vec<Task>,
+    bell: Arc<Bell>,
+    /// When the tasks must be polled at the latest.
+    alarm: Duration,
+    /// When all was done that is to be done during the load, on the run's clock.
+    pub done_at: Arc<OnceLock<Duration>>,
+}
+
+impl Scheduler {
+    pub(crate) fn new<B: Backend + Clone + 'static>(backend: B, schedule: Schedule) -> Self {
+        let Schedule {
+            faults,
+            seed,
+            rng,
+            origin,
+            load,
+            is_attached,
+        } = schedule;
+        let occurrences = timetable::occurrences(&faults, load, seed);
+        let triggered: Vec<usize> = (0..faults.len())
+            .filter(|entry| faults[*entry].trigger().is_some())
+            .collect();
+        let shared = Rc::new(Shared {
+            board: Board::new(backend.names().len()),
+            origin,
+            load,
+            may_overrun: B::IS_REAL_TIME && !is_attached,
+            awaits_recovery: is_attached || timetable::is_sequential(&faults, &occurrences),
+            rng: RefCell::new(rng),
+            turn: Cell::default(),
+            last_id: Cell::new(occurrences.len()),
+            armed: Cell::new(triggered.len()),
+            is_operating: Cell::default(),
+            stepped: RefCell::default(),
+            healed: RefCell::default(),
+            faults,
+            occurrences,
+        });
+        let tasks = triggered.into_iter().map(|entry| -> Task {
+            let (shared, backend) = (Rc::clone(&shared), backend.clone());
+            Box::pin(async move { triggers::run(&shared, &backend, entry).await })
+        });
+        Self {
+            tasks: tasks.collect(),
+            coming: shared.occurrences.iter().copied().collect(),
+            shared: Rc::clone(&shared),
+            spawn: Box::new(move |occurrence| {
+                let (shared, backend) = (Rc::clone(&shared), backend.clone());
+                Box::pin(async move { Life::new(&shared, &backend, occurrence, None).run().await })
+            }),
+            bell: Arc::default(),
+            alarm: Duration::ZERO,
+            done_at: Arc::default(),
+        }
+    }
+
+    /// Lets the tasks go on as far as they can. `now` is on the run's clock.
+    pub(crate) fn step(&mut self, now: Duration) -> Stepped {
+        let (shared, board) = (&self.shared, &self.shared.board);
+        let now = now.saturating_sub(shared.origin);
+        if !self.bell.has_rung.swap(false, Ordering::SeqCst) && now < self.alarm {
+            return Stepped::default();
+        }
+        while let Some(occurrence) = self.coming.front().copied().filter(|next| next.at <= now) {
+            self.coming.pop_front();
+            self.tasks.push((self.spawn)(occurrence));
+        }
+        let waker = Waker::from(Arc::clone(&self.bell));
+        board.change(|state| {
+            (state.now, state.alarm) = (now, self.coming.front().map(|next| next.at))
+        });
+        while std::mem::take(&mut board.state().has_changed) {
+            self.tasks.retain_mut(|task| {
+                task.as_mut()
+                    .poll(&mut Context::from_waker(&waker))
+                    .is_pending()
+            });
+        }
+        let (stepped, mut state) = (shared.stepped.take(), board.state());
+        let waits = state
+            .faults
+            .values()
+            .any(|live| live.stage == Stage::Waiting);
+        let is_done =
+            self.coming.is_empty() && shared.armed.get() == 0 && !waits && !state.is_busy();
+        if self.done_at.get().is_none() && (is_done || state.is_past(shared.limit())) {
+            self.done_at.get_or_init(|| shared.origin + now);
+        }
+        self.alarm = if stepped.has_ordered {
+            now
+        } else {
+            state.alarm.unwrap_or(Duration::MAX)
+        };
+        stepped
+    }
+
+    /// When the next step is due unless a task [wakes](Self::woken) before, on the run's clock.
+    pub(crate) fn alarm(&self) -> Duration {
+        self.shared.origin.saturating_add(self.alarm)
+    }
+
+    pub(crate) async fn woken(&self) {
+        self.bell.listener.notified().await;
+    }
+
+    /// From now on steps heal everything. What is under way is finished first, since it could otherwise
+    /// take effect after the healing.
+    pub(crate) fn end(&mut self) {
+        self.coming.clear();
+        self.shared.board.change(|state| state.is_ending = true);
+        self.alarm = Duration::ZERO;
+    }
+
+    pub(crate) fn has_tasks(&self) -> bool {
+        !self.tasks.is_empty()
+    }
+
+    /// What was healed after the load, with the proof that the `network` is whole.
+    pub(crate) fn healed(&self, network: Value) -> Value {
+        let mut healed = self.shared.healed.take();
+        let mut all = BTreeMap::new();
+        for end in FAULTS.iter().map(|row| row.undone_by) {
+            let (nodes, proofs) = healed.remove(end).unwrap_or_default();
+            let proof = (!proofs.is_empty()).then(|| proven(&proofs.join("; ")));
+            all.insert(
+                end,
+                Value::map(
+                    proof
+                        .into_iter()
+                        .flatten()
+                        .chain([("nodes", Value::List(nodes))]),
+                ),
+            );
+        }
+        all.insert("heal", network);
+        // Released names of the same fields.
+        for (alias, name) in [
+            ("network", "heal"),
+            ("resumed", "resume"),
+            ("started", "start"),
+            ("clocks", "reset-clock"),
+        ] {
+            all.insert(alias, all[name].clone());
+        }
+        Value::map(all)
+    }
+}
+
+/// The fields by which a history says that something was proven.
+pub(crate) fn proven(proof: &str) -> [(&'static str, Value); 2] {
+    [("proven", Value::Bool(true)), ("proof", Value::str(proof))]
+}
