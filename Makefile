@@ -25,7 +25,7 @@ lint:
 	scripts/lint
 
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
-ON_HOSTS = databases end_to_end installed lab operators oracle own_system page power remote sentinel slurm
+ON_HOSTS = databases end_to_end faults installed lab operators oracle own_system page power remote sentinel slurm
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 # Tests that need root, or the published histories, are reported as ignored without them.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)
@@ -61,6 +61,7 @@ GROWTH ?= 10000 100000 1000000 $(OPS)
 bench: setup
 	cargo build --release --workspace
 	target/release/schism sim semi-sync raft --seeds 1..100
+	scripts/bench-faults target/release/schism
 	cargo bench --bench interpreter
 	cargo bench --bench explore
 	cargo bench -p checkers --bench readers
@@ -84,7 +85,7 @@ soak: setup soak-harness
 	target/release/schism demo --only semi-sync-leader-cut-off --seeds 1..20
 	target/release/schism run trials/every-fault.toml --seeds 1..20
 	target/release/schism run trials/every-disk-fault.toml --seeds 1..20
-	target/release/schism lab exec --nodes 3 -- scripts/kill-at-random target/release/schism 20
+	scripts/kill-at-random target/release/schism 50
 
 # Whole runs against a store that keeps a ledger of the truth, and against Redis with Sentinel.
 soak-harness:
