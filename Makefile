@@ -1,5 +1,5 @@
 # The two commands are `make demo` and `make test`; the rest is longer.
-.PHONY: demo test test-on-hosts test-the-rest findings setup bench soak soak-harness fuzz dist cross compat lint clean
+.PHONY: demo test test-on-hosts test-the-rest test-databases findings setup bench soak soak-harness fuzz dist cross compat lint clean
 
 # Where the tools of `lint`, `cross` and `compat` are installed.
 export SCHISM_TOOLS ?= $(HOME)/.cache/schism-tools
@@ -25,7 +25,7 @@ lint:
 	scripts/lint
 
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
-ON_HOSTS = databases end_to_end faults installed lab operators oracle own_system page power remote sentinel slurm
+ON_HOSTS = databases drills end_to_end faults installed lab operators oracle own_system page power remote sentinel slurm
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 # Tests that need root, or the published histories, are reported as ignored without them.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)
@@ -36,6 +36,13 @@ test-the-rest:
 	nice -n 19 cargo test --workspace --no-fail-fast --lib --bins $(patsubst %,--test %,$(filter-out $(ON_HOSTS),$(TESTS))) \
 		-- $(WITH_HISTORIES)
 	nice -n 19 cargo test --workspace --doc
+
+# A drill for each scheme that `test` leaves out.
+test-databases:
+	@scripts/setup tests
+	test -x $(SCHISM_TOOLS)/moto/bin/moto_server || { python3 -m venv $(SCHISM_TOOLS)/moto && \
+		$(SCHISM_TOOLS)/moto/bin/pip install --quiet 'moto[dynamodb]' flask flask-cors; }
+	SCHISM_DRILLS='mariadb mongodb etcd cassandra kafka dynamodb' cargo test --workspace --test drills
 
 # What databases keep and lose, counted over seeds. Most of a run is waiting, so two labs share a core, if each has
 # 2 GB of memory.

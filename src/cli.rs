@@ -60,6 +60,8 @@ enum Command {
     Matrix(commands::matrix::MatrixArgs),
     /// Measure staleness, loss and latency for all quorum sizes.
     Quorum(commands::quorum::QuorumArgs),
+    /// Test what a failover costs your cluster, by its URL.
+    Drill(commands::drill::DrillArgs),
     /// Test which anomalies each isolation level allows.
     Levels(commands::levels::LevelsArgs),
     /// Create a system file, a client and a trial to fill in.
@@ -172,6 +174,7 @@ pub fn main() -> u8 {
         Command::Matrix(args) if args.lab => commands::run::matrix(&args, &console),
         Command::Matrix(args) => coded(commands::matrix::run(&args, &console)),
         Command::Quorum(args) => coded(commands::quorum::run(&args, &console)),
+        Command::Drill(args) => commands::run::drill(&args, &console),
         Command::Levels(args) => commands::run::levels(&args, &console),
         Command::Explore(args) => coded(commands::explore::run(&args, &console)),
         Command::Shrink(args) => printed(commands::shrink::run(&args, charset)),

@@ -9,9 +9,9 @@ const CRATES: [&str; 4] = ["checkers", "workloads", "fixtures", "schism"];
 
 /// The folders and files below `src`, each of which imports only those before it, so that no
 /// circle of imports crosses a folder.
-const MODULES: [&str; 15] = [
-    "exit", "suggest", "settings", "store", "hosts", "systems", "nemesis", "trial", "report",
-    "run", "judge", "suites", "commands", "cli", "moved",
+const MODULES: [&str; 16] = [
+    "exit", "suggest", "settings", "secrets", "store", "hosts", "systems", "nemesis", "trial",
+    "report", "run", "judge", "suites", "commands", "cli", "moved",
 ];
 
 fn root() -> &'static Path {

@@ -211,8 +211,13 @@ fn containers_and_pods_are_nodes() {
     let both = [
         (
             "docker",
-            "hosts = { compose = \"compose.yaml\", services = [\"n1\", \"n2\", \"n3\"], net-image = \"tools\" }",
+            "hosts = { compose = \"compose.yaml\", project = \"shop\", services = [\"scaled\"], net-image = \"tools\" }",
             ["partition", "pause", "kill"].as_slice(),
+        ),
+        (
+            "labels",
+            "hosts = { selector = \"app=kv\", namespace = \"db\", container = \"store\", net-image = \"tools\" }",
+            &["partition"],
         ),
         (
             "kubectl",

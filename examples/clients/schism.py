@@ -25,7 +25,7 @@ import threading
 
 OPERATIONS = (
     "read write cas create add remove read-set increment decrement enqueue dequeue drain send poll "
-    "generate txn scan insert acquire release guarded-write guarded-read transfer delete"
+    "generate txn scan insert acquire release guarded-write guarded-read transfer delete describe prepare finish"
 ).split()
 
 
@@ -42,6 +42,26 @@ class Node:
 
     def __init__(self, fields):
         self.__dict__.update(fields)
+
+
+def tls_context(run: dict) -> object:
+    """An ssl.SSLContext for a cluster that is attached by URL, or None without TLS."""
+    tls = run.get("access", {}).get("tls", {"mode": "disable"})
+    if tls["mode"] != "disable" and "context" not in tls:
+        import ssl  # it takes long to load
+
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = tls["mode"] == "verify-full"
+        if not tls["mode"].startswith("verify"):
+            context.verify_mode = ssl.CERT_NONE
+        elif "ca" in tls:
+            context.load_verify_locations(tls["ca"])
+        else:
+            context.load_default_certs()
+        if "cert" in tls:
+            context.load_cert_chain(tls["cert"], tls.get("key"))
+        tls["context"] = context
+    return tls.get("context")
 
 
 def serve(client, fails=(), not_leader=(), clients=5):
@@ -104,6 +124,10 @@ def serve(client, fails=(), not_leader=(), clients=5):
             except (NotLeader, *not_leader) as error:
                 named = isinstance(error, NotLeader) and error.args
                 answer.update(type="fail", error="not the leader", leader=error.args[0] if named else None)
+                if ask["f"] == "prepare":
+                    answer = {"id": ask["id"], "type": "fail", "error": str(error.__cause__ or error)}
+                if "access" in run:  # behind a proxy or a DNS name, a new connection may lead to the new primary
+                    close(links.pop(ask["node"], None))
             except (Fail, *fails) as error:
                 answer.update(type="fail", error=str(error) or type(error).__name__)
             except Exception as error:

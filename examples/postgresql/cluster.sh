@@ -5,7 +5,7 @@ set -e
 bin=/usr/lib/postgresql/15/bin
 as="setpriv --reuid=postgres --regid=postgres --clear-groups"
 install -d -o postgres -g postgres /var/lib/orders
-cd /var/lib/orders
+cd /var/lib/orders || exit
 case $1 in
 primary)
     $as $bin/initdb -D main -A trust >/dev/null

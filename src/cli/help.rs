@@ -5,7 +5,7 @@ use clap::Command;
 /// The commands by task, those for a newcomer first.
 #[rustfmt::skip]
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
-    ("Start here", &["demo", "run", "check", "levels", "show", "explain"]),
+    ("Start here", &["demo", "drill", "run", "check", "levels", "show", "explain"]),
     ("Test your own system", &["init", "probe", "plan", "heal", "clean"]),
     ("Simulate replication", &["sim", "explore", "shrink", "matrix", "quorum", "selftest"]),
     ("Read results", &["runs", "report", "serve", "ledger", "diff", "trend"]),
@@ -17,6 +17,8 @@ pub(super) const GROUPS: &[(&str, &[&str])] = &[
 const EXAMPLES: &[&str] = &[
     "demo",
     "demo --only async-leader-killed",
+    "drill postgresql://app@db.example/app --failover ./switch-primary.sh",
+    "drill rediss://cache.example:26379 --inventory hosts.toml",
     "run trial.toml",
     "run trial.toml --seeds 1..10 --tally",
     "check history.edn --page report.html",

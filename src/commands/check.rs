@@ -377,5 +377,8 @@ fn again(args: &CheckArgs, what: &Path, program: &str) -> String {
     let flags = model.into_iter().chain(initial).chain(nil).chain(failed);
     let flags = flags.chain(assumed);
     let flags: String = flags.chain(claims).chain(expected).collect();
-    format!("{program} check {}{flags}", what.display())
+    format!(
+        "{program} check {}{flags}",
+        crate::hosts::remote::quote(&what.to_string_lossy())
+    )
 }

@@ -1,13 +1,13 @@
 //! `schism clean`: deletes the keys that a run left on a system of the user's own.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
 use super::Refused;
 use super::image::{self, ImagesArgs};
 use crate::hosts::connect;
-use crate::store::{self, PLAN};
+use crate::store::PLAN;
 use crate::systems::own;
 use crate::trial::Plan;
 
@@ -21,33 +21,39 @@ pub(crate) struct CleanArgs {
     images: ImagesArgs,
 }
 
-/// Deletes what `left.txt` names, and shortens it.
+/// Deletes the keys that `left.txt` names, and runs the step `finish` if the run did not.
 pub(crate) fn run(args: &CleanArgs) -> Result<String, Refused> {
-    let file = args.run.join(own::LEFT);
-    if !file.exists() {
+    // The runs of a campaign are in its directory.
+    let inner = std::fs::read_dir(&args.run)
+        .map_err(|error| Refused::usage(format!("cannot read {}: {error}", args.run.display())))?;
+    let mut runs: Vec<PathBuf> = inner
+        .flatten()
+        .map(|entry| entry.path())
+        .filter(|run| !run.is_symlink())
+        .chain([args.run.clone()])
+        .collect();
+    runs.retain(|run| {
+        [own::LEFT, own::UNFINISHED]
+            .iter()
+            .any(|file| run.join(file).exists())
+    });
+    if runs.is_empty() {
         return Ok(format!("{} has left no keys anywhere", args.run.display()));
     }
-    let text = store::open(&file).and_then(std::io::read_to_string);
-    let text = text
-        .map_err(|error| Refused::not_valid(format!("cannot read {}: {error}", file.display())))?;
+    let keys: usize = runs
+        .iter()
+        .map(|run| clean(run, args))
+        .sum::<Result<_, _>>()?;
+    Ok(format!("its data is removed; deleted keys: {keys}"))
+}
+
+fn clean(run: &Path, args: &CleanArgs) -> Result<usize, Refused> {
     let mut plan =
-        Plan::load(&args.run.join(PLAN)).map_err(|error| Refused::usage(error.to_string()))?;
+        Plan::load(&run.join(PLAN)).map_err(|error| Refused::usage(error.to_string()))?;
     image::equip(std::slice::from_mut(&mut plan), &args.images, |_| {})?;
     let nodes = connect::nodes(&plan.hosts).map_err(Refused::not_valid)?;
     let runtime = tokio::runtime::Runtime::new().map_err(Refused::failed)?;
-    let keys: Vec<String> = text.lines().map(str::to_owned).collect();
-    let all = keys.len();
-    let left = runtime
-        .block_on(own::clean(&plan.own, &nodes, keys))
-        .map_err(Refused::failed)?;
-    store::write_file(&file, left.join("\n").as_bytes()).map_err(Refused::failed)?;
-    if left.is_empty() {
-        std::fs::remove_file(&file).map_err(Refused::failed)?;
-        return Ok(format!("all {all} keys are deleted"));
-    }
-    Err(Refused::not_valid(format!(
-        "{} of {all} keys are still there; {} names them, and the client must speak delete",
-        left.len(),
-        file.display()
-    )))
+    runtime
+        .block_on(own::clean(&plan.own, &nodes, run))
+        .map_err(Refused::failed)
 }

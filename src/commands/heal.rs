@@ -75,5 +75,8 @@ pub(crate) fn run(args: &HealArgs) -> Result<String, Refused> {
         });
         wiped.map_err(|error| Refused::not_valid(format!("failed to {error}")))?;
     }
-    Ok(format!("{} hosts healed", hosts.len()))
+    Ok(format!(
+        "{} healed",
+        crate::report::words::many(hosts.len(), "host")
+    ))
 }

@@ -20,6 +20,13 @@ pub struct ImagesArgs {
 }
 
 impl ImagesArgs {
+    /// For commands that lack the flag.
+    pub(super) fn of_environment() -> Self {
+        Self {
+            images: std::env::var_os("SCHISM_IMAGES").map(Into::into),
+        }
+    }
+
     /// Where images are kept.
     ///
     /// # Errors

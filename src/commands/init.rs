@@ -5,8 +5,13 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
+use super::image::ImagesArgs;
 use super::{Console, Refused};
+use crate::settings;
 use crate::suggest;
+use crate::systems::own::attach::{ATTACH, URL};
+use crate::systems::own::url::Url;
+use crate::systems::own::{Choice, Word};
 use crate::systems::own::{shipped, shipped_files};
 use crate::trial::family;
 
@@ -24,9 +29,13 @@ pub(crate) struct InitArgs {
     /// cluster that runs already is tested, and stays as it is.
     #[arg(long)]
     deploy: bool,
-    /// Write the files of a shipped database instead, such as postgresql, with one of its trials.
-    #[arg(long, value_name = "DATABASE", conflicts_with_all = ["client", "deploy"])]
+    /// Write the files of a shipped database instead, such as postgresql, with one of its trials. With a
+    /// connection URL they attach to that cluster.
+    #[arg(long, value_name = "DATABASE|URL", conflicts_with_all = ["client", "deploy"])]
     from: Option<String>,
+    /// With a URL: the hosts of the cluster, so that trials can inject faults.
+    #[arg(long, value_name = "FILE", requires = "from")]
+    inventory: Option<PathBuf>,
 }
 
 /// How clients ask.
@@ -108,8 +117,56 @@ fn of_database(name: &str) -> Result<Vec<(&'static str, String)>, Refused> {
     let trial = trial
         .unwrap_or(TRIAL)
         .replace(&line, "\nsystem = \"system.toml\"");
-    let files = files.iter().map(|(file, text)| (*file, (*text).to_owned()));
+    let files = files
+        .iter()
+        .filter(|(file, _)| *file != ATTACH)
+        .map(|(file, text)| (*file, (*text).to_owned()));
     Ok(files.chain([("trial.toml", trial)]).collect())
+}
+
+/// The files of a drill, without the password.
+fn of_url(
+    url: &str,
+    args: &InitArgs,
+    console: &Console,
+) -> Result<Vec<(&'static str, String)>, Refused> {
+    let inventory = args
+        .inventory
+        .as_deref()
+        .map(std::path::absolute)
+        .transpose()
+        .map_err(Refused::failed)?;
+    let plan = super::drill::attach(
+        url,
+        inventory.as_deref(),
+        true,
+        &ImagesArgs::of_environment(),
+        console,
+    )?;
+    let mut own = plan.own;
+    let url = Url {
+        password: None,
+        ..Url::parse(&own.chosen()[URL]).map_err(Refused::usage)?
+    };
+    let text = url
+        .to_string()
+        .replace("%3CSCHISM_", "<SCHISM_")
+        .replace("%3E", ">");
+    own.options
+        .insert(URL.into(), Choice::Free(Word::Text(text)));
+    (own.hosts, own.allow, own.directory) = (plan.hosts, vec!["failover".into()], PathBuf::new());
+    let client = shipped_files(url.system)
+        .unwrap_or_default()
+        .iter()
+        .filter(|(file, _)| !file.ends_with(".toml"));
+    let files = [
+        ("system.toml", settings::write(&own)),
+        ("trial.toml", include_str!("init/drill.toml").to_owned()),
+    ];
+    Ok(client
+        .map(|(file, text)| (*file, (*text).to_owned()))
+        .chain(files)
+        .collect())
 }
 
 fn templates(args: &InitArgs) -> Vec<(&'static str, String)> {
@@ -125,6 +182,10 @@ fn templates(args: &InitArgs) -> Vec<(&'static str, String)> {
 /// Writes the files, and says what to do next.
 pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused> {
     let (files, next) = match &args.from {
+        Some(url) if Url::is_meant(url) => (
+            of_url(url, args, console)?,
+            "Set SCHISM_PASSWORD if there is one",
+        ),
         Some(name) => (of_database(name)?, "Edit them"),
         None => (templates(args), "Fill in what the comments say"),
     };

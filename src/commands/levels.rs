@@ -21,7 +21,7 @@ use crate::trial::{Label, Plan};
 /// Flags of `schism levels`.
 #[derive(Debug, Args)]
 pub(crate) struct LevelsArgs {
-    /// A database by its name, or a system file. Its option `isolation` names the levels.
+    /// A database by its name or URL, or a system file. Its option `isolation` names the levels.
     system: String,
     /// The seeds with which each level is tried.
     #[arg(long, default_value = "1..3", value_parser = seed_range)]
@@ -52,7 +52,7 @@ fn option(text: &str) -> Result<(String, own::Word), String> {
 
 impl LevelsArgs {
     /// A trial for each level: clients read lists and append to them in transactions.
-    pub(crate) fn plans(&self) -> Result<Vec<Plan>, Refused> {
+    pub(crate) fn plans(&self, console: &Console) -> Result<Vec<Plan>, Refused> {
         if self.system == SystemName::Own.as_str() {
             let why =
                 "a system of your own is in a file; name that, as in schism levels orders.toml";
@@ -60,6 +60,13 @@ impl LevelsArgs {
         }
         let mut plan = match Plan::of_named(&self.system) {
             Some(plan) => plan,
+            None if own::url::Url::is_meant(&self.system) => super::drill::attach(
+                &self.system,
+                None,
+                true,
+                &super::image::ImagesArgs::of_environment(),
+                console,
+            )?,
             None if !self.system.ends_with(".toml") => {
                 let unknown = no_system(&self.system);
                 return Err(Refused::usage(unknown + "; or name a system file"));
@@ -77,8 +84,11 @@ impl LevelsArgs {
         let options = self.options.iter().cloned().collect();
         plan.own.choose(options).map_err(Refused::usage)?;
         plan.lab.nodes = 3;
+        plan.load.rate.take_if(|_| plan.own.is_by_url());
         // A program of the user's own says only when it runs whether it can read ranges.
-        let is_known = plan.own.client.program.is_empty() || Plan::of_named(&self.system).is_some();
+        let is_known = plan.own.client.program.is_empty()
+            || plan.own.is_by_url()
+            || Plan::of_named(&self.system).is_some();
         let reads_ranges = is_known && plan.operations().contains(&"scan");
         plan.load.workload = if reads_ranges { "ranges" } else { "append" }.into();
         plan.load.clients = 10;

@@ -5,6 +5,7 @@ pub(crate) mod ci;
 pub(crate) mod clean;
 pub(crate) mod convert;
 pub(crate) mod diff;
+pub(crate) mod drill;
 pub(crate) mod explain;
 pub(crate) mod explore;
 pub(crate) mod export;
@@ -277,7 +278,10 @@ pub(crate) fn campaign_end(
 
 /// The commands that judge all runs of a campaign and run them again.
 pub(crate) fn campaign_commands(directory: &Path, console: &Console) -> [String; 2] {
-    let (program, place) = (&console.program, directory.display());
+    let (program, place) = (
+        &console.program,
+        crate::hosts::remote::quote(&directory.to_string_lossy()),
+    );
     [
         format!("{program} check {place}"),
         format!("{program} run {place}/*/{PLAN}"),

@@ -60,7 +60,7 @@ pub(crate) struct Common {
     #[arg(long, env = "SCHISM_NODE_BINARY")]
     node_binary: Option<PathBuf>,
     #[command(flatten)]
-    images: ImagesArgs,
+    pub(super) images: ImagesArgs,
     /// How progress is shown.
     #[arg(long, default_value = "auto", env = "SCHISM_PROGRESS")]
     progress: Mode,
@@ -170,7 +170,7 @@ impl Common {
         Self {
             runs: runs.to_owned(),
             node_binary: node_binary.cloned(),
-            images: ImagesArgs { images: None },
+            images: ImagesArgs::of_environment(),
             progress: Mode::Auto,
             live: false,
             format: Format::Human,
@@ -234,6 +234,29 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         ..Job::default()
     };
     run_job(job, &args.common, console)
+}
+
+/// Runs a drill.
+pub(crate) fn drill(args: &super::drill::DrillArgs, console: &Console) -> Result<u8, Refused> {
+    let plan = args.trial(console)?;
+    let intent = plan.intent().unwrap_or_default();
+    if args.plan {
+        console.print(&intent);
+        return Ok(0);
+    }
+    if !args.yes {
+        ask(&[intent], console)?;
+    }
+    let name = plan.name.clone();
+    run_job(
+        Job {
+            plans: vec![plan],
+            name: &name,
+            ..Job::default()
+        },
+        &args.common,
+        console,
+    )
 }
 
 /// The flags for these seeds.
@@ -327,7 +350,7 @@ pub(crate) fn matrix(args: &MatrixArgs, console: &Console) -> Result<u8, Refused
 
 /// Measures the levels of isolation of a database.
 pub(crate) fn levels(args: &LevelsArgs, console: &Console) -> Result<u8, Refused> {
-    let plans = args.plans()?;
+    let plans = args.plans(console)?;
     let plans = with_seeds(&plans, &args.seeds.0);
     if let Some(intent) = plans.first().and_then(Plan::intent).filter(|_| !args.yes) {
         let runs = format!("  runs     {}, one after the other", plans.len());

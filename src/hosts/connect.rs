@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use crate::hosts::Node;
 use crate::hosts::containers::{first_word, kubectl};
-use crate::hosts::inventory::{Host, Via};
+use crate::hosts::inventory::{Host, SERVICE_NAME, Via};
 use crate::hosts::remote::exec::Exec;
-use crate::hosts::remote::ssh::Ssh;
+use crate::hosts::remote::openssh::{self, OpenSsh};
+use crate::hosts::remote::ssh::{Limits, Ssh};
 use crate::hosts::remote::{Remote, quote};
 
 /// The container with tools for the network that is added to a pod.
@@ -23,13 +24,18 @@ pub fn nodes(hosts: &[Host]) -> Result<Vec<Node>, String> {
 }
 
 fn node(host: &Host) -> Result<Node, String> {
-    let (remote, network) = remotes(host);
+    let (remote, network) = remotes(host, Limits::default())?;
+    let (name, port) = name_and_port(host);
+    let mut vars = host.vars.clone();
+    if !name.is_empty() && name.parse::<IpAddr>().is_err() {
+        vars.entry(SERVICE_NAME.to_owned()).or_insert(name);
+    }
     Ok(Node {
         name: Arc::from(host.name.as_str()),
         address: resolve(host)?,
         // Containers have no SSH server: probes of the network connect to the system itself.
         ssh_port: match host.via {
-            Via::Ssh => host.port,
+            Via::Ssh => port,
             Via::Docker | Via::Kubectl | Via::Local => host.service_port.unwrap_or(0),
         },
         remote,
@@ -38,21 +44,39 @@ fn node(host: &Host) -> Result<Node, String> {
         docker: host.container.clone().filter(|_| host.via == Via::Docker),
         service_port: host.service_port,
         keeper: host.keeper.clone(),
-        vars: host.vars.clone(),
+        vars,
     })
 }
 
+/// Where a host is, if its address is an alias.
+fn name_and_port(host: &Host) -> (String, u16) {
+    let alias = (host.via == Via::Ssh)
+        .then(|| openssh::resolve(host))
+        .flatten();
+    alias.map_or((host.address.clone(), host.port), |found| {
+        (found.address, found.port)
+    })
+}
+
+type Remotes = (Arc<dyn Remote>, Arc<dyn Remote>);
+
 /// What runs commands on a host, and what runs those that see its network.
-fn remotes(host: &Host) -> (Arc<dyn Remote>, Arc<dyn Remote>) {
+pub(super) fn remotes(host: &Host, limits: Limits) -> Result<Remotes, String> {
     let exec = |words: &[&str]| {
         let words = words.iter().map(|word| (*word).to_owned()).collect();
         Exec::new(&host.name, words)
     };
     let container = host.container.as_deref().unwrap_or_default();
     let image = host.net_image.as_deref().unwrap_or_default();
-    match host.via {
+    Ok(match host.via {
         Via::Ssh => {
-            let ssh = Arc::new(Ssh::new(host.endpoint()));
+            let ssh: Arc<dyn Remote> =
+                match openssh::resolve(host) {
+                    Some(found) => Arc::new(OpenSsh::new(host, &found).map_err(|error| {
+                        format!("cannot prepare ssh for {}: {error}", host.name)
+                    })?),
+                    None => Arc::new(Ssh::with_limits(host.endpoint(), limits)),
+                };
             (Arc::clone(&ssh) as _, ssh)
         }
         Via::Local => {
@@ -62,7 +86,11 @@ fn remotes(host: &Host) -> (Arc<dyn Remote>, Arc<dyn Remote>) {
         Via::Docker => {
             let network = format!("container:{container}");
             let run = ["docker", "run", "--rm", "-i", "--network", &network];
-            let tools = [&run[..], &["--cap-add", "NET_ADMIN", image]].concat();
+            let tools = [
+                &run[..],
+                &["--cap-add", "NET_ADMIN", "--user=0", "--entrypoint=", image],
+            ]
+            .concat();
             (
                 Arc::new(exec(&["docker", "exec", "-i", container])),
                 Arc::new(exec(&tools)),
@@ -83,12 +111,13 @@ fn remotes(host: &Host) -> (Arc<dyn Remote>, Arc<dyn Remote>) {
                 "debug",
                 pod,
                 "--profile=netadmin",
+                "--custom=/dev/stdin",
                 &format!("--image={image}"),
                 "-c",
                 TOOLS,
                 "--",
                 "sleep",
-                "3600",
+                "infinity",
             ];
             let line = |words: Vec<String>| {
                 let words: Vec<String> = words.iter().map(|word| quote(word)).collect();
@@ -96,7 +125,9 @@ fn remotes(host: &Host) -> (Arc<dyn Remote>, Arc<dyn Remote>) {
             };
             let tools = words("exec", TOOLS);
             let is_there = line([&tools[..], &["true".to_owned()]].concat());
-            let debug = line(kubectl(host, &debug));
+            // Such a container is never restarted, and in a pod that is not root's it would lack its rights.
+            let as_root = r#"{"securityContext":{"runAsUser":0,"runAsNonRoot":false}}"#;
+            let debug = format!("echo '{as_root}' | {}", line(kubectl(host, &debug)));
             // The image may have to be fetched first.
             let before = format!(
                 "{is_there} 2>/dev/null || {{ {debug} || exit; tries=0\n\
@@ -108,10 +139,10 @@ fn remotes(host: &Host) -> (Arc<dyn Remote>, Arc<dyn Remote>) {
                 Arc::new(Exec::new(&host.name, tools).after(before)),
             )
         }
-    }
+    })
 }
 
-fn resolve(host: &Host) -> Result<IpAddr, String> {
+pub(crate) fn resolve(host: &Host) -> Result<IpAddr, String> {
     let unknown = |cause| format!("the address of host {} is not known: {cause}", host.name);
     let address = match (host.via, host.address.as_str()) {
         (Via::Local, "") => return Ok(Ipv4Addr::LOCALHOST.into()),
@@ -126,7 +157,7 @@ fn resolve(host: &Host) -> Result<IpAddr, String> {
             let asked = ["get", "pod", pod, "-o", "jsonpath={.status.podIP}"];
             first_word(&kubectl(host, &asked)).map_err(unknown)?
         }
-        (_, address) => address.to_owned(),
+        _ => name_and_port(host).0,
     };
     let found = (address.as_str(), host.port).to_socket_addrs();
     let found = found.ok().and_then(|mut addresses| addresses.next());

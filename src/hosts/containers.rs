@@ -11,17 +11,20 @@ use super::inventory::{Host, Via};
 /// Several hosts, by the name of what runs them: services of a compose file, or a StatefulSet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+#[schemars(extend("patternProperties" = {"^(selector|project|net_image)$": {"type": "string"}}))]
 pub struct Group {
     /// The compose file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compose: Option<PathBuf>,
-    /// Its services, one node each.
+    /// Its services. Each of their containers is a node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<String>,
-    /// The StatefulSet, whose pods are the nodes.
+    /// The StatefulSet, whose pods are the nodes. Or `selector`, with labels such as `app=db`.
+    #[serde(alias = "selector")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub statefulset: Option<String>,
-    /// Its namespace.
+    /// Its namespace. Or `project`, the name of a compose project.
+    #[serde(alias = "project")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
     /// The context of `kubectl`.
@@ -32,6 +35,7 @@ pub struct Group {
     pub container: Option<String>,
     /// An image with `nft` and `bash`, for partitions.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "net_image")]
     pub net_image: Option<String>,
 }
 
@@ -46,59 +50,80 @@ impl Group {
             (Some(file), None) if !self.services.is_empty() => {
                 let file = directory.join(file);
                 let service = |service: &String| self.service(&file, service);
-                self.services.iter().map(service).collect()
+                Ok(self
+                    .services
+                    .iter()
+                    .map(service)
+                    .collect::<Result<Vec<_>, _>>()?
+                    .concat())
             }
             (None, Some(set)) => self.pods(set),
-            _ => Err("hosts needs compose and services, or statefulset".into()),
+            _ => Err("hosts needs compose and services, statefulset or selector".into()),
         }
     }
 
-    fn service(&self, file: &Path, service: &str) -> Result<Host, String> {
+    /// By name, which outlasts `compose down`.
+    fn service(&self, file: &Path, service: &str) -> Result<Vec<Host>, String> {
         let file = file.to_string_lossy();
-        let asked = ["docker", "compose", "-f", &file, "ps", "-q", service];
-        let container = first_word(&asked.map(str::to_owned));
-        Ok(Host {
-            via: Via::Docker,
-            container: Some(
-                container
-                    .map_err(|cause| format!("the service {service} does not run: {cause}"))?,
-            ),
-            ..self.host(service)
-        })
+        let project = self.namespace.iter().flat_map(|project| ["-p", project]);
+        let asked = ["docker", "compose", "-f", &file]
+            .into_iter()
+            .chain(project)
+            .chain(["ps", "-q", service]);
+        let ids = printed_words(&Vec::from_iter(asked.map(str::to_owned)));
+        let ids = ids.map_err(|cause| format!("the service {service} does not run: {cause}"))?;
+        let name = |id: &String| {
+            first_word(&["docker", "inspect", "-f", "{{.Name}}", id].map(str::to_owned))
+        };
+        let mut names = ids.iter().map(name).collect::<Result<Vec<_>, _>>()?;
+        names.sort();
+        let hosts = names
+            .iter()
+            .map(|name| name.trim_start_matches('/'))
+            .map(|name| Host {
+                via: Via::Docker,
+                container: Some(name.to_owned()),
+                namespace: None,
+                ..self.host(if ids.len() == 1 { service } else { name })
+            });
+        Ok(hosts.collect())
     }
 
     fn pods(&self, set: &str) -> Result<Vec<Host>, String> {
-        let asked = ["get", "statefulset", set, "-o", "jsonpath={.spec.replicas}"];
-        let count = first_word(&kubectl(&self.host(set), &asked));
-        let count =
-            count.and_then(|count| count.parse::<usize>().map_err(|error| error.to_string()));
-        let count =
-            count.map_err(|cause| format!("the StatefulSet {set} is not known: {cause}"))?;
-        let pod = |number| {
-            let name = format!("{set}-{number}");
-            Host {
-                via: Via::Kubectl,
-                pod: Some(name.clone()),
-                container: self.container.clone(),
-                ..self.host(&name)
-            }
+        let ask = |words: &[&str]| printed_words(&kubectl(&self.host(set), words));
+        let names = if set.contains(['=', ' ', '/']) {
+            let names = ask(&[
+                "get",
+                "pods",
+                "-l",
+                set,
+                "-o",
+                "jsonpath={.items[*].metadata.name}",
+            ]);
+            names.map_err(|cause| format!("no pod has the labels {set}: {cause}"))?
+        } else {
+            let count = ask(&["get", "statefulset", set, "-o", "jsonpath={.spec.replicas}"]);
+            let count = count
+                .and_then(|count| count[0].parse::<usize>().map_err(|error| error.to_string()));
+            let count =
+                count.map_err(|cause| format!("the StatefulSet {set} is not known: {cause}"))?;
+            (0..count).map(|number| format!("{set}-{number}")).collect()
         };
-        Ok((0..count).map(pod).collect())
+        let pod = |name: &String| Host {
+            via: Via::Kubectl,
+            pod: Some(name.clone()),
+            container: self.container.clone(),
+            ..self.host(name)
+        };
+        Ok(names.iter().map(pod).collect())
     }
 
     fn host(&self, name: &str) -> Host {
         Host {
-            key: None,
-            host_key: None,
             namespace: self.namespace.clone(),
             context: self.context.clone(),
             net_image: self.net_image.clone(),
-            ..Host::pinned(
-                name.to_owned(),
-                String::new(),
-                PathBuf::new(),
-                String::new(),
-            )
+            ..Host::local(name)
         }
     }
 }
@@ -119,6 +144,11 @@ pub(super) fn kubectl(host: &Host, words: &[&str]) -> Vec<String> {
 
 /// The first word that a program on this machine prints.
 pub(super) fn first_word(words: &[String]) -> Result<String, String> {
+    Ok(printed_words(words)?.remove(0))
+}
+
+/// All of them; at least one.
+fn printed_words(words: &[String]) -> Result<Vec<String>, String> {
     let output = Command::new(&words[0]).args(&words[1..]).output();
     let output = output.map_err(|error| format!("{}: {error}", words[0]))?;
     let said = String::from_utf8_lossy(&output.stdout);
@@ -127,7 +157,7 @@ pub(super) fn first_word(words: &[String]) -> Result<String, String> {
         .next()
         .filter(|_| output.status.success())
     {
-        Some(word) => Ok(word.to_owned()),
+        Some(_) => Ok(said.split_whitespace().map(str::to_owned).collect()),
         None => Err(format!(
             "{} said {:?}",
             words.join(" "),

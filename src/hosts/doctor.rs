@@ -15,7 +15,7 @@ use crate::hosts::facts::clock_offset_ms;
 use crate::hosts::footprint::{self, LOGIN, Login};
 use crate::hosts::inventory::{self, Host, InventoryError};
 use crate::hosts::lab::{self, find_tool};
-use crate::hosts::remote::ssh::{Limits, Ssh};
+use crate::hosts::remote::ssh::Limits;
 use crate::hosts::remote::{self, Remote, RemoteError};
 
 /// Say what is missing here, what that costs, and how to fix it.
@@ -543,9 +543,9 @@ struct Facts {
 const HOST_TOOLS: [(&str, &str, &str, Status); 6] = [
     (
         "nft",
-        "all runs: partitions, and closing the system's ports to others",
+        "network faults; partitions fall back to iptables",
         "nftables",
-        Status::Fail,
+        Status::Warn,
     ),
     ("sha256sum", "uploads", "coreutils", Status::Fail),
     ("setsid", "starting nodes", "util-linux", Status::Fail),
@@ -564,7 +564,7 @@ const HOST_TOOLS: [(&str, &str, &str, Status); 6] = [
     ("tc", "the fault throttle", "iproute2", Status::Warn),
 ];
 
-async fn look_at(remote: &impl Remote) -> Result<Facts, RemoteError> {
+async fn look_at(remote: &dyn Remote) -> Result<Facts, RemoteError> {
     let tools = HOST_TOOLS.map(|(tool, ..)| tool).join(" ");
     let rules = RULES.map(|(fault, rules)| {
         let rules = remote::quote(rules);
@@ -610,12 +610,9 @@ fn look_at_all(hosts: &[Host]) -> Vec<Result<Facts, String>> {
         attempts: 2,
         ..Limits::default()
     };
-    let remotes: Vec<Ssh> = hosts
-        .iter()
-        .map(|host| Ssh::with_limits(host.endpoint(), limits.clone()))
-        .collect();
-    runtime.block_on(remote::ask_all(&remotes, async |remote| {
-        look_at(remote).await.map_err(|error| error.to_string())
+    runtime.block_on(remote::ask_all(hosts, async |host| {
+        let (remote, _) = super::connect::remotes(host, limits.clone())?;
+        look_at(&*remote).await.map_err(|error| error.to_string())
     }))
 }
 

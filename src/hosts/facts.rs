@@ -36,7 +36,7 @@ pub(crate) async fn of_all(nodes: &[Node]) -> BTreeMap<String, HostFacts> {
 }
 
 async fn of_host(remote: &dyn Remote) -> Result<HostFacts, RemoteError> {
-    let script = ". /etc/os-release; echo \"$PRETTY_NAME, $(uname -sr)\"";
+    let script = "[ ! -r /etc/os-release ] || . /etc/os-release; echo \"${PRETTY_NAME:+$PRETTY_NAME, }$(uname -sr)\"";
     let system = remote.run(&Command::shell(script)).await?.stdout;
     let (offset, _) = clock_offset_ms(remote).await?;
     Ok(HostFacts {

@@ -67,6 +67,18 @@ children() {
 }
 "#;
 
+/// Shell text for hosts without nftables: `remove_chains PATTERN` removes chains of schism.
+pub(crate) const REMOVE_CHAINS: &str = r#"
+remove_chains() {
+    for tool in iptables ip6tables; do for table in raw mangle; do
+        for chain in $($tool -w -t $table -S 2>/dev/null | sed -n "s/^-N \($1\)\$/\1/p"); do
+            for hook in PREROUTING INPUT; do $tool -w -t $table -D $hook -j $chain 2>/dev/null; done
+            $tool -w -t $table -F $chain && $tool -w -t $table -X $chain || return 1
+        done
+    done; done
+}
+"#;
+
 /// Shell text: `remove_all` ends all processes of schism, and removes its rules and its files but
 /// for the node programs. Processes are known by their program, their directory or their [`MARK`].
 /// The shell of a person who looks around there has a terminal and is spared.
@@ -96,8 +108,13 @@ end_all() {
     done
   done
 }
-no_rules() {
-    nft list tables | sed -n 's/^table \([a-z]* schism\(_[a-z0-9_]*\)\?\)$/delete table \1/p'
+remove_rules() {
+    if command -v nft >/dev/null; then
+        nft list tables | sed -n 's/^table \([a-z]* schism\(_[a-z0-9_]*\)\?\)$/delete table \1/p' | nft -f -
+    else
+        command -v iptables >/dev/null || { echo 'it has neither nft nor iptables' >&2; return 1; }
+        remove_chains 'schism\(_[a-z0-9_]*\)\?'
+    fi
 }
 continue_all() {
   for file in $home/*/paused; do
@@ -114,7 +131,7 @@ remove_all() {
     [ ! -d $agent ] || rm -r $agent || failed=1
     continue_all
     end_all || failed=1
-  no_rules | nft -f - || failed=1
+  remove_rules || failed=1
   [ ! -d $home ] ||
     find $home -mindepth 1 -maxdepth 1 ! -name bin ! -name run -exec rm -rf {} + || failed=1
   return $failed
@@ -154,6 +171,19 @@ for port in $ports; do
   done
 done
 echo "$allowed" >$home/allowed || exit 1
+if ! command -v nft >/dev/null; then
+    for tool in iptables $([ ! -e /proc/net/if_inet6 ] || echo ip6tables); do
+        {
+            printf '*mangle\n:schism_ports - [0:0]\n-I INPUT -j schism_ports\n-A schism_ports -i lo -j RETURN\n'
+            for address in $allowed; do
+                case $tool$address in iptables*.* | ip6tables*:*) echo "-A schism_ports -s $address -j RETURN";; esac
+            done
+            for port in $ports; do echo "-A schism_ports -p tcp --dport $port -j DROP"; done
+            echo COMMIT
+        } | $tool-restore -w --noflush || exit 1
+    done
+    exit 0
+fi
 {
   echo "table inet schism_ports {"
   echo "chain input {"
@@ -256,7 +286,7 @@ impl Run {
 
     async fn take(&self, nodes: &[Node]) -> Result<Vec<Login>, DbError> {
         let script = format!(
-            "nonce={}\nname={}\n{IS_GONE}{CHILDREN}{REMOVE_ALL}{OCCUPY}{LOGIN}",
+            "nonce={}\nname={}\n{IS_GONE}{CHILDREN}{REMOVE_CHAINS}{REMOVE_ALL}{OCCUPY}{LOGIN}",
             self.nonce,
             quote(&self.name),
         );
@@ -284,7 +314,7 @@ impl Run {
     /// [`DbError`] when a host refuses; the others were left.
     pub async fn leave(&self, nodes: &[Node]) -> Result<(), DbError> {
         let script = format!(
-            "{IS_GONE}{CHILDREN}{REMOVE_ALL}\
+            "{IS_GONE}{CHILDREN}{REMOVE_CHAINS}{REMOVE_ALL}\
              read -r held rest 2>/dev/null <$home/run && [ \"$held\" = {} ] || exit 0\n\
              remove_all; failed=$?; rm -f $home/run; exit $failed\n",
             self.nonce
@@ -347,12 +377,14 @@ fn who_listens(port: &str) -> String {
 /// [`DbError`] with what could not be removed; all else was.
 pub async fn remove(node: &Node) -> Result<(), DbError> {
     if !node.is_taken {
-        let command = Command::shell(format!("{REMOVE_ALL}no_rules | nft -f -")).timeout(TIMEOUT);
+        let command =
+            Command::shell(format!("{REMOVE_CHAINS}{REMOVE_ALL}remove_rules")).timeout(TIMEOUT);
         node.network.run(&command).await?;
         return Ok(());
     }
-    let script =
-        format!("{IS_GONE}{CHILDREN}{REMOVE_ALL}remove_all\nrm -f $home/run\nexit $failed\n");
+    let script = format!(
+        "{IS_GONE}{CHILDREN}{REMOVE_CHAINS}{REMOVE_ALL}remove_all\nrm -f $home/run\nexit $failed\n"
+    );
     as_root(node, script).await.map(drop)
 }
 

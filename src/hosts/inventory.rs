@@ -24,6 +24,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::hosts::remote::ssh::{Auth, Endpoint, Trust};
 use crate::settings;
 
+/// The variable of a host with the name by which clients reach it, if that is not its address.
+pub(crate) const SERVICE_NAME: &str = "service_name";
+
 /// The file's shape.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -35,6 +38,7 @@ struct Inventory {
 /// One host and how to log in to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("patternProperties" = {"^(known-hosts|host-key|service-port|net-image)$": {}}))]
 pub struct Host {
     /// What reports call it; a jump host needs none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -43,7 +47,7 @@ pub struct Host {
     #[serde(default, skip_serializing_if = "is_ssh")]
     #[schemars(extend("default" = "ssh"))]
     pub via: Via,
-    /// An IP address or a host name. Docker and Kubernetes are asked for it if it is left out.
+    /// An IP address, a host name or an alias of `~/.ssh/config`. Docker and Kubernetes are asked for it if it is left out.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub address: String,
     /// Where its sshd listens.
@@ -52,7 +56,8 @@ pub struct Host {
     /// Whom to log in as.
     #[serde(default = "default_user")]
     pub user: String,
-    /// The private key's file; relative to the inventory's, and `~/` is the home directory.
+    /// The private key's file; relative to the inventory's, and `~/` is the home directory. Without it
+    /// and `agent`, your own `ssh` logs in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<PathBuf>,
     /// Whether a running ssh-agent has the key instead.
@@ -67,12 +72,15 @@ pub struct Host {
     pub jump: Option<Jump>,
     /// How its host key is checked.
     #[serde(default)]
+    #[serde(alias = "known-hosts")]
     pub known_hosts: KnownHosts,
     /// Its host key if pinned: `ssh-ed25519 AAAA…`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "host-key")]
     pub host_key: Option<String>,
     /// Where a system of your own takes clients on this host, if that differs from the others.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "service-port")]
     pub service_port: Option<u16>,
     /// Variables for the steps of a system of your own.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -94,6 +102,7 @@ pub struct Host {
     pub context: Option<String>,
     /// An image with `nft` and `bash`, for partitions of containers and pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(alias = "net-image")]
     pub net_image: Option<String>,
 }
 
@@ -205,6 +214,13 @@ fn read_jump<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Jump>,
 ///
 /// When the file is not readable, not an inventory, or names a host that cannot be used.
 pub fn load(path: &Path) -> Result<Vec<Host>, InventoryError> {
+    if let Some(hosts) = super::ansible::hosts(path) {
+        let hosts = hosts.map_err(|cause| InventoryError::Parse {
+            path: path.to_owned(),
+            cause,
+        })?;
+        return check(&hosts).map(|()| hosts);
+    }
     let text = fs::read_to_string(path).map_err(|cause| InventoryError::Read {
         path: path.to_owned(),
         cause,
@@ -291,6 +307,22 @@ impl Host {
         }
     }
 
+    /// An endpoint without a login. Its commands run on this machine.
+    pub(crate) fn local(name: &str) -> Self {
+        Self {
+            via: Via::Local,
+            key: None,
+            host_key: None,
+            known_hosts: KnownHosts::Check,
+            ..Self::pinned(
+                name.to_owned(),
+                String::new(),
+                PathBuf::new(),
+                String::new(),
+            )
+        }
+    }
+
     fn label(&self) -> &str {
         if self.name.is_empty() {
             &self.address
@@ -332,8 +364,9 @@ impl Host {
         }
         self.login_fault().or_else(|| match &self.jump {
             None => None,
-            Some(Jump::Short(text)) => parse_jump(text)
-                .is_none()
+            Some(Jump::Short(text)) => text
+                .split(',')
+                .any(|hop| parse_jump(hop).is_none() || hop.starts_with('-'))
                 .then(|| format!("its jump host is `{text}`; write \"user@host:port\" or a table")),
             Some(Jump::Full(jump)) => jump
                 .login_fault()
@@ -347,7 +380,9 @@ impl Host {
             _ if self.port == 0 => "its port is 0; leave it out for 22",
             _ if self.user.is_empty() => "its user is empty; leave it out for root",
             (Some(_), true) => "it has both a key and agent = true; keep one",
-            (None, false) => "it has no key; write key = \"FILE\" or agent = true",
+            _ if self.address.starts_with('-') || self.user.starts_with('-') => {
+                "its address or user begins with `-`"
+            }
             _ => return self.host_key_fault().map(str::to_owned),
         };
         Some(fault.to_owned())
@@ -421,7 +456,7 @@ impl Host {
 }
 
 /// Takes `user@host:port` apart; user and port may be missing.
-fn parse_jump(text: &str) -> Option<(String, String, u16)> {
+pub(super) fn parse_jump(text: &str) -> Option<(String, String, u16)> {
     let (user, rest) = match text.split_once('@') {
         Some((user, rest)) => (user.to_owned(), rest),
         None => (default_user(), text),
@@ -473,7 +508,6 @@ mod tests {
         let host = |rest: &str| fault(&format!("[[host]]\nname='n1'\naddress='a'\n{rest}"));
         for (said, expected) in [
             (fault(""), "write at least one [[host]]"),
-            (host(""), "write key = \"FILE\" or agent = true"),
             (host("key='k'\nagent=true"), "keep one"),
             (host("key='k'\nport=0"), "leave it out for 22"),
             (host("key='k'\nknown_hosts='pinned'"), "write host_key"),
@@ -488,8 +522,8 @@ mod tests {
             ),
             (host("key='k'\njump='a@b:x'"), "user@host:port"),
             (
-                host("key='k'\n[host.jump]\naddress='b'"),
-                "in its jump host: it has no key",
+                host("key='k'\n[host.jump]\naddress='b'\nport=0"),
+                "in its jump host: ",
             ),
             (
                 host("key='k'\n[host.jump]\nadress='b'"),

@@ -1,6 +1,8 @@
 //! The hosts of a run, and the interface of a system that runs on them.
 
 pub(crate) mod agent;
+mod ansible;
+pub(crate) mod attached;
 pub mod connect;
 pub mod containers;
 pub mod daemon;
@@ -11,6 +13,7 @@ pub mod heal;
 pub mod image;
 pub mod inventory;
 pub mod lab;
+pub(crate) mod local;
 #[cfg(target_os = "linux")]
 mod procfs;
 pub mod remote;
@@ -192,6 +195,11 @@ pub trait Db: Send + Sync {
 
     /// Nodes that leave and join, where the system can do that.
     fn members(&self) -> Option<&dyn Members> {
+        None
+    }
+
+    #[doc(hidden)]
+    fn attached(&self) -> Option<&dyn attached::Attached> {
         None
     }
 

@@ -137,7 +137,7 @@ impl Fault {
     pub(super) fn validate(&self) -> Result<(), String> {
         self.effect.validate()?;
         if self.effect.is_instant() && !self.lasts.is_zero() {
-            return Err("an action is not undone; remove for, or use the fault command".into());
+            return Err("this fault is not undone; remove for, or use the fault command".into());
         }
         if !self.is_before_end(self.at) {
             return Err("until must be later than at".into());

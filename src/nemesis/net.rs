@@ -1,6 +1,8 @@
 //! Network partitions and their proof. Each host gets an nftables table of schism, so that healing
 //! removes only rules of schism.
 
+mod iptables;
+
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -57,10 +59,7 @@ fn table(
         return removed(name);
     }
     let seconds = limit.as_secs() + 1;
-    // Other faults are proven by packets to the discard port.
-    let ports = cluster.nodes.iter().map(|node| node.ssh_port).chain([9]);
-    let ports: BTreeSet<String> = ports.map(|port| port.to_string()).collect();
-    let ports = Vec::from_iter(ports).join(", ");
+    let ports = probe_ports(cluster);
     let mut sets =
         format!("  set probes {{\n    type inet_service; elements = {{ {ports} }}\n  }}\n");
     let (mut counts, mut drops) = (String::new(), String::new());
@@ -101,6 +100,13 @@ fn table(
         removed(name),
         chains.concat()
     )
+}
+
+/// Other faults are proven by packets to the discard port.
+fn probe_ports(cluster: &Cluster) -> String {
+    let ports = cluster.nodes.iter().map(|node| node.ssh_port).chain([9]);
+    let ports: BTreeSet<String> = ports.map(|port| port.to_string()).collect();
+    Vec::from_iter(ports).join(",")
 }
 
 /// Removes a table, also where there is none: it is made first.
@@ -209,13 +215,15 @@ pub async fn lose_no_more(cluster: &Cluster, node: usize) -> Result<String, Neme
 
 /// Lists a table and removes it, if it is there.
 fn removal(table: &str) -> Command {
-    Command::shell(format!("nft list table {table} 2>/dev/null; exec nft -f -"))
-        .stdin(removed(table))
+    let nft = format!("nft list table {table} 2>/dev/null; exec nft -f -");
+    Command::shell(iptables::unless(&nft, &iptables::remove(table))).stdin(removed(table))
 }
 
 fn listing(table: &str) -> Command {
-    let words = ["nft", "list", "table"].into_iter();
-    Command::args(words.chain(table.split(' ')))
+    Command::shell(iptables::unless(
+        &format!("exec nft list table {table}"),
+        &iptables::list(table),
+    ))
 }
 
 type IsFamily = fn(&IpAddr) -> bool;
@@ -290,19 +298,17 @@ impl<'a> Cut<'a> {
         let cluster = self.cluster;
         let addresses = addresses::of(cluster, "partition").await?;
         let started = on_all(&self.nodes, async |node| {
-            let rules = table(
-                cluster,
-                &addresses,
+            let groups = rules(cluster, self.grudge, *node);
+            let fallback = iptables::install(
                 &self.table,
-                &rules(cluster, self.grudge, *node),
+                &groups,
+                &addresses,
+                &probe_ports(cluster),
                 limit,
             );
-            run(
-                &cluster.nodes[*node],
-                &Command::args(["nft", "-f", "-"]).stdin(rules),
-                "partition",
-            )
-            .await
+            let command = Command::shell(iptables::unless("exec nft -f -", &fallback));
+            let command = command.stdin(table(cluster, &addresses, &self.table, &groups, limit));
+            run(&cluster.nodes[*node], &command, "partition").await
         });
         started.await.map(drop)
     }

@@ -62,15 +62,17 @@ impl<'a> Site<'a> {
         match self
             .node()
             .remote
-            .run(&Command::shell(script).as_root())
+            .run(&Command::private_shell(script).as_root())
             .await
         {
             Ok(output) => Ok(output.stdout.trim().to_owned()),
             Err(RemoteError::Failed {
                 node, stderr_tail, ..
-            }) if !stderr_tail.is_empty() => {
-                Err(format!("on {node}: {}", stderr_tail.replace('\n', "; ")).into())
-            }
+            }) if !stderr_tail.is_empty() => Err(format!(
+                "on {node}: {}",
+                crate::secrets::scrub(&stderr_tail).replace('\n', "; ")
+            )
+            .into()),
             Err(error) => Err(DbError::from(error).into()),
         }
     }

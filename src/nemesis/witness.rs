@@ -63,6 +63,8 @@ pub(crate) struct Seen {
     /// The nodes that were only seen to respond.
     pub without_process: Vec<String>,
     pub crashes: Vec<Crash>,
+    /// See [`Attached::durability`](crate::hosts::attached::Attached::durability).
+    pub durability: Option<serde_json::Value>,
     /// The id of each partition, and how many of the system's own packets it dropped.
     pub dropped_by_fault: Vec<(usize, u64)>,
 }
@@ -197,7 +199,15 @@ impl Witness {
             }
         })
         .await;
-        held(&self.seen).clone()
+        let durability = self
+            .cluster
+            .db
+            .attached()
+            .and_then(|system| system.durability());
+        Seen {
+            durability,
+            ..held(&self.seen).clone()
+        }
     }
 
     /// Runs a step of the operator that may restart any node.
@@ -372,7 +382,7 @@ impl Witness {
         held(&self.seen).crashes.push(Crash {
             node: self.name(node).to_owned(),
             how,
-            log: log.lines().map(str::to_owned).collect(),
+            log: log.lines().map(crate::secrets::scrub).collect(),
         });
     }
 

@@ -241,6 +241,7 @@ pub(super) fn system(verdict: &RunVerdict) -> String {
 fn circumstance(verdict: &RunVerdict) -> String {
     let injected = verdict.faults.iter().filter_map(|fault| {
         let what = match fault.fault.as_str() {
+            "failover" => return Some(" in a failover".to_owned()),
             "kill" => "was killed",
             "pause" => "was paused",
             "partition" => "was cut off",

@@ -9,6 +9,7 @@ pub(crate) mod csv;
 pub(crate) mod describe;
 pub(crate) mod document;
 pub(crate) mod dot;
+mod drill;
 pub(crate) mod escape;
 pub(crate) mod fingerprint;
 pub mod html;

@@ -441,6 +441,13 @@ impl RunVerdict {
             let figures = figures.expect("figures have a form in JSON");
             verdict.figures.insert(report.checker.clone(), figures);
         }
+        let drill = plan
+            .is_drill()
+            .then(|| super::drill::figures(calls))
+            .flatten();
+        verdict
+            .figures
+            .extend(drill.map(|figures| (super::drill::DRILL.to_owned(), figures)));
         let some_ok = verdict.coverage.values().any(|outcomes| outcomes.ok > 0);
         verdict.status = match verdict.claims.iter().map(|claim| claim.verdict).max() {
             Some(Verdict::Held) if some_ok => Status::Held,

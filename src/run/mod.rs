@@ -28,7 +28,7 @@ use checkers::history::Value;
 
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
-use crate::hosts::remote::{Command, on_all};
+use crate::hosts::remote::{Command, on_all, quote};
 use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent};
 use crate::nemesis::backend::Roles;
 use crate::nemesis::on_hosts::OnHosts;
@@ -47,7 +47,7 @@ use crate::run::real_time::RealTime;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
 use crate::systems::System;
 use crate::systems::client::{AnyConnect, Connect};
-use crate::systems::own::LEFT;
+use crate::systems::own::{LEFT, UNFINISHED};
 use crate::trial::Plan;
 
 /// What a run needs besides its plan.
@@ -74,7 +74,16 @@ pub(crate) async fn run(
     let mut display = Display::new(context.progress, &plan.name);
     let began = store::utc_time(SystemTime::now());
     let (mut version, mut hosts) = (None, BTreeMap::new());
-    let mut recorded = match plan.system(&nodes, &context.node_binary) {
+    let system = plan
+        .system(&nodes, &context.node_binary)
+        .and_then(|system| {
+            system
+                .db
+                .attached()
+                .map_or(Ok(()), |attached| attached.record_in(directory))?;
+            Ok(system)
+        });
+    let mut recorded = match system {
         Err(error) => Recorded {
             trouble: Some(RunError::from(error).to_string()),
             ..Recorded::default()
@@ -95,7 +104,8 @@ pub(crate) async fn run(
                 has_partitions: plan.has_fault(FaultKind::Partition),
                 has_disks: plan.needs_disks(),
                 moves_clocks: plan.has_fault(FaultKind::Clock),
-                shares_clock: plan.uses_lab(),
+                shares_clock: plan.uses_lab() || plan.has_only_endpoints(),
+                has_hosts: !plan.has_only_endpoints(),
                 offsets: None,
                 needs_agent: plan.needs_agent(),
                 has_concurrent_faults: plan.has_concurrent_faults(),
@@ -132,14 +142,14 @@ pub(crate) async fn run(
         }
     }
     drop(loaded);
-    let (place, program) = (directory.display(), &context.program);
+    let (place, program) = (quote(&directory.to_string_lossy()), &context.program);
     verdict.reproduce = vec![
         format!("{program} check {place}"),
         format!("{program} run {place}/{PLAN}"),
     ];
-    if directory.join(LEFT).exists() {
+    if directory.join(LEFT).exists() || directory.join(UNFINISHED).exists() {
         verdict.notes.push(format!(
-            "the keys in {LEFT} are still on the system; `schism clean` tries again to delete them"
+            "its data, such as the keys in {LEFT}, is still on the system; `schism clean` removes it"
         ));
     }
     verdict.environment.version = version;
@@ -164,6 +174,8 @@ struct HostTestbed {
     is_in_place: bool,
     /// What the hosts run, by name.
     facts: BTreeMap<String, HostFacts>,
+    /// Whether the nodes are more than endpoints.
+    has_hosts: bool,
     has_partitions: bool,
     /// Whether hosts have disks, which can lose what was not synced.
     has_disks: bool,
@@ -199,7 +211,9 @@ impl Testbed for HostTestbed {
             }
             net::prove_open(&self.cluster).await?;
         }
-        self.facts = facts::of_all(nodes).await;
+        if self.has_hosts {
+            self.facts = facts::of_all(nodes).await;
+        }
         if self.needs_agent {
             on_all(nodes, agent::install).await?;
         }
@@ -294,7 +308,7 @@ impl HostTestbed {
 
     /// A missing log is only a warning.
     async fn collect(&self, directory: &Path) {
-        if !self.is_in_place {
+        if !self.is_in_place || !self.has_hosts {
             return;
         }
         let fetched = on_all(&self.cluster.nodes, async |node| {

@@ -204,7 +204,7 @@ impl<T: Observable> Phases<'_, T> {
         let awaited = self
             .faults
             .as_ref()
-            .filter(|_| T::Backend::IS_REAL_TIME && !is_attached);
+            .filter(|faults| faults.limit() > load.time);
         let operations = Load::new(self.plan, &mut *workload, origin, awaited);
         let loaded = self
             .interpret(
@@ -237,7 +237,15 @@ impl<T: Observable> Phases<'_, T> {
         } else {
             Duration::ZERO
         };
-        let equal = self.testbed.await_equal(patience).await?;
+        // After a failover the old primary may stay down.
+        let equal = match self.plan.has_failover() {
+            true => Equal {
+                reached: true,
+                is_compared: false,
+                states: Vec::new(),
+            },
+            false => self.testbed.await_equal(patience).await?,
+        };
 
         self.begin("final");
         // Nodes that did not become equal have had their time.

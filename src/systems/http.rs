@@ -3,21 +3,37 @@
 use std::time::Duration;
 
 use super::client::NoAnswer;
+use super::tls::{self, Tls, TlsMode};
 
 /// Settings for every HTTP client of ours.
 pub(super) fn http() -> reqwest::ClientBuilder {
-    reqwest::Client::builder()
+    https(&Tls::off())
+}
+
+/// The same, with TLS whose files have been checked.
+pub(super) fn https(tls: &Tls) -> reqwest::ClientBuilder {
+    let connect_ms = if tls.mode == TlsMode::Disable {
+        300
+    } else {
+        1000
+    };
+    let builder = reqwest::Client::builder();
+    tls.connector()
+        .into_iter()
+        .fold(builder, reqwest::ClientBuilder::tls_backend_preconfigured)
         .no_proxy()
         .retry(reqwest::retry::never())
         .redirect(reqwest::redirect::Policy::none())
         .pool_max_idle_per_host(1)
         .tcp_nodelay(true)
-        .connect_timeout(Duration::from_millis(300))
+        .connect_timeout(Duration::from_millis(connect_ms))
 }
 
 /// Why a request has no answer.
 pub(super) fn no_answer(error: &reqwest::Error) -> NoAnswer {
-    if error.is_connect() {
+    if error.is_connect() && in_words(error).starts_with("TLS") {
+        NoAnswer::NotSent(format!("could not connect: {}", in_words(error)))
+    } else if error.is_connect() {
         NoAnswer::not_connected()
     } else if error.is_timeout() {
         NoAnswer::TimedOut
@@ -31,9 +47,5 @@ pub(super) fn in_words(error: &reqwest::Error) -> String {
     if error.is_timeout() {
         return "no answer in time".into();
     }
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(deeper) = cause.source() {
-        cause = deeper;
-    }
-    cause.to_string()
+    tls::in_words(error)
 }

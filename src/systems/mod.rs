@@ -7,6 +7,7 @@ mod http;
 pub mod own;
 pub mod reference;
 pub mod routing;
+mod tls;
 
 /// Moved to `hosts::daemon`.
 #[deprecated(note = "moved to `hosts::daemon`")]

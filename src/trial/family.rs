@@ -195,6 +195,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn nothing_in_a_shipped_trial_is_taken_for_a_secret() {
+        for trial in built_in("findings/") {
+            assert!(
+                !trial.plan.to_toml().contains("<SCHISM_SECRET"),
+                "{}",
+                trial.plan.to_toml()
+            );
+        }
+    }
+
+    #[test]
     fn all_built_in_trials_are_valid_and_can_be_written_as_trial_files() {
         let trials = built_in("");
         assert!(trials.len() > 200, "{}", trials.len());

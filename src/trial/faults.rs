@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Plan, SystemName};
+use crate::nemesis::effects::Effect;
 use crate::nemesis::fault::{Fault, Trigger, validate_triggers};
 use crate::nemesis::schedule::FaultPlan;
 use crate::nemesis::target::Target;
@@ -32,6 +33,19 @@ impl Plan {
         let occurrences = timetable::occurrences(&faults, self.load.time, self.seed);
         !timetable::is_sequential(&faults, &occurrences)
             || faults.iter().any(|fault| fault.trigger().is_some())
+    }
+
+    pub(crate) fn has_failover(&self) -> bool {
+        self.is_attached()
+            && self
+                .typed_faults()
+                .iter()
+                .any(|fault| matches!(fault.effect, Effect::Failover(_)))
+    }
+
+    /// Whether it asks what a fault costs a cluster that was named by URL.
+    pub(crate) fn is_drill(&self) -> bool {
+        self.own.is_by_url() && !self.faults.is_empty() && self.load.workload == "set"
     }
 
     pub(crate) fn needs_agent(&self) -> bool {
@@ -92,6 +106,11 @@ impl Plan {
                 "this {} needs at least two nodes; give more under [lab]",
                 fault.kind()
             ));
+        }
+        if matches!(fault.effect, Effect::Failover(_)) && !self.is_attached() {
+            return Err(
+                "a failover is for attached clusters; use kill, partition or action".into(),
+            );
         }
         let has_leader = match self.system {
             SystemName::Own => self.own.steps.leads.is_some(),

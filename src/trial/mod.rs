@@ -1,6 +1,7 @@
 //! All that one run needs, as a value: written as TOML, printed, saved, loaded again.
 
 pub mod claim;
+mod consent;
 pub(crate) mod digest;
 pub(crate) mod evidence;
 pub(crate) mod expect;
@@ -279,7 +280,7 @@ impl Plan {
     }
 
     /// The plan with the hosts of its inventory, if its settings fit together.
-    fn checked(mut self, path: &Path) -> Result<Self, PlanError> {
+    pub(crate) fn checked(mut self, path: &Path) -> Result<Self, PlanError> {
         let failed = |path: &Path, reason| PlanError::Meaning {
             path: path.to_owned(),
             reason,
@@ -289,6 +290,7 @@ impl Plan {
             let hosts = crate::hosts::inventory::load(&file);
             self.hosts = hosts.map_err(|error| failed(&file, error.to_string()))?;
         }
+        self.hide_secrets();
         self.validate().map_err(|reason| failed(path, reason))?;
         let moves_clock = |fault: &FaultPlan| fault.kind == FaultKind::Clock;
         self.own.moves_clocks =

@@ -7,14 +7,11 @@ use serde::Deserialize;
 
 use super::evidence::WAIVERS;
 use super::{Plan, PlanError, read_text, read_toml};
-use crate::hosts::footprint::MARGIN;
-use crate::hosts::inventory::{self, Host, Via};
-use crate::nemesis::effects::Effect;
-use crate::nemesis::fault::Fault;
-use crate::nemesis::schedule::FaultKind;
-use crate::nemesis::target::Target;
+use crate::hosts::inventory::{self, Via};
+use crate::nemesis::written;
 use crate::suggest;
 use crate::systems::{SystemName, own};
+use crate::{secrets, settings};
 
 /// So many operations a second an attached system gets, unless the trial says otherwise.
 const RATE: u32 = 200;
@@ -145,7 +142,10 @@ impl Plan {
         let name = file.to_string_lossy();
         if let Some(text) = shipped(&name) {
             let place = PathBuf::from(format!("fixtures/databases/{name}/system.toml"));
-            let own = read_toml(text, &place)?;
+            let mut own: own::Options = read_toml(text, &place)?;
+            if self.hosts.is_empty() {
+                self.hosts = std::mem::take(&mut own.hosts);
+            }
             return self.adopt(own, trial);
         }
         let file = trial.parent().unwrap_or(Path::new("")).join(file);
@@ -225,209 +225,30 @@ impl Plan {
         self.system == SystemName::Own && !self.own.deploy
     }
 
-    /// What a run does to a system that is attached, for its owner; none for other systems.
-    pub(crate) fn intent(&self) -> Option<String> {
-        if !self.is_attached() {
-            return None;
-        }
-        let (own, load) = (&self.own, &self.load);
-        let names: Vec<&str> = self.hosts.iter().map(|host| host.name.as_str()).collect();
-        let rate = load
-            .rate
-            .map_or("as many operations as it answers".into(), |rate| {
-                format!("{rate} operations a second")
-            });
-        let mut lines = vec![
-            format!("{} is attached: {}", own.name, names.join(", ")),
-            format!(
-                "  load     {rate} for {:?} by {} clients, on keys that begin with schism-",
-                load.time, load.clients
-            ),
-        ];
-        for fault in &self.typed_faults() {
-            let (target, lasts) = (fault.whom(), fault.lasts);
-            let what = match fault.effect {
-                Effect::Partition(_) => format!("{target}: cut off from the others for {lasts:?}"),
-                Effect::Pause(_) => format!("{target}: its process is stopped for {lasts:?}"),
-                Effect::Kill(_) => {
-                    format!("{target}: its process is killed, and started after {lasts:?}")
-                }
-                _ => format!("{target}: {} for {lasts:?}", fault.kind()),
-            };
-            let end = match fault.effect {
-                Effect::Kill(_) => {
-                    "; if schism itself is killed meanwhile, start it yourself".into()
-                }
-                _ => format!("; the host ends that {:?} later by itself", MARGIN),
-            };
-            lines.push(format!("  at {:<6}{what}{end}", format!("{:?}", fault.at)));
-            if let Some(wait) = fault.promote_after {
-                lines.push(format!(
-                    "  at {:<6}another node is made to lead",
-                    format!("{:?}", fault.at + wait)
-                ));
-            }
-        }
-        lines.push(
-            "  after    the keys are read on every node, and deleted if the client can do that"
-                .into(),
-        );
-        let promotes = self
-            .faults
-            .iter()
-            .any(|fault| fault.promote_after.is_some());
-        let steps = &own.steps;
-        for (name, step, runs, place) in [
-            (
-                "prepare",
-                &steps.prepare,
-                true,
-                "on the leader, before the load",
-            ),
-            (
-                "start",
-                &steps.start,
-                self.has_fault(FaultKind::Kill),
-                "on each killed node",
-            ),
-            ("promote", &steps.promote, promotes, "on the new leader"),
-            (
-                "rejoin",
-                &steps.rejoin,
-                promotes,
-                "on all other nodes, after the faults",
-            ),
-            ("finish", &steps.finish, true, "on the leader, at the end"),
-        ] {
-            if let Some(step) = step.as_ref().filter(|_| runs) {
-                lines.push(format!("  step     {name} runs {place}:"));
-                lines.extend(
-                    step.run
-                        .trim()
-                        .lines()
-                        .map(|line| format!("             {line}")),
-                );
-            }
-        }
-        lines.push("  never    installs, wipes or touches other keys, unless your steps do".into());
-        Some(lines.join("\n"))
+    /// Whether schism has no shell on its nodes.
+    pub(crate) fn has_only_endpoints(&self) -> bool {
+        self.own.is_by_url() && self.hosts.iter().all(|host| host.via == Via::Local)
     }
 
-    /// An attached system needs hosts, and its owner's word for each kind of fault.
-    pub(super) fn validate_attached(&self) -> Result<(), String> {
+    pub(super) fn hide_secrets(&mut self) {
         if self.system != SystemName::Own {
-            return Ok(());
+            return;
         }
-        let name = &self.own.name;
-        if self.is_attached() && self.hosts.is_empty() && self.inventory.is_none() {
-            return Err(format!(
-                "{name} is attached, and has no hosts; write at least one [[host]] in its file, or \
-                 deploy = true to try it in a lab on this machine"
-            ));
+        let Ok(mut data) = toml::from_str::<serde_json::Value>(&self.to_toml()) else {
+            return;
+        };
+        let original = data.clone();
+        secrets::hide(&self.own.name, &mut data);
+        if data["own"]["client"]["program"] != original["own"]["client"]["program"] {
+            tracing::warn!(
+                "client.program has a secret, which every user of this machine can see; pass it in a variable"
+            );
         }
-        self.typed_faults()
-            .iter()
-            .try_for_each(|fault| self.permits(fault))
+        if data != original {
+            written::pack(&mut data);
+            let environment = std::mem::take(&mut self.own.client.environment);
+            *self = settings::of_data(data).expect("only free texts have secrets");
+            self.own.client.environment = environment;
+        }
     }
-
-    fn in_docker(&self) -> bool {
-        self.hosts.iter().any(|host| host.via == Via::Docker)
-    }
-
-    fn permits(&self, fault: &Fault) -> Result<(), String> {
-        let (own, kind) = (&self.own, fault.kind());
-        let target = fault.target.as_ref().unwrap_or(&Target::Random);
-        let name = &own.name;
-        own.clone().choose(fault.effect.options())?;
-        if !fault.effect.options().is_empty() && !own.deploy {
-            return Err(format!(
-                "{name} is attached: schism cannot change its options"
-            ));
-        }
-        if target.needs_leader() && own.steps.leads.is_none() {
-            return Err(format!(
-                "the {kind} hits the {}, and {name} has no step leads, which says who leads",
-                target.as_str()
-            ));
-        }
-        if *target == Target::Ahead {
-            return Err(format!(
-                "schism does not know how far the logs of {name} go: choose follower instead of ahead"
-            ));
-        }
-        if fault.promote_after.is_some() && own.steps.promote.is_none() {
-            return Err(format!("promote-after needs the step promote of {name}"));
-        }
-        match fault.effect {
-            Effect::Partition(_)
-            | Effect::Loss(_)
-            | Effect::Reset(_)
-            | Effect::Slow(_)
-            | Effect::Throttle(_)
-            | Effect::Unreachable(_)
-                if self.hosts.iter().any(|host| host.via == Via::Local) =>
-            {
-                return Err("nodes on this machine share its network, which cannot be cut".into());
-            }
-            Effect::Partition(_) | Effect::Loss(_) if self.hosts.iter().any(lacks_tools) => {
-                return Err(format!(
-                    "the {kind} of the containers of {name} needs net_image at each host: an image with \
-                     nft and bash"
-                ));
-            }
-            Effect::Stop(_) | Effect::DiskSlow(_) if self.in_docker() => {
-                return Err(format!(
-                    "the {kind} cannot be done to containers; use kill or pause"
-                ));
-            }
-            _ if fault.effect.nature().needs_process
-                && own.process.is_none()
-                && !self.in_docker() =>
-            {
-                return Err(format!(
-                    "the {kind} needs the process of {name}; write, for example, [process] and \
-                     program = \"/usr/bin/postgres\""
-                ));
-            }
-            Effect::Leave(_)
-                if !own.deploy || own.steps.leave.is_none() || own.steps.join.is_none() =>
-            {
-                return Err(format!(
-                    "the fault leave needs {name} to be deployed, and its steps leave and join"
-                ));
-            }
-            Effect::Repeat(_) => return Err(format!("the fault {kind} cannot be done to {name}")),
-            Effect::Partition(_) | Effect::Loss(_) | Effect::Kill(_) | Effect::Pause(_) => {}
-            _ if own.deploy => {}
-            _ => {
-                return Err(format!(
-                    "the fault {kind} is only for nodes that schism deploys, and {name} is attached"
-                ));
-            }
-        }
-        if !self.is_attached() {
-            return Ok(());
-        }
-        let hits_most = target.hits_most(self.node_count());
-        let needed = [
-            Some(kind),
-            fault.promote_after.map(|_| "promote"),
-            hits_most.then_some("majority"),
-        ];
-        let missing = needed
-            .into_iter()
-            .flatten()
-            .find(|word| !own.allow.iter().any(|other| other == word));
-        missing.map_or(Ok(()), |word| {
-            Err(format!(
-                "{name} is attached, and its file does not allow this {kind}; write allow = [{word:?}] \
-                 there if it may happen"
-            ))
-        })
-    }
-}
-
-/// Whether nothing can change the network of a container or pod.
-fn lacks_tools(host: &Host) -> bool {
-    matches!(host.via, Via::Docker | Via::Kubectl) && host.net_image.is_none()
 }

@@ -429,6 +429,22 @@ impl<'c> Ledger<'c> {
         let key = || self.calls.value(object.key);
         let read = |node: &&u16| finals.binary_search_by_key(*node, |of| of.node).is_err();
         let unread = self.calls.objects().nodes().iter().filter(read);
+        // After a failover only what the primary has counts. The run says which nodes that leaves out.
+        let evidence = self
+            .calls
+            .nemesis()
+            .iter()
+            .rev()
+            .take(3)
+            .find(|op| op.f == *"evidence");
+        let retired = evidence
+            .and_then(|op| op.value.get("settling")?.get("retired")?.as_list())
+            .unwrap_or_default();
+        let unread = unread.filter(|node| {
+            retired
+                .iter()
+                .all(|name| name.as_str() != Some(self.name(**node)))
+        });
         let first = finals.iter().map(|of| self.calls.begins[of.call as usize]);
         let why = if finals.is_empty() {
             format!("{} was read on no node after recovery", key())

@@ -33,6 +33,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     (SYSTEM, "Redis", "`[client.redis]`"),
     (SYSTEM, "Transaction2", "`[client.redis.txn]`"),
     (SYSTEM, "Http", "`[client.http]`"),
+    (SYSTEM, "Tls", "TLS"),
     (SYSTEM, "HttpOperation", "Request"),
     (SYSTEM, "Rule", "Rule"),
     (SYSTEM, "ErrorRule", "`[[client.http.error]]`"),

@@ -108,7 +108,7 @@ impl Portable {
         let is_of_name = |c: char| c.is_alphanumeric() || "-_".contains(c);
         self.private
             .iter()
-            .fold(text.to_owned(), |text, (path, name)| {
+            .fold(crate::secrets::scrub(text), |text, (path, name)| {
                 let mut parts = text.split(path);
                 let mut scrubbed = parts.next().unwrap_or_default().to_owned();
                 for after in parts {

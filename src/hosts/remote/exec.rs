@@ -24,6 +24,8 @@ pub struct Exec {
     /// What must be done once before the first command.
     before: Option<String>,
     is_prepared: OnceCell<()>,
+    /// The user, if the program is `ssh`.
+    login: Option<String>,
 }
 
 impl Exec {
@@ -34,6 +36,7 @@ impl Exec {
             node: node.to_owned(),
             words,
             before: None,
+            login: None,
             is_prepared: OnceCell::new(),
         }
     }
@@ -43,6 +46,13 @@ impl Exec {
     pub fn after(self, before: String) -> Self {
         Self {
             before: Some(before),
+            ..self
+        }
+    }
+
+    pub(super) fn logging_in_as(self, user: &str) -> Self {
+        Self {
+            login: Some(user.to_owned()),
             ..self
         }
     }
@@ -65,8 +75,14 @@ impl Exec {
         command: &Command,
     ) -> Result<(Vec<u8>, String), RemoteError> {
         // In a container the user is root, or the image's own, who is as good.
-        let line = command.to_shell("root");
+        let line = command.to_shell(self.login.as_deref().unwrap_or("root"));
         let text = format!("( {line}\n)\ncode=$?\necho {END}$code >&2\nexit $code");
+        // A login shell reads it first.
+        let text = if self.login.is_some() {
+            quote(&text)
+        } else {
+            text
+        };
         let shell = ["sh".to_owned(), "-c".to_owned(), text];
         let words: Vec<&String> = words.iter().chain(&shell).collect();
         let (node, shortened) = (self.node.clone(), command.shortened());
@@ -146,17 +162,24 @@ impl Remote for Exec {
             let bytes = bytes.map_err(|error| self.not_copied(from, "to", &error))?;
             let (to, part) = (quote(to), quote(&format!("{to}.part")));
             let script = format!(
-                "mkdir -p \"$(dirname {to})\" && cat >{part} && chmod {mode:o} {part} && mv {part} {to}"
+                "umask 022; mkdir -p \"$(dirname {to})\" && cat >{part} && chmod {mode:o} {part} && mv {part} {to}"
             );
-            self.call(&Command::shell(script).stdin(bytes))
-                .await
-                .map(drop)
+            self.call(
+                &Command::shell(script)
+                    .stdin(bytes)
+                    .timeout(Command::TIMEOUT * 20)
+                    .as_root(),
+            )
+            .await
+            .map(drop)
         })
     }
 
     fn download<'a>(&'a self, from: &'a str, to: &'a Path) -> Pending<'a, ()> {
         Box::pin(async move {
-            let (bytes, _) = self.call(&Command::args(["cat", "--", from])).await?;
+            let (bytes, _) = self
+                .call(&Command::args(["cat", "--", from]).as_root())
+                .await?;
             let written = std::fs::write(to, bytes);
             written.map_err(|error| self.not_copied(to, "from", &error))
         })

@@ -70,6 +70,19 @@ fn check_known(
     is_new_fine: bool,
 ) -> Answer {
     let shown = file.display();
+    let has_key = |line: &&str| line.split_whitespace().any(|word| word == base64(key));
+    let text = fs::read_to_string(file).unwrap_or_default();
+    if text
+        .lines()
+        .filter(|line| line.trim_start().starts_with("@revoked"))
+        .any(|line| has_key(&line))
+    {
+        let cause = format!(
+            "its host key {} is revoked in {shown}",
+            fingerprint(session)
+        );
+        return refused(cause, "give the host a new key".into(), false);
+    }
     match look_up(session, key, endpoint, file) {
         Ok(CheckResult::Match) => Answer::Trusted,
         Ok(CheckResult::NotFound) if is_new_fine => match append(key, endpoint, file) {
@@ -128,7 +141,26 @@ fn look_up(
             }
         }
     }
-    Ok(known.check_port(&endpoint.address, endpoint.port, key))
+    let found = known.check_port(&endpoint.address, endpoint.port, key);
+    if matches!(found, CheckResult::Match) {
+        return Ok(found);
+    }
+    // libssh2 knows no patterns.
+    let listed = std::process::Command::new("ssh-keygen")
+        .args(["-F", &known_name(endpoint), "-f"])
+        .arg(file)
+        .output();
+    let listed = String::from_utf8_lossy(&listed.map(|listed| listed.stdout).unwrap_or_default())
+        .into_owned();
+    let keys = listed
+        .lines()
+        .filter(|line| !line.starts_with(['#', '@']))
+        .filter_map(|line| line.split_whitespace().nth(2));
+    Ok(match keys.map(|listed| listed == base64(key)).max() {
+        Some(true) => CheckResult::Match,
+        Some(false) => CheckResult::Mismatch,
+        None => found,
+    })
 }
 
 fn append(key: &[u8], endpoint: &Endpoint, file: &Path) -> std::io::Result<()> {

@@ -7,6 +7,7 @@ mod exchange;
 pub mod exec;
 mod host_key;
 mod jump;
+pub(crate) mod openssh;
 pub mod scripted;
 mod session;
 mod shell;
@@ -47,6 +48,14 @@ impl Command {
     /// A text for `/bin/sh`; quote what comes from outside with [`quote`].
     pub fn shell(text: impl Into<String>) -> Self {
         Self::new(Script::Shell(text.into()))
+    }
+
+    /// The same for a text that may have secrets, which must stay off command lines. It has no input.
+    pub(crate) fn private_shell(text: impl Into<String>) -> Self {
+        match crate::secrets::are_known() {
+            true => Self::shell(r#"eval "$(cat)""#).stdin(text.into()),
+            false => Self::shell(text),
+        }
     }
 
     fn new(what: Script) -> Self {

@@ -4,6 +4,7 @@ pub(crate) mod clock;
 pub(crate) mod command;
 pub(crate) mod damage;
 pub(crate) mod disk;
+mod failover;
 pub(crate) mod network;
 pub(crate) mod process;
 mod script;
@@ -160,6 +161,7 @@ effects! {
     DiskOld(disk::Old),
     DiskReadOnly(disk::ReadOnly),
     DiskSlow(disk::Slow),
+    Failover(failover::Failover),
     Kill(process::Kill),
     Leave(process::Leave),
     Loss(network::Loss),

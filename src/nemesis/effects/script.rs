@@ -74,10 +74,10 @@ impl<'a> Script<'a> {
         ));
         let (id, run, undo) = (&self.id, self.word(run), self.word(undo));
         let script = format!(
-            "umask 022; mkdir -p {COMMANDS} && cd {COMMANDS} && printf %s {undo} >undo.{id} || exit 1\n\
+            "umask 022; mkdir -p {COMMANDS} && cd {COMMANDS} && (umask 077; printf %s {undo} >undo.{id}) || exit 1\n\
              setsid sh -c {later} {id} </dev/null >/dev/null 2>&1 &\n\
              echo $! >timer.{id}\n\
-             sh -c {run} >/dev/null || {{ echo 'the command failed' >&2; exit 1; }}\n"
+             (eval {run}) >/dev/null || {{ echo 'the command failed' >&2; exit 1; }}\n"
         );
         self.site.run(&script).await.map(drop)
     }
@@ -92,7 +92,7 @@ impl<'a> Script<'a> {
         let not = if succeeds { "" } else { "!" };
         let script = format!(
             "umask 022; [ -d {COMMANDS} ] || mkdir -p {COMMANDS}; cd {COMMANDS} || exit 1\n\
-             {not} sh -c {} >/dev/null || {{ echo {} >&2; exit 1; }}",
+             {not} (eval {}) >/dev/null || {{ echo {} >&2; exit 1; }}",
             self.word(command),
             quote(otherwise)
         );
@@ -100,6 +100,10 @@ impl<'a> Script<'a> {
     }
 
     fn word(&self, command: &str) -> String {
-        quote(&format!("{}{command}\n", self.variables))
+        quote(&format!(
+            "{}{}\n",
+            self.variables,
+            crate::secrets::reveal(command)
+        ))
     }
 }

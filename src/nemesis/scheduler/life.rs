@@ -191,6 +191,7 @@ impl<'a, B: Backend> Life<'a, B> {
     fn doing(&self, step: Step) -> &'static str {
         match (&self.fault.effect, step) {
             (Effect::Action(_), Step::Start) => "run an action",
+            (Effect::Failover(_), Step::Start) => "cause the failover",
             _ => self.fault.name_of(step),
         }
     }

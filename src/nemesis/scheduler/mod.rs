@@ -27,11 +27,12 @@ use self::life::Life;
 use super::NemesisError;
 use super::backend::{Backend, Failure};
 use super::board::{Board, Stage};
+use super::effects::Effect;
 use super::fault::Fault;
 use super::timetable::{self, Occurrence};
 
 /// How much longer than planned a load may take for the sake of late faults.
-pub(crate) const OVERRUN: Duration = Duration::from_secs(60);
+const OVERRUN: Duration = Duration::from_secs(60);
 
 /// The faults of a load.
 pub(crate) struct Schedule {
@@ -82,11 +83,16 @@ struct Shared {
 
 impl Shared {
     fn limit(&self) -> Duration {
-        self.load.saturating_add(if self.may_overrun {
-            OVERRUN
-        } else {
-            Duration::ZERO
-        })
+        let failovers = self.faults.iter().filter_map(|fault| match &fault.effect {
+            Effect::Failover(failover) => Some(failover.timeout() + OVERRUN / 4),
+            _ => None,
+        });
+        self.load.saturating_add(
+            failovers
+                .chain(self.may_overrun.then_some(OVERRUN))
+                .max()
+                .unwrap_or_default(),
+        )
     }
 
     /// Ends the run; returns the error in words.
@@ -220,6 +226,11 @@ impl Scheduler {
             state.alarm.unwrap_or(Duration::MAX)
         };
         stepped
+    }
+
+    /// The longest that the load may take.
+    pub(crate) fn limit(&self) -> Duration {
+        self.shared.limit()
     }
 
     /// When the next step is due unless a task [wakes](Self::woken) before, on the run's clock.

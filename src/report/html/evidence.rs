@@ -112,6 +112,21 @@ pub(crate) fn merged(bins: &[Bin], count: usize) -> Vec<Bin> {
     bins.chunks(size).map(sum).collect()
 }
 
+/// RPO, RTO and the server's settings, if the run is a drill.
+pub(crate) fn drill(story: &Story<'_>) -> Markup {
+    let answers = crate::report::drill::answers(&story.recorded.verdict);
+    if answers.is_empty() {
+        return Markup::default();
+    }
+    table(
+        "Drill",
+        "Measure|Result",
+        answers
+            .into_iter()
+            .map(|(what, answer)| vec![text(what), text(answer)]),
+    )
+}
+
 /// The faults and remedies, each with its proof, and those of the plan.
 pub(crate) fn faults(story: &Story<'_>) -> Markup {
     let faults = &story.recorded.verdict.faults;

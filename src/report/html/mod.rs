@@ -99,7 +99,8 @@ impl<'r> Story<'r> {
 type Part = (&'static str, &'static str, fn(&Story<'_>) -> Markup);
 
 #[rustfmt::skip]
-const PARTS: [Part; 16] = [
+const PARTS: [Part; 17] = [
+    ("drill", "What the failover cost", evidence::drill),
     ("claims", "What was claimed, and what the history shows", overview::claims),
     ("tested", "What was tested", overview::tested),
     ("timeline", "Timeline", evidence::timeline),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use checkers::history::Op;
 use workloads::generator::{Context, Generator, Next};
 
-use crate::nemesis::scheduler::{OVERRUN, Scheduler};
+use crate::nemesis::scheduler::Scheduler;
 use crate::trial::Plan;
 
 /// After a late last fault the load goes on for half of the planned time, and at most for this long.
@@ -35,7 +35,7 @@ impl<'a> Load<'a> {
         let last = plan.steps().last().map_or(Duration::ZERO, |(at, ..)| *at);
         Self {
             operations,
-            limit: faults.map_or(time, |_| time.saturating_add(OVERRUN)),
+            limit: faults.map_or(time, Scheduler::limit),
             planned_end: begun.saturating_add(time),
             tail: TAIL.min((time - last) / 2),
             faults_done_at: faults

@@ -42,10 +42,34 @@ impl<T: Observable> Phases<'_, T> {
         let mut last: Option<(Nanos, Replicas, Settling)> = None;
         let (events, settling) = loop {
             let began = self.now();
-            let events = self.read_all(interpreter, reads.clone()).await?;
+            let (mut reads, mut retired) = (reads.clone(), Vec::new());
+            if self.plan.is_attached() {
+                // An old connection may lead to where a proxy or a name no longer does.
+                interpreter.reconnect();
+            }
+            if self.plan.has_failover() {
+                // What counts is what the primary has. The other nodes may be gone.
+                let leaders = self.all_roles().await.leaders;
+                retired = self
+                    .testbed
+                    .names()
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect();
+                retired.retain(|name| !leaders.is_empty() && !leaders.contains(name));
+                reads.retain(|read| {
+                    retired
+                        .iter()
+                        .all(|name| Some(&**name) != read.node.as_deref())
+                });
+            }
+            let events = self.read_all(interpreter, reads).await?;
             let mut replicas = Replicas::default();
             events.iter().for_each(|op| replicas.take(op));
-            let roles = self.roles().await;
+            let roles = Settling {
+                retired,
+                ..self.roles().await
+            };
             let now = self.now();
             let same = last.filter(|(_, before, led)| (before, led) == (&replicas, &roles));
             let since = same.map_or(now, |(since, ..)| since);
@@ -92,10 +116,26 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     async fn roles(&mut self) -> Settling {
-        let mut roles = Settling::default();
-        let statuses = self.testbed.statuses().await;
+        let mut roles = self.all_roles().await;
+        if self.plan.has_failover() {
+            let all = self
+                .testbed
+                .names()
+                .into_iter()
+                .map(|name| name.to_string());
+            roles.silent = all.filter(|_| roles.leaders.is_empty()).collect();
+        }
         // Where every node takes writes, none can be deposed.
-        let Some(statuses) = statuses.filter(|_| !self.plan.own.equals) else {
+        if self.plan.own.equals {
+            Settling::default()
+        } else {
+            roles
+        }
+    }
+
+    async fn all_roles(&mut self) -> Settling {
+        let mut roles = Settling::default();
+        let Some(statuses) = self.testbed.statuses().await else {
             return roles;
         };
         for name in self.testbed.names() {

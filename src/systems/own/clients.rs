@@ -9,14 +9,15 @@ use checkers::history::Value;
 use workloads::generator::Invocation;
 
 use super::file::Options;
+use super::left::Left;
 use super::program::{Programs, Seat};
 use super::request::{Names, Request};
-use super::resp::Connection;
-use super::sql;
 use super::template::Target;
+use super::{redis, sql};
 use crate::hosts::Chosen;
+use crate::secrets::scrub;
 use crate::systems::client::{Client, Connect, NoAnswer, Outcome, Reply};
-use crate::systems::http::http;
+use crate::systems::http::https;
 use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
 
 /// What came of a request.
@@ -61,7 +62,7 @@ pub(super) struct Shared {
     /// None where the file describes the requests.
     pub(super) programs: Option<Arc<Programs>>,
     /// The keys that may be there because of this run.
-    pub(super) used: Mutex<BTreeSet<String>>,
+    pub(super) left: Left,
     /// Why the run must end, if it must.
     pub(super) trouble: Arc<OnceLock<String>>,
 }
@@ -74,10 +75,17 @@ impl Shared {
             (None, client) if client.sql.is_some() => {
                 Way::Sql(self.targets.iter().map(|_| None).collect())
             }
-            (None, client) if client.redis.is_some() => {
-                Way::Redis(self.targets.iter().map(|_| None).collect())
-            }
-            (None, _) => Way::Http(http().build().expect("no setting of it can fail")),
+            (None, client) if client.redis.is_some() => Way::Redis(
+                self.targets
+                    .iter()
+                    .map(|_| redis::Link::default())
+                    .collect(),
+            ),
+            (None, _) => Way::Http(
+                https(&self.targets[0].access.tls)
+                    .build()
+                    .expect("no setting of it can fail"),
+            ),
         };
         Link {
             shared: Arc::clone(self),
@@ -91,7 +99,7 @@ impl Shared {
 pub(super) struct Link {
     shared: Arc<Shared>,
     way: Way,
-    /// The keys that [`Shared::used`] has from this client.
+    /// The keys that [`Shared::left`] has from this client.
     known: BTreeSet<String>,
 }
 
@@ -99,7 +107,7 @@ enum Way {
     Program(Seat),
     Http(reqwest::Client),
     Sql(Vec<Option<sql::Link>>),
-    Redis(Vec<Option<Connection>>),
+    Redis(Vec<redis::Link>),
 }
 
 impl Link {
@@ -110,12 +118,14 @@ impl Link {
         request: &Request,
         timeout: Duration,
     ) -> Answer {
-        self.note(request);
+        if let Err(error) = self.note(request) {
+            return Answer::Fail(format!("cannot record its key: {error}"));
+        }
         let Shared {
             options, targets, ..
         } = &*self.shared;
         let (client, target) = (&options.client, &targets[node]);
-        match (&mut self.way, &client.http, &client.sql, &client.redis) {
+        let mut answer = match (&mut self.way, &client.http, &client.sql, &client.redis) {
             (Way::Program(seat), ..) => {
                 let named = !client.chooses || request.is_final;
                 seat.ask(named.then_some(&*target.name), request, timeout)
@@ -135,18 +145,21 @@ impl Link {
                     .await
             }
             _ => unreachable!("the way is that of the options"),
+        };
+        if let Answer::Fail(why) | Answer::Unknown(why) | Answer::Nonsense(why) = &mut answer {
+            *why = scrub(why);
         }
+        answer
     }
 
-    fn note(&mut self, request: &Request) {
-        for key in request.keys() {
+    fn note(&mut self, request: &Request) -> std::io::Result<()> {
+        for key in request.keys().into_iter().filter(|_| !request.is_step()) {
             if !self.known.contains(key) {
+                self.shared.left.add(key)?;
                 self.known.insert(key.to_owned());
-                if let Ok(mut used) = self.shared.used.lock() {
-                    used.insert(key.to_owned());
-                }
             }
         }
+        Ok(())
     }
 }
 
@@ -278,6 +291,6 @@ fn excerpt(value: &Value) -> String {
     let mixed = long.filter(|items| items.iter().any(|item| item.as_int().is_some()));
     match mixed.and_then(|items| items.iter().find(|item| item.as_int().is_none())) {
         Some(odd) => format!("[… {odd} …]"),
-        None => value.to_string().chars().take(200).collect(),
+        None => scrub(&value.to_string()).chars().take(200).collect(),
     }
 }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::de::{self, value::MapAccessDeserializer};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::Value as Json;
 
 use super::http::Http;
 use super::redis::Redis;
@@ -17,6 +16,7 @@ use super::template::PLACES;
 use crate::hosts::containers::Group;
 use crate::hosts::image::Recipe;
 use crate::hosts::inventory::Host;
+use crate::secrets;
 use crate::settings;
 use crate::suggest;
 
@@ -39,7 +39,7 @@ pub struct Options {
     /// nothing happens to it that is not allowed by name.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub deploy: bool,
-    /// What may be done to an attached system: `partition`, `kill`, `pause`, `promote`, `majority`.
+    /// What may be done to an attached system: `failover`, `partition`, `loss`, `kill`, `pause`, `promote`, `majority`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allow: Vec<String>,
     /// What a trial can choose under `[options]`. Steps have them as variables, the client gets
@@ -64,7 +64,7 @@ pub struct Options {
     /// Files of the nodes that a run keeps.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub logs: Vec<String>,
-    /// Runs on the control node every second; when it fails, the run ends.
+    /// Runs on the control node every second; when it fails, or takes more than 5 s, the run ends.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guard: Option<Step>,
     /// What its makers say of acknowledged writes; the first that fits what is chosen.
@@ -162,7 +162,15 @@ impl Choice {
 }
 
 /// What can be allowed for an attached system, besides its load.
-const ALLOWED: [&str; 5] = ["partition", "kill", "pause", "promote", "majority"];
+const ALLOWED: [&str; 7] = [
+    "failover",
+    "loss",
+    "partition",
+    "kill",
+    "pause",
+    "promote",
+    "majority",
+];
 
 fn is_empty(path: &Path) -> bool {
     path.as_os_str().is_empty()
@@ -225,7 +233,7 @@ pub struct Steps {
 #[serde(remote = "Self", deny_unknown_fields)]
 #[schemars(!remote, extend("type" = ["string", "object"]))]
 pub struct Step {
-    /// The command, for `/bin/sh`.
+    /// The command, for `/bin/sh`. For `leads`, `prepare` and `finish`, `@client` has the client do it.
     pub run: String,
     /// The user that runs it. Default: the login user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -374,9 +382,12 @@ impl Options {
         recipe.filled_in(|name| self.fill_text(name))
     }
 
-    /// The client with the options filled in.
-    pub(super) fn filled_client(&self) -> Client {
-        let data = self.fill_data(settings::to_data(&self.client));
+    /// The client with the options filled in, and the prefix of the run's tables.
+    pub(super) fn filled_client(&self, tables: &str) -> Client {
+        let mut data = settings::to_data(&self.client);
+        secrets::map_texts(&mut data, &|text| {
+            self.fill_text(text).replace("{tables}", tables)
+        });
         let client: Client = settings::of_data(data).expect("texts stay texts");
         Client {
             environment: self.client.environment.clone(),
@@ -384,18 +395,17 @@ impl Options {
         }
     }
 
-    fn fill_data(&self, data: Json) -> Json {
-        match data {
-            Json::String(text) => self.fill_text(&text).into(),
-            Json::Array(items) => items.into_iter().map(|item| self.fill_data(item)).collect(),
-            Json::Object(fields) => {
-                let fields = fields.into_iter();
-                fields
-                    .map(|(name, value)| (name, self.fill_data(value)))
-                    .collect()
-            }
-            other => other,
-        }
+    /// With its secrets, for clients and steps.
+    pub(super) fn revealed(&self) -> Self {
+        let mut data = settings::to_data(self);
+        secrets::map_texts(&mut data, &secrets::reveal);
+        let mut revealed: Self = settings::of_data(data).expect("texts stay texts");
+        revealed.moves_clocks = self.moves_clocks;
+        revealed
+            .client
+            .environment
+            .clone_from(&self.client.environment);
+        revealed
     }
 
     /// What is wrong with it, and what to write instead.
@@ -430,7 +440,7 @@ impl Options {
     }
 
     fn check_client(&self) -> Result<(), String> {
-        let client = &self.filled_client();
+        let client = &self.filled_client("");
         let ways = [
             !client.program.is_empty(),
             client.http.is_some(),
@@ -483,6 +493,19 @@ impl Options {
                     ));
                 }
             }
+        }
+        let steps = settings::to_data(&self.steps);
+        let mut by_client = steps
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(_, step)| step["run"] == super::description::BY_CLIENT);
+        if let Some((name, _)) =
+            by_client.find(|(name, _)| !["leads", "prepare", "finish"].contains(&name.as_str()))
+        {
+            return Err(format!(
+                "the client cannot take the step {name}; write a shell command"
+            ));
         }
         if promote.is_some() && leads.is_none() {
             return Err("the step promote needs the step leads, which says who leads".into());

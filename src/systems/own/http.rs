@@ -18,6 +18,9 @@ described! {
     Http of HttpOperation {
         /// What each URL begins with.
         base: String,
+        /// For `https`. Default: the name is verified against the system's certificates.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        tls: Option<crate::systems::tls::Tls>,
         /// The method, where an operation names none.
         #[serde(skip_serializing_if = "Option::is_none")]
         method: Option<String>,

@@ -4,10 +4,14 @@
 //! **Keys** of a run begin with a prefix that no other run has. An attached system, which was
 //! there before the run, keeps nothing of it, and nothing else of its is touched.
 
+mod access;
+pub(crate) mod attach;
 mod clients;
 mod clocks;
+mod description;
 mod file;
 mod http;
+mod left;
 mod operator;
 mod probe;
 mod program;
@@ -19,30 +23,35 @@ mod shipped;
 mod sql;
 mod statements;
 mod template;
+pub(crate) mod url;
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 pub use file::{Choice, Client, Options, Process, Quote, Step, Steps, Word};
+pub(crate) use left::{LEFT, UNFINISHED};
 pub(crate) use probe::{Mark, probe};
 pub(crate) use shipped::{files as shipped_files, shipped};
 pub(crate) use statements::Statements;
 
+use access::Access;
 use clients::{Clients, Shared};
 use operator::Operator;
 use program::{Programs, Surroundings};
 use request::{Names, OPERATIONS};
-use template::Target;
+use template::{Places, Target};
 
+use super::host::wrong;
 use super::routing::{Directory, Routing};
+use super::tls::Tls;
 use super::{About, Promise, System, SystemOptions, table};
+use crate::hosts::attached::Attached;
 use crate::hosts::footprint::nonce;
 use crate::hosts::image::{ImageError, Images, Recipe};
+use crate::hosts::inventory::SERVICE_NAME;
 use crate::hosts::{Db, DbError, Node};
 use crate::systems::client::{AnyConnect, Clientele, Route};
-
-/// The file of a run that names the keys that could not be deleted.
-pub(crate) const LEFT: &str = "left.txt";
+use crate::{secrets, settings};
 
 /// What is known about such systems in general.
 pub(super) const ABOUT: About = About {
@@ -94,7 +103,7 @@ impl SystemOptions for Options {
     fn build(&self, nodes: &[Node], clientele: Clientele, _: &Path) -> Result<System, DbError> {
         let directory = Arc::<Directory>::default();
         let targets = nodes.iter().map(|node| self.target(node)).collect();
-        let shared = self.share(targets, clientele);
+        let shared = self.share(targets, clientele, &nonce())?;
         let names = nodes.iter().map(|node| Arc::clone(&node.name));
         let routing = Routing::new(names, clientele, Arc::clone(&directory));
         let clients = Clients {
@@ -146,8 +155,54 @@ impl Options {
     }
 
     /// What the clients of a run share. They reach the nodes where `targets` says.
-    fn share(&self, targets: Vec<Target>, clientele: Clientele) -> Arc<Shared> {
-        let run = nonce();
+    fn share(
+        &self,
+        targets: Vec<Target>,
+        clientele: Clientele,
+        run: &str,
+    ) -> Result<Arc<Shared>, DbError> {
+        let shared = self.revealed().share_revealed(targets, clientele, run);
+        shared.map_err(|why| wrong("set up the client", "this machine", secrets::scrub(&why)))
+    }
+
+    fn share_revealed(
+        &self,
+        mut targets: Vec<Target>,
+        clientele: Clientele,
+        run: &str,
+    ) -> Result<Arc<Shared>, String> {
+        let mut written = settings::to_data(self);
+        // The usual variables can stand in for the password of a URL.
+        written["options"][attach::URL] = targets
+            .iter()
+            .flat_map(|target| target.vars.values().cloned())
+            .collect();
+        if let Some(variable) = secrets::missing(&written.to_string()) {
+            return Err(format!(
+                "a stored trial has no secrets; set {variable} to the one that it marks"
+            ));
+        }
+        let cloud = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+        self.env
+            .iter()
+            .map(String::as_str)
+            .chain(cloud)
+            .flat_map(std::env::var)
+            .for_each(|value| secrets::remember(&value));
+        let tables = if self.deploy {
+            String::new()
+        } else {
+            format!("schism_{}_", &run[..8])
+        };
+        let (client, of_url) = (self.filled_client(&tables), self.access()?);
+        for target in &mut targets {
+            target.access = of_url
+                .clone()
+                .map_or_else(|| self.described_access(&client, target), Ok)?;
+            if target.access.tls != Tls::off() {
+                target.access.tls.connector()?;
+            }
+        }
         let names = Names {
             prefix: format!("schism-{}-", &run[..8]).into(),
             workload: clientele.workload,
@@ -155,7 +210,9 @@ impl Options {
         let trouble = Arc::<OnceLock<String>>::default();
         let programs = (!self.client.program.is_empty()).then(|| {
             let about = program::About {
-                run: &run,
+                run,
+                tables: &tables,
+                access: of_url.as_ref(),
                 names: &names,
                 nodes: &targets,
                 options: &self.chosen(),
@@ -173,50 +230,91 @@ impl Options {
                 Arc::clone(&trouble),
             ))
         });
-        Arc::new(Shared {
+        Ok(Arc::new(Shared {
             options: Self {
-                client: self.filled_client(),
+                client,
                 ..self.clone()
             },
             targets,
             names,
             changed: Default::default(),
             programs,
-            used: Default::default(),
+            left: Default::default(),
             trouble,
+        }))
+    }
+
+    fn described_access(&self, client: &Client, target: &Target) -> Result<Access, String> {
+        let places = Places {
+            request: None,
+            target,
+        };
+        let tls = match (&client.sql, &client.http, &client.redis) {
+            // The user's variables are not for a server that schism deploys.
+            (Some(sql), ..) => {
+                return sql::login::access(
+                    &sql.connect,
+                    places,
+                    if self.deploy { "" } else { "postgresql" },
+                    &self.directory,
+                );
+            }
+            (_, Some(http), _) => http
+                .tls
+                .clone()
+                .or_else(|| (!http.base.starts_with("http:")).then(Tls::default)),
+            (.., redis) => redis.as_ref().and_then(|redis| redis.tls.clone()),
+        };
+        Ok(Access {
+            tls: tls.unwrap_or_else(Tls::off).relative_to(&self.directory),
+            ..Access::default()
         })
     }
 
     fn target(&self, node: &Node) -> Target {
+        let ip = node.address.to_string();
         Target {
             name: node.name.to_string(),
-            address: node.address.to_string(),
+            address: node
+                .vars
+                .get(SERVICE_NAME)
+                .filter(|_| !self.deploy)
+                .unwrap_or(&ip)
+                .clone(),
+            ip,
+            access: Access::default(),
             port: node.service_port.unwrap_or(self.port),
-            vars: node.vars.clone(),
+            vars: node
+                .vars
+                .iter()
+                .map(|(name, value)| (name.clone(), secrets::reveal(value)))
+                .collect(),
         }
     }
 }
 
-/// Deletes keys that a run left on an attached system; those that are still there.
-///
-/// # Errors
-///
-/// [`DbError`] when the client does not start.
+/// Removes what the run in `directory` left on an attached system; returns how many keys that were.
 pub(crate) async fn clean(
     options: &Options,
     nodes: &[Node],
-    keys: impl IntoIterator<Item = String>,
-) -> Result<Vec<String>, DbError> {
+    directory: &Path,
+) -> Result<usize, DbError> {
+    let prefix = std::fs::read_to_string(directory.join(UNFINISHED)).unwrap_or_default();
+    let run = prefix
+        .split('-')
+        .nth(1)
+        .filter(|run| run.len() == 8 && run.bytes().all(|byte| byte.is_ascii_hexdigit()));
     let targets = nodes.iter().map(|node| options.target(node)).collect();
-    let shared = options.share(targets, ONE_CLIENT);
+    let shared = options.share(targets, ONE_CLIENT, run.unwrap_or(&nonce()))?;
     let operator = Operator::new(Arc::clone(&shared), Arc::default(), nodes);
+    operator.record_in(directory)?;
+    let keys = shared.left.keys().len();
     operator.begin().await?;
-    let leader = operator.some_leader(nodes).await;
-    let left = operator.delete(leader, keys.into_iter().collect()).await;
+    let cleaned = operator.clean_up(nodes, run.is_some()).await;
     if let Some(programs) = &shared.programs {
         programs.end().await;
     }
-    Ok(left)
+    cleaned.map(|()| keys)
 }
 
 /// Asks for registers at the node that is named.

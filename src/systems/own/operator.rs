@@ -1,29 +1,29 @@
 //! Steers the nodes by the steps of the file.
 
+mod attached;
 mod pace;
 mod processes;
+mod stage;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
-use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::Child;
 use tokio::task::JoinHandle;
 
 use self::pace::Pace;
+use self::stage::{Said, Stage};
 use super::clients::Shared;
 use super::file::Step;
-use super::program::Surroundings;
-use super::request::Request;
 use super::template::Target;
-use crate::hosts::footprint::MARK;
-use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, on_all, quote};
+use crate::hosts::attached::Attached;
+use crate::hosts::remote::{Command, RemoteError, ask_all, on_all, quote};
 use crate::hosts::{
     Clocks, Db, DbError, Equal, Job, Kept, Leaders, Members, Node, NodeState, Processes,
 };
+use crate::secrets::scrub;
 use crate::store;
 use crate::systems::SystemOptions;
 use crate::systems::host::{until, until_equal, wrong};
@@ -36,8 +36,8 @@ const INSTALL_LIMIT: Duration = Duration::from_secs(300);
 const EVERY: Duration = Duration::from_secs(1);
 /// How long a promoted node may take to lead. Hosts end the fault by themselves soon after.
 const PROMOTION_LIMIT: Duration = Duration::from_secs(8);
-/// After so many keys in a row that cannot be deleted the others are left, too.
-const ATTEMPTS: usize = 3;
+/// A guard that takes longer has failed.
+const GUARD_LIMIT: Duration = Duration::from_secs(5);
 /// So much of each log is kept.
 const LOG_LIMIT: usize = 32 << 20;
 
@@ -45,8 +45,9 @@ pub(super) struct Operator {
     shared: Arc<Shared>,
     directory: Arc<Directory>,
     version: OnceLock<String>,
-    /// Who leads, by name, as last heard.
-    roles: Arc<Mutex<BTreeMap<String, bool>>>,
+    /// The nodes that said their role when last asked; for a leader, what else the step said.
+    roles: Arc<Mutex<BTreeMap<String, Option<String>>>>,
+    known: Mutex<attached::Known>,
     pace: Arc<Mutex<Pace>>,
     /// Where the logs ended when the run began, by node and file.
     begun: Mutex<BTreeMap<(String, String), u64>>,
@@ -74,244 +75,6 @@ fn held<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What a step says of a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Said {
-    Yes(String),
-    No,
-    Nothing(String),
-}
-
-/// Runs a command in a process group of its own. If this is cancelled, the whole group is killed.
-async fn output_of_group(command: &mut tokio::process::Command) -> std::io::Result<Output> {
-    struct Group(Option<Pid>);
-    impl Drop for Group {
-        fn drop(&mut self) {
-            let _gone = self.0.map(|group| kill_process_group(group, Signal::KILL));
-        }
-    }
-    command
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let child = command.process_group(0).spawn()?;
-    let mut group = Group(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
-    let output = child.wait_with_output().await;
-    // A step may leave a server running.
-    group.0.take();
-    output
-}
-
-/// All that a step needs besides its text.
-#[derive(Clone)]
-struct Stage {
-    shared: Arc<Shared>,
-    pace: Arc<Mutex<Pace>>,
-}
-
-impl Stage {
-    /// What the text can use: each a variable that is exported, also to programs that pass no
-    /// environment on, since it is part of the text.
-    fn variables(&self, node: &Node, leader: Option<&Target>) -> String {
-        let targets = &self.shared.targets;
-        let at = targets.iter().position(|target| target.name == *node.name);
-        let at = at.unwrap_or_default();
-        let target = &targets[at];
-        let all =
-            |part: fn(&Target) -> &str| targets.iter().map(part).collect::<Vec<_>>().join(" ");
-        let prefix = &self.shared.names.prefix;
-        let mut variables = vec![
-            ("NODE", target.name.clone()),
-            ("ADDRESS", target.address.clone()),
-            ("PORT", target.port.to_string()),
-            ("INDEX", (at + 1).to_string()),
-            ("COUNT", targets.len().to_string()),
-            ("NODES", all(|target| &target.name)),
-            ("ADDRESSES", all(|target| &target.address)),
-            ("PREFIX", prefix.to_string()),
-        ];
-        let accounts = self.shared.names.accounts();
-        if !accounts.is_empty() {
-            let accounts = accounts
-                .iter()
-                .map(|(name, holds)| format!("{name}={holds}"));
-            variables.push(("ACCOUNTS", accounts.collect::<Vec<_>>().join(" ")));
-        }
-        if self.shared.options.deploy {
-            variables.push((MARK, "1".to_owned()));
-        }
-        if let Some(leader) = leader {
-            variables.push(("LEADER", leader.name.clone()));
-            variables.push(("LEADER_ADDRESS", leader.address.clone()));
-        }
-        let mut options = self.shared.options.chosen();
-        if let Some(changed) = held(&self.shared.changed).get(&node.name) {
-            let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-            options.extend(
-                changed
-                    .iter()
-                    .map(|(name, value)| (name.to_string(), text(value))),
-            );
-        }
-        let own = target.vars.iter().chain(&options);
-        let own = own.map(|(name, value)| (name.to_uppercase().replace('-', "_"), value.clone()));
-        let variables = variables
-            .into_iter()
-            .map(|(name, value)| (name.to_owned(), value));
-        let set = variables.chain(own);
-        set.map(|(name, value)| format!("export {name}={}\n", quote(&value)))
-            .collect()
-    }
-
-    /// Runs a step for a node; what it printed.
-    async fn run(
-        &self,
-        step: &Step,
-        node: &Node,
-        leader: Option<&Target>,
-        limit: Duration,
-    ) -> Result<String, RemoteError> {
-        let text = self.variables(node, leader) + &step.run;
-        let limit = step.timeout.unwrap_or(limit);
-        if step.here {
-            return self.run_here(node, &text, limit).await;
-        }
-        let mut command = Command::shell(text).timeout(limit);
-        command.user.clone_from(&step.user);
-        Ok(node.remote.run(&command).await?.stdout.trim().to_owned())
-    }
-
-    async fn run_here(
-        &self,
-        node: &Node,
-        text: &str,
-        limit: Duration,
-    ) -> Result<String, RemoteError> {
-        let command = || Command::shell(text).shortened();
-        let failed = |exit, stderr_tail| RemoteError::Failed {
-            node: format!("this machine, for {}", node.name),
-            command: command(),
-            exit,
-            stderr_tail,
-        };
-        let options = &self.shared.options;
-        let surroundings = Surroundings {
-            directory: options.directory.clone(),
-            environment: options.client.environment.clone(),
-        };
-        let mut shell = tokio::process::Command::new("/bin/sh");
-        surroundings.around(&mut shell);
-        let child = output_of_group(shell.args(["-c", text]));
-        match tokio::time::timeout(limit, child).await {
-            Err(_) => Err(RemoteError::Timeout {
-                node: format!("this machine, for {}", node.name),
-                command: command(),
-                seconds: limit.as_secs_f64(),
-            }),
-            Ok(Err(error)) => Err(failed(Exit::Status(127), error.to_string())),
-            Ok(Ok(output)) if output.status.success() => {
-                Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
-            }
-            Ok(Ok(output)) => {
-                let said = String::from_utf8_lossy(&output.stderr);
-                let last = said.trim().lines().last().unwrap_or_default().to_owned();
-                Err(failed(
-                    Exit::Status(output.status.code().unwrap_or(-1)),
-                    last,
-                ))
-            }
-        }
-    }
-
-    /// Asks a question that exit status 0 affirms and 1 denies.
-    async fn ask(&self, step: &Step, node: &Node) -> Said {
-        match self.run(step, node, None, STEP_LIMIT).await {
-            Ok(said) => Said::Yes(said),
-            Err(RemoteError::Failed {
-                exit: Exit::Status(1),
-                ..
-            }) => Said::No,
-            Err(error) => Said::Nothing(format!("failed to {error}")),
-        }
-    }
-
-    /// Whether a node leads.
-    async fn leads(&self, step: &Step, node: &Node) -> Said {
-        let limit = step.timeout.unwrap_or_else(|| held(&self.pace).timeout());
-        let begun = Instant::now();
-        let Ok(said) = tokio::time::timeout(limit, self.ask(step, node)).await else {
-            held(&self.pace).timed_out(begun, limit);
-            return Said::Nothing(format!(
-                "the step leads took more than {limit:.1?} on {}; give it a longer timeout",
-                node.name
-            ));
-        };
-        if !matches!(said, Said::Nothing(_)) {
-            held(&self.pace).responded(begun, begun.elapsed());
-        }
-        said
-    }
-
-    /// What a node holds, as the step says it.
-    async fn state(&self, step: &Step, node: &Node) -> Result<String, String> {
-        match self.ask(step, node).await {
-            Said::Yes(state) => Ok(state),
-            Said::No => Err("it cannot say what it holds".into()),
-            Said::Nothing(why) => Err(why),
-        }
-    }
-
-    /// Whether a node takes connections, if no step says whether it is ready.
-    async fn answers(&self, node: &Node) -> Result<(), String> {
-        if let Some(step) = &self.shared.options.steps.ready {
-            return match self.ask(step, node).await {
-                Said::Yes(_) => Ok(()),
-                Said::No => Err("the step ready says no".into()),
-                Said::Nothing(why) => Err(why),
-            };
-        }
-        let target = self
-            .shared
-            .targets
-            .iter()
-            .find(|target| target.name == *node.name);
-        let port = target.map_or(0, |target| target.port);
-        let connecting = tokio::net::TcpStream::connect((node.address, port));
-        match tokio::time::timeout(EVERY, connecting).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(error)) => Err(format!("port {port}: {error}")),
-            Err(_) => Err(format!("port {port}: no answer")),
-        }
-    }
-
-    /// The end of a node's first log, for an error message.
-    async fn last_words(&self, node: &Node) -> String {
-        let Some(log) = self.shared.options.logs.first() else {
-            return String::new();
-        };
-        let tail = Command::shell(format!("tail -n 3 {}", quote(log)));
-        let said = node.remote.run(&tail).await;
-        said.map_or(String::new(), |said| {
-            format!("; its log ends: {:?}", said.stdout.trim())
-        })
-    }
-
-    /// The node that says that it leads, by position; or why there is none.
-    async fn leader(&self, nodes: &[Node]) -> Result<usize, String> {
-        let leads = self.shared.options.steps.leads.as_ref();
-        let leads = leads.ok_or("there is no step leads")?;
-        let said = ask_all(nodes, async |node| self.leads(leads, node).await).await;
-        let leader = said.iter().position(|said| matches!(said, Said::Yes(_)));
-        leader.ok_or_else(|| {
-            let why = said.iter().find_map(|said| match said {
-                Said::Nothing(why) => Some(format!(": {why}")),
-                Said::Yes(_) | Said::No => None,
-            });
-            format!("none says that it leads{}", why.unwrap_or_default())
-        })
-    }
-}
-
 impl Operator {
     pub(super) fn new(shared: Arc<Shared>, directory: Arc<Directory>, nodes: &[Node]) -> Self {
         let ports = shared.targets.iter().map(|target| target.port);
@@ -325,6 +88,7 @@ impl Operator {
             directory,
             version: OnceLock::new(),
             roles: Arc::default(),
+            known: Mutex::default(),
             pace: Arc::default(),
             begun: Mutex::default(),
             watches: Mutex::default(),
@@ -342,7 +106,7 @@ impl Operator {
     /// Runs a step on a node, if there is one.
     async fn step(
         &self,
-        name: &str,
+        name: &'static str,
         step: Option<&Step>,
         node: &Node,
         leader: Option<&Target>,
@@ -350,6 +114,21 @@ impl Operator {
         let Some(step) = step else {
             return Ok(String::new());
         };
+        if step.is_by_client() {
+            let (at, limit) = (
+                self.stage().position(node),
+                step.timeout.unwrap_or(STEP_LIMIT),
+            );
+            let doing = if name == "prepare" {
+                "write test data"
+            } else {
+                "remove the test data"
+            };
+            let done = self.shared.by_client(name, at, Value::Nil, limit).await;
+            return done
+                .map(|_| String::new())
+                .map_err(|why| wrong(doing, &node.name, why));
+        }
         let limit = if name == "install" {
             INSTALL_LIMIT
         } else {
@@ -447,71 +226,47 @@ impl Operator {
                 loop {
                     let asked = Instant::now();
                     let said = match stage.leads(&leads, &node).await {
-                        Said::Yes(_) => Some(true),
-                        Said::No => Some(false),
+                        Said::Yes(epoch) => Some(Some(epoch)),
+                        Said::No => Some(None),
                         Said::Nothing(_) => None,
                     };
                     let name = node.name.to_string();
-                    match said {
+                    match said.clone() {
                         Some(leads) => held(&roles).insert(name, leads),
                         None => held(&roles).remove(&name),
                     };
+                    let said = said.map(|epoch| epoch.is_some());
                     // An old leader that was silent still says that it leads: that is no news.
                     if said == Some(true) && !led {
                         directory.iter().for_each(|clients| clients.announce(at));
                     }
                     led = said.unwrap_or(led);
                     // A slow step must leave the processor to the system under test.
-                    let took = said.map_or(EVERY, |_| asked.elapsed());
-                    tokio::time::sleep(EVERY.max(took)).await;
+                    let every = if leads.is_by_client() {
+                        EVERY / 5
+                    } else {
+                        EVERY
+                    };
+                    let took = said.map_or(every, |_| asked.elapsed());
+                    tokio::time::sleep(every.max(took)).await;
                 }
             }));
         }
-        if let Some(guard) = options.guard.clone() {
+        if options.guard.is_some() {
             let node = nodes[0].clone();
             watches.push(tokio::spawn(async move {
-                let guard = Step {
-                    here: true,
-                    ..guard
-                };
                 loop {
-                    if let Err(error) = stage.run(&guard, &node, None, STEP_LIMIT).await {
-                        let why = format!("ended by your guard: failed to {error}");
-                        stage.shared.trouble.get_or_init(|| why);
+                    tokio::time::sleep(EVERY).await;
+                    if let Err(error) = stage.guard(&node).await {
+                        stage
+                            .shared
+                            .trouble
+                            .get_or_init(|| format!("ended by your guard: failed to {error}"));
                         return;
                     }
-                    tokio::time::sleep(EVERY).await;
                 }
             }));
         }
-    }
-
-    /// Deletes keys, as clients do; those that are left.
-    pub(super) async fn delete(&self, leader: usize, keys: Vec<String>) -> Vec<String> {
-        if keys.is_empty() {
-            return keys;
-        }
-        let mut link = self.shared.open(u32::MAX);
-        let (mut left, mut keys, mut unanswered) = (Vec::new(), keys.into_iter(), 0);
-        for key in keys.by_ref() {
-            let request = Request {
-                f: "delete",
-                key: Some(key.clone()),
-                ..Request::default()
-            };
-            match link.ask(leader, &request, Duration::from_secs(5)).await {
-                super::clients::Answer::Ok(_) => unanswered = 0,
-                _ => {
-                    left.push(key);
-                    unanswered += 1;
-                }
-            }
-            if unanswered == ATTEMPTS {
-                break;
-            }
-        }
-        left.extend(keys);
-        left
     }
 
     /// What was added to the logs of a node since the run began.
@@ -547,7 +302,7 @@ impl Db for Operator {
 
     fn takes_hosts(&self) -> bool {
         let options = &self.shared.options;
-        options.deploy || !options.allow.is_empty()
+        options.deploy || options.allow.iter().any(|word| word != "failover")
     }
 
     fn begin<'a>(&'a self) -> Job<'a, ()> {
@@ -628,6 +383,14 @@ impl Db for Operator {
             .await?;
             let leader = match &steps.leads {
                 None => 0,
+                // If none leads, `prepare` gets the server's own words for that.
+                Some(leads)
+                    if leads.is_by_client()
+                        && steps.prepare.is_some()
+                        && !self.shared.options.deploy =>
+                {
+                    self.some_leader(nodes).await
+                }
                 Some(_) => {
                     let leader = until(limit, || stage.leader(nodes)).await;
                     leader.map_err(|why| wrong("find the leader", "the nodes", why))?
@@ -636,11 +399,18 @@ impl Db for Operator {
             self.directory.announce(leader);
             if let Some(version) = &steps.version {
                 let said = stage.run(version, &nodes[leader], None, STEP_LIMIT).await?;
-                let first = said.lines().next().unwrap_or("unknown").to_owned();
+                let first = scrub(said.lines().next().unwrap_or("unknown"));
                 self.version.get_or_init(|| first);
             }
-            self.step("prepare", steps.prepare.as_ref(), &nodes[leader], None)
-                .await?;
+            let guarded = stage.guard(&nodes[0]).await;
+            guarded.map_err(|error| {
+                wrong(
+                    "begin",
+                    "the cluster",
+                    format!("ended by your guard: failed to {error}"),
+                )
+            })?;
+            self.prepare(nodes, leader).await?;
             self.watch(nodes);
             Ok(())
         })
@@ -745,25 +515,20 @@ impl Db for Operator {
             for logs in ask_all(nodes, async |node| self.logs(node).await).await {
                 kept.extend(logs);
             }
-            let mut done = Ok(());
+            let (mut done, is_prepared) = (Ok(()), held(&self.known).is_prepared);
             if options.deploy {
-                let wiped = on_all(nodes, async |node| self.wipe(node).await);
-                done = wiped.await.map(drop);
-            } else if !nodes.is_empty() {
-                let keys = std::mem::take(&mut *held(&self.shared.used));
-                let leader = self.some_leader(nodes).await;
-                let left = self.delete(leader, keys.into_iter().collect()).await;
-                if !left.is_empty() {
-                    kept.push((
-                        super::LEFT.to_owned(),
-                        (left.join("\n") + "\n").into_bytes(),
-                    ));
+                if let Some(finish) = options.steps.finish.as_ref().filter(|_| is_prepared) {
+                    let leader = &nodes[self.some_leader(nodes).await];
+                    done = self
+                        .step("finish", Some(finish), leader, None)
+                        .await
+                        .map(drop);
                 }
-                if options.steps.finish.is_some() {
-                    let finish = options.steps.finish.as_ref();
-                    let finished = self.step("finish", finish, &nodes[leader], None).await;
-                    done = finished.map(drop);
-                }
+                done = on_all(nodes, async |node| self.wipe(node).await)
+                    .await
+                    .and(done);
+            } else if is_prepared && !options.keeps_data() {
+                done = self.clean_up(nodes, true).await;
             }
             if let Some(programs) = &self.shared.programs {
                 programs.end().await;
@@ -772,7 +537,10 @@ impl Db for Operator {
             if let Err(error) = done {
                 tracing::warn!("failed to {error}");
             }
-            Ok(kept)
+            Ok(kept
+                .into_iter()
+                .map(|(name, log)| (name, scrub(&String::from_utf8_lossy(&log)).into_bytes()))
+                .collect())
         })
     }
 
@@ -789,12 +557,21 @@ impl Db for Operator {
     fn statuses<'a>(&'a self, _: &'a [Node]) -> Option<Job<'a, Value>> {
         self.shared.options.steps.leads.as_ref()?;
         let roles = held(&self.roles).clone();
-        let roles = roles.iter().map(|(name, leads)| {
-            let role = if *leads { "leader" } else { "follower" };
+        // A name that has moved and the server behind it are one leader.
+        let (has_epochs, mut epochs) = (self.shared.options.describes_itself(), BTreeSet::new());
+        let roles = roles.iter().map(|(name, led)| {
+            let leads = led
+                .as_ref()
+                .is_some_and(|epoch| !has_epochs || epoch.is_empty() || epochs.insert(epoch));
+            let role = if leads { "leader" } else { "follower" };
             (name.as_str(), Value::map([("role", Value::str(role))]))
         });
         let roles = Value::map(roles);
         Some(Box::pin(async move { Ok(roles) }))
+    }
+
+    fn attached(&self) -> Option<&dyn Attached> {
+        (!self.shared.options.deploy).then_some(self as _)
     }
 
     fn clocks(&self) -> Option<&dyn Clocks> {
@@ -831,7 +608,7 @@ impl Leaders for Operator {
             };
             let old = held(&self.roles)
                 .iter()
-                .find(|(_, leads)| **leads)
+                .find(|(_, led)| led.is_some())
                 .map(|(name, _)| name.clone());
             let can = |at: &&usize| Some(&*nodes[**at].name) != old.as_deref();
             let chosen = reachable.iter().find(can).copied();
@@ -840,7 +617,7 @@ impl Leaders for Operator {
                 return Err(wrong("promote a node", "the cluster", cause));
             };
             let targets = &self.shared.targets;
-            let can_answer = reachable.iter().map(|at| targets[*at].address.as_str());
+            let can_answer = reachable.iter().map(|at| targets[*at].ip.as_str());
             let can_answer = quote(&can_answer.collect::<Vec<_>>().join(" "));
             let promote = Step {
                 run: format!("export REACHABLE={can_answer}\n{}", promote.run),

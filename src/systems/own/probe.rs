@@ -14,9 +14,10 @@ use super::operator::Operator;
 use super::relay::Relay;
 use super::request::Request;
 use super::template::Target;
-use crate::hosts::footprint::Run;
+use crate::hosts::footprint::{Run, nonce};
 use crate::hosts::remote::on_all;
 use crate::hosts::{Db, DbError, Leaders, Node};
+use crate::systems::tls::TlsMode;
 
 /// How long one operation may take.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,7 +58,20 @@ pub(crate) async fn probe(
 ) -> Result<Vec<Checked>, DbError> {
     let mut relays = Vec::new();
     let mut targets: Vec<Target> = nodes.iter().map(|node| options.target(node)).collect();
-    if !is_direct {
+    // A certificate has the node's name, and a driver that finds the nodes itself goes round a relay.
+    let (has_names, run) = (
+        targets.iter().any(|target| target.address != target.ip),
+        nonce(),
+    );
+    let own = options.share(targets.clone(), ONE_CLIENT, &run)?;
+    let verifies = own.targets[0].access.tls.mode == TlsMode::VerifyFull;
+    let is_program = !options.client.program.is_empty();
+    if !(is_direct
+        || verifies
+        || options.client.chooses
+        || has_names && is_program
+        || options.is_by_url())
+    {
         for (node, target) in nodes.iter().zip(&mut targets) {
             let relay = Relay::open(SocketAddr::new(node.address, target.port)).await;
             let relay = relay.map_err(|error| {
@@ -68,12 +82,12 @@ pub(crate) async fn probe(
         }
     }
     // Steps are told the real addresses, and clients those of the relays.
-    let own = nodes.iter().map(|node| options.target(node)).collect();
-    let steps = Operator::new(options.share(own, ONE_CLIENT), Arc::default(), nodes);
+
+    let steps = Operator::new(own, Arc::default(), nodes);
     let mut closed = targets[0].clone();
-    (closed.name, closed.port) = ("closed".into(), 1);
-    targets.push(closed);
-    let shared = options.share(targets, ONE_CLIENT);
+    (closed.name, closed.address, closed.port) = ("closed".into(), "127.0.0.1".into(), 1);
+    targets.extend((!options.client.chooses).then_some(closed));
+    let shared = options.share(targets, ONE_CLIENT, &run)?;
     let clients = Operator::new(Arc::clone(&shared), Arc::default(), nodes);
     clients.begin().await?;
     let run = Run::new("probe");
@@ -89,13 +103,16 @@ pub(crate) async fn probe(
         all: Vec::new(),
     };
     let tried = probe.run(&steps).await;
-    let keys = shared
-        .used
-        .lock()
-        .map(|mut used| std::mem::take(&mut *used));
+    let keys = shared.left.keys().clone();
     let mut all = std::mem::take(&mut probe.all);
-    if !options.deploy {
-        let keys = keys.unwrap_or_default().into_iter().collect();
+    if !options.deploy
+        && !options
+            .steps
+            .finish
+            .as_ref()
+            .is_some_and(Step::is_by_client)
+    {
+        let keys = keys.into_iter().collect();
         let left = clients.delete(probe.leader, keys).await;
         if !left.is_empty() {
             let text = format!("these keys could not be deleted: {}", left.join(", "));
@@ -165,7 +182,14 @@ impl Probe<'_> {
     async fn run(&mut self, operator: &Operator) -> Result<(), DbError> {
         self.steps(operator).await?;
         let described = self.shared.options.client.described();
-        let lacks = |f: &str| described.as_ref().is_some_and(|fs| !fs.contains(&f));
+        let lacks = |f: &str| {
+            described.as_ref().is_some_and(|fs| !fs.contains(&f))
+                || self
+                    .shared
+                    .programs
+                    .iter()
+                    .any(|programs| !programs.speaks(f))
+        };
         if lacks("read") || lacks("write") {
             self.say(
                 Mark::Open,
@@ -175,7 +199,9 @@ impl Probe<'_> {
         }
         if self.values().await {
             self.who_is_asked().await;
-            self.refusals().await;
+            if !self.shared.options.client.chooses {
+                self.refusals().await;
+            }
             self.lost_answer().await;
         }
         Ok(())
@@ -252,6 +278,13 @@ impl Probe<'_> {
 
     /// Whether what was written is read, with its type.
     async fn values(&mut self) -> bool {
+        // Without a step `leads`, clients move on from a replica.
+        while self.shared.options.steps.leads.is_none()
+            && self.leader + 1 < self.nodes.len()
+            && matches!(self.write(self.leader, 7).await, Answer::NotLeader(_))
+        {
+            self.leader += 1;
+        }
         let (leader, name) = (self.leader, self.name(self.leader));
         let written = self.write(leader, 7).await;
         if !matches!(written, Answer::Ok(_)) {
@@ -318,13 +351,24 @@ impl Probe<'_> {
                 "a read that names {name} goes to {}: final reads would ask the wrong node",
                 names(&asked)
             );
-            let is_right = self.relays.is_empty() || asked == [node];
+
             let seen = match lag < LAG_LIMIT {
                 true => format!("sees the write after {lag:.0?}"),
                 false => format!("does not see the write within {LAG_LIMIT:?}"),
             };
+            if self.relays.is_empty() {
+                self.say(
+                    if lag < LAG_LIMIT {
+                        Mark::Fine
+                    } else {
+                        Mark::Open
+                    },
+                    format!("a read that names {name} {seen}"),
+                );
+                continue;
+            }
             self.judge(
-                is_right,
+                asked == [node],
                 format!("a read that names {name} goes to {name}, and {seen}"),
                 wrong,
             );
@@ -373,7 +417,7 @@ impl Probe<'_> {
         if self.relays.is_empty() {
             self.say(
                 Mark::Open,
-                "with --direct no answer can be held back: retries are not found",
+                "on a direct connection no answer can be held back: retries are not found",
             );
             return;
         }

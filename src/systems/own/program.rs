@@ -21,9 +21,11 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
+use super::access::Access;
 use super::clients::Answer;
 use super::request::{Names, Request};
 use super::template::Target;
+use crate::secrets::scrub;
 use crate::systems::client::NoAnswer;
 
 /// The version of the protocol.
@@ -48,7 +50,11 @@ struct Hello<'h> {
     run: &'h str,
     workload: &'h str,
     prefix: &'h str,
+    tables: &'h str,
     nodes: &'h [Target],
+    /// Only for a system that is attached by URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    access: Option<&'h Access>,
     options: &'h BTreeMap<String, String>,
     /// Of a bank: every account, and what it holds before the first operation.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -139,6 +145,7 @@ pub(super) struct Programs {
     is_over: AtomicBool,
     /// See [`Line::local`].
     local: OnceLock<Vec<String>>,
+    speaks: OnceLock<Vec<String>>,
     trouble: Arc<OnceLock<String>>,
     /// The end of what each process wrote to standard error.
     logs: Mutex<Vec<Arc<Mutex<Vec<u8>>>>>,
@@ -182,6 +189,8 @@ impl Programs {
             workload: about.names.workload,
             prefix: &about.names.prefix,
             accounts: about.names.accounts(),
+            tables: about.tables,
+            access: about.access,
             nodes: about.nodes,
             options: about.options,
         };
@@ -198,6 +207,7 @@ impl Programs {
             crashes: AtomicU32::new(0),
             is_over: AtomicBool::new(false),
             local: OnceLock::new(),
+            speaks: OnceLock::new(),
             trouble,
             logs: Mutex::default(),
         }
@@ -210,6 +220,7 @@ impl Programs {
     /// Why it does not start, in words.
     pub(super) async fn begin(self: &Arc<Self>) -> Result<Vec<String>, String> {
         let (speaks, clients) = self.start().await?;
+        self.speaks.get_or_init(|| speaks.clone());
         let missing = self.slots.div_ceil(clients.max(1));
         let start = |_| {
             let programs = Arc::clone(self);
@@ -222,6 +233,12 @@ impl Programs {
         Ok(speaks)
     }
 
+    pub(super) fn speaks(&self, f: &str) -> bool {
+        self.speaks
+            .get()
+            .is_some_and(|all| all.iter().any(|word| word == f))
+    }
+
     /// Whether `final` makes this read local, as the protocol asks unless the program denies it.
     pub(super) fn reads_locally(&self, f: &str) -> bool {
         self.local
@@ -232,7 +249,7 @@ impl Programs {
     /// Starts a process and waits until it is ready.
     async fn start(self: &Arc<Self>) -> Result<(Vec<String>, usize), String> {
         let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
-        let name = self.program.join(" ");
+        let name = scrub(&self.program.join(" "));
         let mut child = command(&self.program, &self.surroundings)
             .spawn()
             .map_err(|error| format!("start the client program `{name}`: {error}"))?;
@@ -339,7 +356,7 @@ impl Programs {
     }
 
     fn give_up(&self, reason: String) {
-        self.trouble.get_or_init(|| reason);
+        self.trouble.get_or_init(|| scrub(&reason));
     }
 
     fn start_another(self: &Arc<Self>) {
@@ -407,6 +424,8 @@ impl Programs {
 /// What programs are told of a run.
 pub(super) struct About<'a> {
     pub(super) run: &'a str,
+    pub(super) tables: &'a str,
+    pub(super) access: Option<&'a Access>,
     pub(super) names: &'a Names,
     pub(super) nodes: &'a [Target],
     pub(super) options: &'a BTreeMap<String, String>,
@@ -702,7 +721,9 @@ fn last_words(log: &Mutex<Vec<u8>>) -> String {
             .any(|word| line.contains(word))
     };
     let line = lines.clone().find(names_an_error).or_else(|| lines.next());
-    line.map_or(String::new(), |line| format!("; it said: {}", line.trim()))
+    line.map_or(String::new(), |line| {
+        format!("; it said: {}", scrub(line.trim()))
+    })
 }
 
 /// Waits until a process has ended, and ends it with all its children if it does not; how it ended.

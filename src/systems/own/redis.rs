@@ -1,6 +1,8 @@
 //! Clients that are commands, described in a file, for servers that speak the protocol of Redis.
 
-use std::net::SocketAddr;
+mod describe;
+
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use checkers::history::Value;
@@ -10,13 +12,22 @@ use super::clients::Answer;
 use super::request::{Request, refused};
 use super::resp::{Connection, RedisReply};
 use super::template::{Places, Target, Transaction, described, pieces};
+use super::url::host_and_port;
 use crate::systems::client::NoAnswer;
+use crate::systems::tls::{self, Tls};
+
+/// A command follows at most so many redirections of Redis Cluster.
+const REDIRECTIONS: usize = 4;
 
 /// So begin the errors with which a server refuses a command before it does anything.
-const REFUSALS: [&str; 11] = [
+const REFUSALS: [&str; 15] = [
     // A block with a command that was refused is thrown away.
     "EXECABORT",
     "MOVED",
+    "ASK ",
+    "TRYAGAIN",
+    "CROSSSLOT",
+    "NOPERM",
     "LOADING",
     "MASTERDOWN",
     "NOREPLICAS",
@@ -31,6 +42,9 @@ const REFUSALS: [&str; 11] = [
 described! {
     /// Commands, one for each operation, as lists of words.
     Redis of Vec<String> {
+        /// Turns TLS on; `{}` verifies the name against the system's certificates.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        tls: Option<Tls>,
         /// Commands for each new connection, such as `["AUTH", "{env.PASSWORD}"]`.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         hello: Vec<Vec<String>>,
@@ -45,6 +59,14 @@ described! {
 }
 
 type Words = Vec<String>;
+type Address = (String, u16);
+
+/// The connections of a client that asks one node, and to where that has redirected it.
+#[derive(Default)]
+pub(super) struct Link {
+    open: BTreeMap<Address, Connection>,
+    moved: BTreeMap<Option<String>, Address>,
+}
 
 impl Redis {
     pub(super) fn check(&self) -> Result<(), String> {
@@ -73,6 +95,19 @@ impl Redis {
             request: Some(request),
             target,
         };
+        if let (Some(key), "prepare") = (&request.key, request.f) {
+            // It shows a missing privilege, and leaves nothing.
+            let commands: [&[&str]; 5] = [
+                &["MULTI"],
+                &["SADD", key, "0"],
+                &["SMEMBERS", key],
+                &["DEL", key],
+                &["EXEC"],
+            ];
+            return Ok(commands
+                .map(|words| words.iter().map(ToString::to_string).collect())
+                .into());
+        }
         let Some(txn) = self.txn.as_ref().filter(|_| request.f == "txn") else {
             return Ok(vec![places.fill_words(self.of(request)?)?]);
         };
@@ -85,23 +120,52 @@ impl Redis {
         Ok(commands)
     }
 
-    /// Sends the commands for an operation once.
+    /// Has an operation carried out at most once. A server that redirects a command has not run it.
     pub(super) async fn ask(
         &self,
-        link: &mut Option<Connection>,
+        link: &mut Link,
         target: &Target,
         request: &Request,
         timeout: Duration,
     ) -> Answer {
-        let commands = match self.commands(request, target) {
-            Ok(commands) => commands,
-            Err(reason) => return Answer::Fail(reason),
-        };
-        let deadline = tokio::time::Instant::now() + timeout;
+        let (deadline, home) = (
+            tokio::time::Instant::now() + timeout,
+            (target.address.clone(), target.port),
+        );
+        let mut address = link
+            .moved
+            .remove(&request.key)
+            .unwrap_or_else(|| home.clone());
+        let mut is_asking = false;
+        for _ in 0..=REDIRECTIONS {
+            let mut open = link.open.remove(&address);
+            let answer = self
+                .ask_at(&mut open, (target, &address), request, is_asking, deadline)
+                .await;
+            link.open.extend(open.map(|open| (address.clone(), open)));
+            let Some(next) = redirection(&answer, &address.0) else {
+                if matches!(answer, Answer::Ok(_)) && !is_asking && address != home {
+                    link.moved.insert(request.key.clone(), address);
+                }
+                return answer;
+            };
+            (address, is_asking) = next;
+        }
+        Answer::Fail("MOVED: too many redirections".into())
+    }
+
+    async fn ask_at(
+        &self,
+        link: &mut Option<Connection>,
+        (target, address): (&Target, &Address),
+        request: &Request,
+        is_asking: bool,
+        deadline: tokio::time::Instant,
+    ) -> Answer {
         let opening = async {
             match link.take() {
                 Some(open) => Ok(open),
-                None => self.open(target, request).await,
+                None => self.open(target, address, request).await,
             }
         };
         let mut open = match tokio::time::timeout_at(deadline, opening).await {
@@ -110,13 +174,24 @@ impl Redis {
             Err(_) => return Answer::none(NoAnswer::not_connected()),
         };
         let talk = async {
+            if request.f == "describe" {
+                return describe::server(&mut open, target, request, self.replicas_awaited()).await;
+            }
+            let mut commands = match self.commands(request, target) {
+                Ok(commands) => commands,
+                Err(reason) => return Ok(Answer::Fail(reason)),
+            };
+            if is_asking {
+                commands.insert(0, vec!["ASKING".to_owned()]);
+            }
             let reply = open.ask_all(&commands).await?;
             let answer = answer(request, reply);
-            let wanted = self.wait.get(1).and_then(|count| count.parse().ok());
-            let Some(wanted) = wanted.filter(|count| *count > 0) else {
-                return Ok(answer);
-            };
-            if request.only_reads() || !matches!(answer, Answer::Ok(_)) {
+            let wanted = self.replicas_awaited();
+            if wanted <= 0
+                || request.only_reads()
+                || request.f == "delete"
+                || !matches!(answer, Answer::Ok(_))
+            {
                 return Ok(answer);
             }
             Ok::<_, std::io::Error>(match open.ask(&self.wait).await? {
@@ -129,24 +204,40 @@ impl Redis {
         };
         match tokio::time::timeout_at(deadline, talk).await {
             Err(_) => Answer::none(NoAnswer::TimedOut),
-            Ok(Err(error)) => Answer::none(NoAnswer::Lost(format!("connection lost: {error}"))),
+            Ok(Err(error)) => Answer::none(NoAnswer::Lost(format!(
+                "connection lost: {}",
+                tls::in_words(&error)
+            ))),
             Ok(Ok(answer)) => {
-                *link = Some(open);
+                // Behind a proxy or a DNS name, a new connection may lead to the new primary.
+                *link = (!matches!(answer, Answer::NotLeader(_))).then_some(open);
                 answer
             }
         }
     }
 
+    fn replicas_awaited(&self) -> i64 {
+        self.wait
+            .get(1)
+            .and_then(|count| count.parse().ok())
+            .unwrap_or(0)
+    }
+
     /// A new connection. A server that becomes a replica ends its connections, so what it says of
     /// its role stays true.
-    async fn open(&self, target: &Target, request: &Request) -> Result<Connection, Answer> {
+    async fn open(
+        &self,
+        target: &Target,
+        (host, port): &Address,
+        request: &Request,
+    ) -> Result<Connection, Answer> {
         let none =
             |why: String| Answer::none(NoAnswer::NotSent(format!("could not connect: {why}")));
-        let Ok(address) = target.address.parse() else {
-            return Err(none("its address is no number".into()));
-        };
-        let opened = Connection::open(SocketAddr::new(address, target.port)).await;
-        let mut open = opened.map_err(|error| none(error.to_string()))?;
+        let opened = Connection::open(host, *port, &target.access.tls).await;
+        let mut open = opened.map_err(|error| none(tls::in_words(&error)))?;
+        describe::log_in(&mut open, &target.access)
+            .await
+            .map_err(none)?;
         let places = Places {
             request: None,
             target,
@@ -174,10 +265,24 @@ impl Redis {
     }
 }
 
+/// Where `MOVED` or `ASK` sends a command, and whether it was `ASK`. Without a host it is the same one.
+fn redirection(answer: &Answer, host: &str) -> Option<(Address, bool)> {
+    let Answer::Fail(error) = answer else {
+        return None;
+    };
+    let [kind @ ("MOVED:" | "ASK:"), _slot, to] = error.split(' ').collect::<Vec<_>>()[..] else {
+        return None;
+    };
+    let (host, port) = host_and_port(to).or_else(|| host_and_port(&format!("{host}{to}")))?;
+    Some(((host, port?), kind == "ASK:"))
+}
+
 fn answer(request: &Request, reply: RedisReply) -> Answer {
     let begins = |error: &str, words: &[&str]| words.iter().any(|word| error.starts_with(word));
     match reply {
-        RedisReply::Error(error) if begins(&error, &["READONLY"]) => Answer::NotLeader(None),
+        RedisReply::Error(error) if begins(&error, &["READONLY"]) && !request.is_step() => {
+            Answer::NotLeader(None)
+        }
         // Reports count errors by their text up to the first colon.
         RedisReply::Error(error) if begins(&error, &REFUSALS) => {
             Answer::Fail(error.replacen(' ', ": ", 1))

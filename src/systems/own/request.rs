@@ -289,10 +289,15 @@ fn in_range(keys: &[Value], long: &[Value], held: &[Value]) -> Option<Value> {
 }
 
 impl Request {
+    /// Whether it is for a step, and not for a workload.
+    pub(super) fn is_step(&self) -> bool {
+        matches!(self.f, "describe" | "prepare" | "finish")
+    }
+
     /// Whether it changes nothing.
     pub(super) fn only_reads(&self) -> bool {
         match self.f {
-            "read" | "read-set" | "poll" | "guarded-read" => true,
+            "read" | "read-set" | "poll" | "guarded-read" | "describe" => true,
             "txn" => {
                 let steps = self.value.as_list().unwrap_or_default().iter();
                 let mut fs = steps.filter_map(|step| step.as_list()?.first()?.as_str());

@@ -2,11 +2,16 @@
 //! a time. Nothing is sent twice, and no connection is opened again. A library would add pipelines,
 //! pools and reconnection, which would have to be switched off.
 
-use std::net::SocketAddr;
 use std::pin::Pin;
 
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
+
+use crate::systems::tls::{Tls, TlsMode};
+
+trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for S {}
 
 /// The reply to a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,13 +26,27 @@ pub(super) enum RedisReply {
 
 /// A connection to a server.
 pub(super) struct Connection {
-    stream: BufReader<TcpStream>,
+    stream: BufReader<Box<dyn Stream>>,
 }
 
 impl Connection {
-    pub(super) async fn open(address: SocketAddr) -> std::io::Result<Self> {
-        let stream = TcpStream::connect(address).await?;
+    pub(super) async fn open(host: &str, port: u16, tls: &Tls) -> std::io::Result<Self> {
+        let stream = TcpStream::connect((host, port)).await?;
         stream.set_nodelay(true)?;
+        let stream: Box<dyn Stream> = match tls.mode {
+            TlsMode::Disable => Box::new(stream),
+            _ => {
+                let connector = tokio_native_tls::TlsConnector::from(
+                    tls.connector().map_err(std::io::Error::other)?,
+                );
+                Box::new(
+                    connector
+                        .connect(host, stream)
+                        .await
+                        .map_err(std::io::Error::other)?,
+                )
+            }
+        };
         Ok(Self {
             stream: BufReader::new(stream),
         })
@@ -39,18 +58,24 @@ impl Connection {
         self.read().await
     }
 
-    /// Sends commands at once, and waits for the answers to all of them; the last one.
+    /// Sends commands at once, and waits for the answers to all of them; the last one, or the error
+    /// that aborted the transaction.
     pub(super) async fn ask_all(
         &mut self,
         commands: &[Vec<String>],
     ) -> std::io::Result<RedisReply> {
         let bytes: Vec<u8> = commands.iter().flat_map(|words| encode(words)).collect();
         self.stream.write_all(&bytes).await?;
-        let mut last = RedisReply::Nil;
+        let (mut last, mut refusal) = (RedisReply::Nil, None);
         for _ in commands {
             last = self.read().await?;
+            if matches!(last, RedisReply::Error(_)) {
+                refusal.get_or_insert_with(|| last.clone());
+            }
         }
-        Ok(last)
+        Ok(refusal
+            .filter(|_| matches!(&last, RedisReply::Error(error) if error.starts_with("EXECABORT")))
+            .unwrap_or(last))
     }
 
     fn read(&mut self) -> Pin<Box<dyn Future<Output = std::io::Result<RedisReply>> + Send + '_>> {
@@ -122,7 +147,9 @@ mod tests {
                 .unwrap();
             seen
         });
-        let mut connection = Connection::open(address).await.unwrap();
+        let mut connection = Connection::open("127.0.0.1", address.port(), &Tls::off())
+            .await
+            .unwrap();
         let said = connection.ask(&["GET", "r1"]).await.unwrap();
         let expected = vec![
             RedisReply::Text("r1".into()),

@@ -1,6 +1,8 @@
 //! Clients that are SQL statements, described in a file, for servers that speak the protocol of
 //! PostgreSQL. Each process has a connection to each node.
 
+pub(super) mod login;
+
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -8,11 +10,12 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use checkers::history::Value;
+use postgres_native_tls::MakeTlsConnector;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tokio_postgres::config::TargetSessionAttrs;
 use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
-use tokio_postgres::{AsyncMessage, Config, NoTls, Row, Statement};
+use tokio_postgres::{AsyncMessage, Config, Row, Statement};
 
 use super::clients::Answer;
 use super::request::{Request, refused};
@@ -40,7 +43,7 @@ const ONLY_READS: &str = "does not allow writes";
 described! {
     /// SQL statements, one for each operation. Placeholders become parameters.
     Sql of String {
-        /// Where and as whom to log in, as `psql` takes it.
+        /// Where and as whom to log in, as `psql` takes it, with `sslmode`, `sslrootcert`, `sslcert` and `sslkey`.
         connect: String,
         /// A statement that takes longer, such as `"200ms"`, is cancelled, and the client waits on.
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -54,6 +57,15 @@ described! {
         /// All accounts, and what each holds.
         #[serde(skip_serializing_if = "Option::is_none")]
         balances: Option<String>,
+        /// For the step `@client`: returns what `describe` does in the client protocol, as `json`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        describe: Option<String>,
+        /// For the step `@client`: creates the tables. `{tables}` is a prefix that no other run has.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        prepare: Option<String>,
+        /// For the step `@client`: drops them.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        finish: Option<String>,
         /// Transactions of several steps.
         #[serde(skip_serializing_if = "Option::is_none")]
         txn: Option<Transaction<String>>,
@@ -134,9 +146,10 @@ type Warning = Arc<Mutex<Option<String>>>;
 /// Logs in. A connection that ends is not opened again.
 async fn connect(
     mut config: Config,
+    tls: MakeTlsConnector,
 ) -> Result<(tokio_postgres::Client, Warning), tokio_postgres::Error> {
     config.connect_timeout(CONNECT_LIMIT);
-    let (client, mut connection) = config.connect(NoTls).await?;
+    let (client, mut connection) = config.connect(tls).await?;
     let warning = Warning::default();
     let last = Arc::clone(&warning);
     // Ends when the client is dropped, or the connection ends.
@@ -160,16 +173,22 @@ async fn connect(
 pub(super) struct Link {
     client: tokio_postgres::Client,
     warning: Warning,
+    tls: MakeTlsConnector,
     prepared: Vec<(String, Statement)>,
 }
 
 impl Link {
     /// The connection that there was, or a new one.
-    async fn open(held: Option<Self>, config: Config) -> Result<Self, Answer> {
+    async fn open(held: Option<Self>, target: &Target, must_lead: bool) -> Result<Self, Answer> {
         if let Some(held) = held.filter(|held| !held.client.is_closed()) {
             return Ok(held);
         }
-        let (client, warning) = connect(config).await.map_err(|error| {
+        let (mut config, tls) =
+            login::config(&target.access, (&target.address, target.port)).map_err(Answer::Fail)?;
+        if must_lead {
+            config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        }
+        let (client, warning) = connect(config, tls.clone()).await.map_err(|error| {
             let why = in_words(&error);
             if why.contains(ONLY_READS) {
                 return Answer::NotLeader(None);
@@ -179,6 +198,7 @@ impl Link {
         Ok(Self {
             client,
             warning,
+            tls,
             prepared: Vec::new(),
         })
     }
@@ -299,6 +319,9 @@ impl Sql {
 
     fn statement(&self, request: &Request) -> Result<&String, String> {
         let own = match request.f {
+            "describe" => self.describe.as_ref(),
+            "prepare" => self.prepare.as_ref(),
+            "finish" => self.finish.as_ref(),
             "insert" => self.insert.as_ref(),
             "transfer" => self.transfer.as_ref(),
             "read" if request.key.is_none() => self.balances.as_ref(),
@@ -319,14 +342,6 @@ impl Sql {
             request: Some(request),
             target,
         };
-        let config = places.fill(&self.connect, str::to_owned).and_then(|text| {
-            let config = text.parse::<Config>();
-            let mut config = config.map_err(|error| error.to_string())?;
-            if request.must_lead {
-                config.target_session_attrs(TargetSessionAttrs::ReadWrite);
-            }
-            Ok(config)
-        });
         let deadline = tokio::time::Instant::now() + timeout;
         let decides = matches!(request.f, "txn" | "insert" | "transfer");
         let txn = self.txn.as_ref().filter(|_| decides);
@@ -340,13 +355,13 @@ impl Sql {
             }),
             _ => (self.statement(request)).and_then(|text| Ok(vec![Call::new(text, places)?])),
         };
-        let (config, calls) = match (config, calls) {
-            (Ok(config), Ok(calls)) => (config, calls),
-            (Err(reason), _) | (_, Err(reason)) => return Answer::Fail(reason),
+        let calls: Vec<Call> = match calls {
+            Ok(calls) => calls,
+            Err(reason) => return Answer::Fail(reason),
         };
         let held = link.take();
         let opening = async {
-            let mut link = Link::open(held, config).await?;
+            let mut link = Link::open(held, target, request.must_lead).await?;
             let mut statements = Vec::new();
             for call in &calls {
                 let statement = link.prepare(&call.text).await;
@@ -382,7 +397,12 @@ impl Sql {
                 if let Ok(answer) = tokio::time::timeout(cancel_after, &mut performing).await {
                     return answer;
                 }
-                is_cancelled = open.client.cancel_token().cancel_query(NoTls).await.is_ok();
+                is_cancelled = open
+                    .client
+                    .cancel_token()
+                    .cancel_query(open.tls.clone())
+                    .await
+                    .is_ok();
             }
             performing.await
         };
@@ -391,7 +411,8 @@ impl Sql {
             Err(_) => Answer::none(NoAnswer::TimedOut),
             Ok(answer) => {
                 // A cancel request that comes late would hit the next statement.
-                *link = (!is_cancelled).then_some(open);
+                // Behind a proxy or a DNS name, a new connection may lead to the new primary.
+                *link = (!is_cancelled && !matches!(answer, Answer::NotLeader(_))).then_some(open);
                 answer
             }
         }
@@ -463,6 +484,7 @@ async fn perform(link: &Link, (statement, call): &(Statement, Call), request: &R
     };
     let (count, rows) = match done {
         Ok(done) => done,
+        Err(error) if request.is_step() => return Answer::Unknown(in_words(&error)),
         Err(error) => return trouble(&error),
     };
     let values: Result<Vec<Value>, _> = rows.iter().map(value).collect();
@@ -504,13 +526,7 @@ fn value(row: &Row) -> Result<Value, tokio_postgres::Error> {
 fn in_words(error: &tokio_postgres::Error) -> String {
     match error.as_db_error() {
         Some(said) => said.message().to_owned(),
-        None => {
-            let mut cause: &dyn std::error::Error = error;
-            while let Some(deeper) = cause.source() {
-                cause = deeper;
-            }
-            cause.to_string()
-        }
+        None => crate::systems::tls::in_words(error),
     }
 }
 

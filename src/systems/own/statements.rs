@@ -12,7 +12,7 @@ impl Statements {
     /// None unless the system file gives its transactions in SQL.
     pub(crate) fn of(system: &Options) -> Option<Self> {
         system.client.sql.as_ref()?;
-        system.filled_client().sql?.txn.map(Self)
+        system.filled_client("").sql?.txn.map(Self)
     }
 
     pub(crate) fn begin(&self) -> &str {

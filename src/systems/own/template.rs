@@ -226,10 +226,16 @@ pub(super) struct Places<'r> {
 }
 
 /// A node, as clients reach it.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub(super) struct Target {
     pub(super) name: String,
+    /// A name where there is one: a certificate has it, and it may move.
     pub(super) address: String,
+    /// The address of its host, for steps.
+    #[serde(skip)]
+    pub(super) ip: String,
+    #[serde(skip)]
+    pub(super) access: super::access::Access,
     pub(super) port: u16,
     /// What the inventory says of it besides.
     pub(super) vars: std::collections::BTreeMap<String, String>,
@@ -262,7 +268,8 @@ impl Places<'_> {
             "port" => Some(self.target.port.into()),
             _ => {
                 let variable = name.strip_prefix("env.").unwrap_or(name);
-                let value = std::env::var(variable);
+                let value =
+                    std::env::var(variable).inspect(|value| crate::secrets::remember(value));
                 Some(
                     value
                         .map_err(|_| format!("{variable} is not set here"))?
@@ -403,7 +410,7 @@ mod tests {
             name: "n1".into(),
             address: "::1".into(),
             port: 80,
-            vars: Default::default(),
+            ..Target::default()
         };
         let places = Places {
             request: Some(&request),

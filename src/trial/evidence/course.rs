@@ -84,7 +84,10 @@ impl<'a> Run<'a> {
                 .faults
                 .iter()
                 .any(|other| other.entry == one.entry && other.is_proven());
-            return (!hit).then(|| format!("{one} found no node to hit: {why}"));
+            return (!hit).then(|| match one.fault.effect {
+                Effect::Failover(_) => why.to_owned(),
+                _ => format!("{one} found no node to hit: {why}"),
+            });
         }
         // The faults before it took so long that it came after the last operation.
         if one.is_optional() && !self.any_under_way(start.index, end) {

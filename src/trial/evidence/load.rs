@@ -153,6 +153,9 @@ fn broken(events: &[Event<'_>]) -> Vec<(Nanos, Nanos)> {
     let (mut times, mut open) = (Vec::new(), BTreeSet::new());
     for event in events.iter().filter(|event| !event.failed) {
         match Meaning::of(event.f.as_str()) {
+            Meaning::Unknown if event.f == "failover" && open.is_empty() => {
+                times.push((event.began, event.ended))
+            }
             Meaning::Unknown if event.id().is_none() || event.value.get(INSTANT).is_some() => {}
             Meaning::Injects(_) | Meaning::Unknown => {
                 if open.is_empty() {

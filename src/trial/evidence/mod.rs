@@ -54,6 +54,9 @@ pub(crate) struct Settling {
     pub leaders: Vec<String>,
     /// The nodes that were asked for their role and did not say it.
     pub silent: Vec<String>,
+    /// After a failover: the nodes that do not lead, and so were not read.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub retired: Vec<String>,
     /// Whether roles and final reads had stopped changing.
     pub stable: bool,
 }
@@ -74,7 +77,7 @@ pub(crate) struct Writes {
 
 impl Observed {
     /// None in histories of other tools and of releases that observed nothing.
-    fn of(calls: &Calls) -> Option<Self> {
+    pub(crate) fn of(calls: &Calls) -> Option<Self> {
         let event = calls.nemesis().iter().rfind(|op| op.f == EVIDENCE)?;
         let data = serde_json::to_value(&event.value).unwrap_or_default();
         Some(settings::of_data(data).unwrap_or_default())
@@ -278,6 +281,10 @@ impl Plan {
                 .any(|report| report.checker == claim.reported_as())
         };
         let mut expected: Vec<Claim> = self.expect.keys().copied().collect();
+        if self.is_drill() {
+            // An operator asks about loss. A read of a write that is rolled back later is no failure.
+            reports.retain(|report| report.checker != Claim::LINEARIZABLE.reported_as());
+        }
         expected.retain(|claim| !is_checked(&reports, *claim));
         let others = side_by_side(&Claim::judges(&expected), calls, budget);
         reports.extend(others.into_iter().flat_map(Report::flatten));
@@ -285,12 +292,16 @@ impl Plan {
             return reports;
         };
         for claim in Claim::OF_EVERY_RUN {
-            if !is_checked(&reports, claim) {
+            // A failover may end any node.
+            if !(is_checked(&reports, claim) || self.has_failover() && claim.as_str() == "no-crash")
+            {
                 reports.push(claim.judge().judge(calls, budget));
             }
         }
         // Where no operator steps in, replicas that stay apart are the system's fault.
-        let heals_itself = self.system == SystemName::Own && self.own.steps.promote.is_none();
+        let heals_itself = self.system == SystemName::Own
+            && self.own.steps.promote.is_none()
+            && !self.has_failover();
         let is_at_rest = observed
             .settling
             .is_some_and(|end| end.stable && end.leadership().is_ok());

@@ -120,7 +120,18 @@ impl Processes for Operator {
             let Some(name) = &node.docker else {
                 return self.daemon(node).resume(node).await;
             };
-            let resumed = docker(node, name, "docker unpause \"$0\"", "running").await?;
+            let resumed = docker(node, name, "docker unpause \"$0\"", "running").await;
+            let resumed = match resumed {
+                // On a slow engine the timer comes first. The pause has had its time then.
+                Err(_)
+                    if held(&self.timers)
+                        .get_mut(&*node.name)
+                        .is_some_and(|timer| matches!(timer.try_wait(), Ok(Some(_)))) =>
+                {
+                    self.find(node).await?
+                }
+                resumed => resumed?,
+            };
             // It would end a later pause.
             if let Some(mut timer) = held(&self.timers).remove(&*node.name) {
                 drop(timer.start_kill());

@@ -1,0 +1,201 @@
+//! `schism drill`: what a failover costs a cluster that is named by a URL.
+
+use std::net::ToSocketAddrs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use humantime_serde::re::humantime::{format_duration, parse_duration};
+use serde_json::json;
+
+use super::image::{self, ImagesArgs};
+use super::run::Common;
+use super::{Console, Refused};
+use crate::hosts::connect;
+use crate::hosts::inventory::{self, Host, SERVICE_NAME};
+use crate::nemesis::written;
+use crate::settings;
+use crate::systems::own::attach::{Endpoint, KEEP};
+use crate::systems::own::url::Url;
+use crate::systems::own::{Options, Word};
+use crate::trial::{Plan, SystemName};
+
+/// The load runs at most so long before the failover.
+const WARM_UP: Duration = Duration::from_secs(5);
+
+/// Flags of `schism drill`.
+#[derive(Debug, Args)]
+pub(crate) struct DrillArgs {
+    /// The cluster: postgresql://, mysql://, redis://, rediss://, mongodb://, etcd://, etcds://,
+    /// cassandra://, kafka:// or dynamodb://.
+    #[arg(env = "SCHISM_URL", hide_env_values = true)]
+    url: String,
+    /// A shell command that causes the failover. Without it schism waits while you do.
+    #[arg(long, value_name = "COMMAND")]
+    failover: Option<String>,
+    /// How long the load runs at least. It goes on until the failover is over.
+    #[arg(long, default_value = "20s", value_parser = parse_duration)]
+    time: Duration,
+    /// How long the failover may take.
+    #[arg(long, default_value = "2m", value_parser = parse_duration)]
+    timeout: Duration,
+    /// Operations a second.
+    #[arg(long, default_value_t = 100)]
+    rate: u32,
+    /// The cluster's hosts. schism then partitions the primary itself, for half of the time.
+    #[arg(long, value_name = "FILE")]
+    inventory: Option<PathBuf>,
+    /// Connect only to the endpoints in the URL, as an application behind a DNS name does.
+    #[arg(long)]
+    no_discovery: bool,
+    /// Leave the test data in the cluster until `schism clean`.
+    #[arg(long)]
+    keep: bool,
+    /// Print what would happen, and end. It logs in, but writes nothing.
+    #[arg(long)]
+    pub(crate) plan: bool,
+    /// Do it without asking.
+    #[arg(long)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+impl DrillArgs {
+    pub(crate) fn trial(&self, console: &Console) -> Result<Plan, Refused> {
+        let mut plan = attach(
+            &self.url,
+            self.inventory.as_deref(),
+            !self.no_discovery,
+            &self.common.images,
+            console,
+        )?;
+        plan.name = format!("drill-{}", plan.own.name);
+        (plan.load.time, plan.load.rate) = (self.time, Some(self.rate));
+        plan.own
+            .choose([(KEEP.to_owned(), Word::Truth(self.keep))].into())
+            .map_err(Refused::usage)?;
+        let (at, text) = (WARM_UP.min(self.time / 4), |time| {
+            format_duration(time).to_string()
+        });
+        let mut failover = json!({"kind": "failover", "target": "leader", "at": text(at), "timeout": text(self.timeout)});
+        self.failover
+            .iter()
+            .for_each(|run| failover["run"] = json!(run));
+        let mut faults = Vec::new();
+        if self.inventory.is_some() {
+            faults.push(json!({"kind": "partition", "target": "leader", "at": text(at), "for": text(self.time / 2)}));
+            failover["at"] = text(at + Duration::from_millis(100)).into();
+            plan.own.allow.push("partition".to_owned());
+        }
+        // Without leaders a partition causes no failover.
+        if self.inventory.is_none() || self.failover.is_some() || plan.own.name != "cassandra" {
+            faults.push(failover);
+            plan.own.allow.push("failover".to_owned());
+        }
+        let mut trial = json!({"fault": faults});
+        written::pack(&mut trial);
+        plan.faults = settings::of_data(trial["fault"].take()).map_err(Refused::failed)?;
+        checked(plan)
+    }
+}
+
+/// A trial without faults of the cluster behind a URL. It logs in to find the members, and writes nothing.
+pub(super) fn attach(
+    url: &str,
+    inventory: Option<&Path>,
+    discovers: bool,
+    images: &ImagesArgs,
+    console: &Console,
+) -> Result<Plan, Refused> {
+    let mut url = Url::parse(url).map_err(Refused::usage)?;
+    let of_libpq = |name| {
+        std::env::var(name)
+            .ok()
+            .filter(|_| url.system == "postgresql")
+    };
+    let port = of_libpq("PGPORT").and_then(|port| port.parse().ok());
+    if url.hosts.is_empty() {
+        let host = of_libpq("PGHOST")
+            .ok_or_else(|| Refused::usage("the URL has no host; write SCHEME://HOST"))?;
+        url.hosts.push((host, port));
+    }
+    let hosts = inventory
+        .map(inventory::load)
+        .transpose()
+        .map_err(|error| Refused::usage(format!("failed to {error}")))?;
+    let mut plan = Plan::of_system(SystemName::Own);
+    plan.own = Options::of_url(&url).map_err(Refused::usage)?;
+    plan.name.clone_from(&plan.own.name);
+    image::equip(std::slice::from_mut(&mut plan), images, console.stderr)?;
+    let seeds = url
+        .hosts
+        .iter()
+        .map(|(host, own)| (host.clone(), own.or(port).unwrap_or(plan.own.port)))
+        .collect();
+    let runtime = tokio::runtime::Runtime::new().map_err(Refused::failed)?;
+    let members = runtime
+        .block_on(plan.own.members(seeds, discovers))
+        .map_err(Refused::not_valid)?;
+    members
+        .missing
+        .iter()
+        .for_each(|missing| console.warn(&format!("left out {missing}")));
+    plan.hosts = match hosts {
+        Some(hosts) => on_hosts(&members.endpoints, &hosts).map_err(Refused::usage)?,
+        None => members
+            .endpoints
+            .iter()
+            .map(|endpoint| without_host(endpoint, &members.endpoints, &url))
+            .collect(),
+    };
+    let load = &mut plan.load;
+    (load.workload, load.clients, load.rate) = ("set".into(), 8, Some(100));
+    (load.timeout, load.recovery) = (Duration::from_secs(2), Duration::from_secs(60));
+    checked(plan)
+}
+
+fn checked(plan: Plan) -> Result<Plan, Refused> {
+    let name = PathBuf::from(&plan.name);
+    plan.checked(&name)
+        .map_err(|error| Refused::usage(error.to_string()))
+}
+
+fn without_host((address, port): &Endpoint, all: &[Endpoint], url: &Url) -> Host {
+    let is_shared = all.iter().filter(|(other, _)| other == address).count() > 1;
+    let name = if is_shared {
+        format!("{address}-{port}")
+    } else {
+        address.clone()
+    };
+    let mut host = Host::local(&name.replace(':', "-"));
+    host.service_port = Some(*port);
+    match url.system {
+        // A region is no name in DNS.
+        "dynamodb" => drop(host.vars.insert(SERVICE_NAME.into(), address.clone())),
+        _ => host.address.clone_from(address),
+    }
+    host
+}
+
+/// The hosts of the members. The others of the inventory are not touched.
+fn on_hosts(members: &[Endpoint], hosts: &[Host]) -> Result<Vec<Host>, String> {
+    let addresses: Vec<_> = hosts
+        .iter()
+        .map(|host| connect::resolve(host).ok())
+        .collect();
+    let found = members.iter().map(|member @ (name, port)| {
+        let own: Vec<_> = member.to_socket_addrs().into_iter().flatten().map(|address| Some(address.ip())).collect();
+        let mut all = hosts.iter().zip(&addresses);
+        let host = all.find(|(host, address)| own.contains(address) || host.name == *name || host.vars.get(SERVICE_NAME) == Some(name));
+        let mut host = host.ok_or_else(|| format!("no host of the inventory is {name}; write vars.{SERVICE_NAME} = {name:?} at its host"))?.0.clone();
+        host.vars.insert(SERVICE_NAME.into(), name.clone());
+        host.service_port = Some(*port);
+        Ok(host)
+    });
+    let found: Vec<Host> = found.collect::<Result<_, String>>()?;
+    match found.len() > 1 && inventory::check(&found).is_ok() {
+        true => Ok(found),
+        false => Err("a partition needs at least two members, each on its own host; name them in the URL, with commas".into()),
+    }
+}

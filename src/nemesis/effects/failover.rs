@@ -1,0 +1,119 @@
+//! A failover that the user causes, by a command on the control node or by hand.
+
+use std::io::Write;
+use std::time::Duration;
+
+use checkers::faults::Fault as Row;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, timeout_at};
+
+use super::{Injection, Nature, row};
+use crate::hosts::local;
+use crate::nemesis::backend::{Failure, Proof};
+use crate::nemesis::on_hosts::{Site, offered};
+use crate::secrets::{reveal, scrub};
+
+const POLL: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Failover {
+    pub run: Option<String>,
+    /// With `kind = "failover"`: how long it may take until a new or restarted primary is seen. Default: 2m.
+    #[serde(
+        default,
+        with = "humantime_serde",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schemars(with = "Option<String>")]
+    timeout: Option<Duration>,
+}
+
+impl Failover {
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout
+            .unwrap_or(Duration::from_secs(120))
+            .min(Duration::from_secs(86_400))
+    }
+
+    async fn run_command(
+        &self,
+        text: &str,
+        site: &Site<'_>,
+        deadline: Instant,
+    ) -> Result<(), String> {
+        let mut shell = local::shell(&reveal(text));
+        shell.env("SCHISM_PRIMARY", &*site.node().name);
+        let output = timeout_at(deadline, local::output(&mut shell)).await;
+        let output = output.map_err(|_| {
+            format!(
+                "its command did not end within {:?}, and was killed; check the cluster",
+                self.timeout()
+            )
+        })?;
+        let output = output.map_err(|error| format!("its command cannot start: {error}"))?;
+        let said = scrub(&String::from_utf8_lossy(
+            &[output.stdout, output.stderr].concat(),
+        ));
+        let last = said.trim().lines().last().unwrap_or("no output");
+        output
+            .status
+            .success()
+            .then_some(())
+            .ok_or_else(|| format!("its command ended with {}: {last}", output.status))
+    }
+}
+
+impl Injection for Failover {
+    const ROW: &'static Row = &Row {
+        targets: &["leader"],
+        ..row(
+            "failover",
+            "",
+            &["run", "timeout"],
+            "Your command fails an attached cluster over, or you do.",
+        )
+    };
+    const NATURE: Nature = Nature {
+        is_slow: true,
+        ..Nature::PLAIN
+    };
+
+    async fn inject(&self, site: &Site<'_>) -> Proof {
+        let (system, nodes) = (
+            offered(site.cluster.db.attached(), "failover")?,
+            &site.cluster.nodes,
+        );
+        let deadline = Instant::now() + self.timeout();
+        (0..nodes.len()).for_each(|node| site.witness.excuse(node));
+        site.spot.applied();
+        match &self.run {
+            Some(text) => self.run_command(text, site, deadline).await?,
+            None if site.spot.calm().is_some() => {
+                drop(writeln!(
+                    std::io::stderr(),
+                    "\nCause the failover now. schism waits for {:?}.",
+                    self.timeout()
+                ));
+            }
+            None => {}
+        }
+        loop {
+            if let Some(proof) = system.has_failed_over(nodes).await? {
+                return Ok(proof);
+            }
+            if Instant::now() >= deadline || !site.spot.board.sleep(POLL).await {
+                return Err(Failure::Missed(format!(
+                    "no failover or restart was observed within {:?}; check the command, and that the URL \
+                     leads to the new primary",
+                    self.timeout()
+                )));
+            }
+        }
+    }
+
+    async fn heal(&self, _: &Site<'_>) -> Proof {
+        Ok(String::new())
+    }
+}

@@ -1,0 +1,263 @@
+//! Keeps passwords out of everything that is stored or shown.
+//!
+//! When a trial is read, each secret in it is replaced by a marker such as `<SCHISM_SECRET_ORDERS_1>`.
+//! Only clients and steps get the value back: from this process, or from the variable of that name.
+//! Text that comes from outside, such as errors and logs, is scrubbed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+
+use regex_lite::{Captures, Regex};
+use serde_json::Value as Data;
+
+/// Shorter secrets would garble text if they were scrubbed.
+const SHORTEST: usize = 4;
+/// A secret of this length is also hidden where nothing says that it is one.
+const DISTINCTIVE: usize = 12;
+
+static MARKER: LazyLock<Regex> = LazyLock::new(|| pattern("<(SCHISM_SECRET_[A-Z0-9_]+)>"));
+/// The names of options, variables, headers and fields whose value is a secret.
+static KEY: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(
+        r"(?i)(password|passwd|passphrase|secret|(api|access|secret).?key|authorization|cookie|credentials?|requirepass|masterauth|(^|[-_.])(pass|pwd?|token))$",
+    )
+});
+/// Secrets within a URL, a connection string or a command. The last group that matched has it.
+static INLINE: LazyLock<Regex> = LazyLock::new(|| {
+    let before = [
+        r"(?:password|passwd|pwd|secret|secret_access_key|token|_auth|api_?key)=",
+        r"\bpassword += *",
+        r"(?:--password|--pass|requirepass|masterauth|bearer|identified by) +",
+        r"(?:redis|valkey)-cli\b[^\n;|]*? -a +",
+        r"(?:mysql|mariadb)\w*(?: [^\n;|]*?)? (?-i:-p)",
+        r"(?: -u|--user)[ =]\w+:",
+    ];
+    let value = r#"(?:'((?:[^'\\\n]|\\.)+)'|"([^"\n]+)"|([^\s&;'"]+))"#;
+    pattern(&format!(
+        r"(?i)(?:{}){value}|://[^\s:/@]*:([^\s/]+)@|password +'([^'\n]+)'",
+        before.join("|")
+    ))
+});
+/// A reference to a variable, an option or a marker.
+static REFERENCE: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r"^\$([({]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z][\w.|-]*\}|<SCHISM_SECRET_"));
+
+#[derive(Default)]
+struct Vault {
+    by_name: BTreeMap<String, String>,
+    all: BTreeSet<String>,
+}
+
+fn vault() -> MutexGuard<'static, Vault> {
+    static VAULT: LazyLock<Mutex<Vault>> = LazyLock::new(Mutex::default);
+    VAULT.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn pattern(text: &str) -> Regex {
+    Regex::new(text).expect("the tests use every pattern")
+}
+
+/// From now on this value is scrubbed.
+pub(crate) fn remember(value: &str) {
+    if !value.is_empty() && !vault().all.contains(value) {
+        let inner = INLINE
+            .captures_iter(value)
+            .filter_map(|found| found.iter().flatten().last());
+        let parts = inner.map(|part| part.as_str()).chain([value]);
+        vault().all.extend(parts.map(str::to_owned));
+    }
+}
+
+/// Replaces the secrets in the settings of a system by markers.
+pub(crate) fn hide(system: &str, data: &mut Data) {
+    hide_named(system, "", data);
+    let known = vault().by_name.clone();
+    for (name, value) in known.iter().filter(|(_, value)| value.len() >= DISTINCTIVE) {
+        map_texts(data, &|text| text.replace(value, &format!("<{name}>")));
+    }
+}
+
+fn hide_named(system: &str, key: &str, data: &mut Data) {
+    match data {
+        Data::Number(number) if key.ends_with("password") => {
+            *data = marker(system, &number.to_string()).into()
+        }
+        Data::String(text) if KEY.is_match(key) => *text = marker(system, text),
+        Data::String(text) if may_have_secret(text) => {
+            let hidden = INLINE.replace_all(text, |found: &Captures<'_>| {
+                let mut groups = found.iter().flatten();
+                let (Some(all), Some(secret)) = (groups.next(), groups.last()) else {
+                    return found[0].to_owned();
+                };
+                let (before, after) = (
+                    &text[all.start()..secret.start()],
+                    &text[secret.end()..all.end()],
+                );
+                format!("{before}{}{after}", marker(system, secret.as_str()))
+            });
+            *text = hidden.into_owned();
+        }
+        Data::Array(items) => {
+            // AUTH [user] password, or a flag and its value.
+            let is = |item: &Data, word| {
+                item.as_str()
+                    .is_some_and(|text| text.eq_ignore_ascii_case(word))
+            };
+            let auth = items
+                .iter()
+                .position(|item| key == "hello" && is(item, "AUTH"));
+            let flag = items.iter().position(|item| is(item, "--password"));
+            let secret = auth
+                .map(|at| (at + 2).min(items.len() - 1))
+                .or(flag.map(|at| at + 1));
+            for (at, item) in items.iter_mut().enumerate() {
+                hide_named(
+                    system,
+                    if Some(at) == secret { "password" } else { key },
+                    item,
+                );
+            }
+        }
+        Data::Object(fields) => fields
+            .iter_mut()
+            .for_each(|(key, value)| hide_named(system, key, value)),
+        _ => {}
+    }
+}
+
+/// Much faster than the pattern, on the long steps of a system file.
+fn may_have_secret(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    let words = [
+        "pass",
+        "pwd",
+        "secret",
+        "token=",
+        "auth",
+        "key=",
+        "bearer",
+        "identified",
+        " -a ",
+        " -u",
+        "--user",
+        "@",
+    ];
+    words.iter().any(|word| text.contains(word))
+        || text.split(" -p").skip(1).any(|rest| !rest.starts_with(' '))
+}
+
+fn marker(system: &str, value: &str) -> String {
+    if value.is_empty() || REFERENCE.is_match(value) {
+        return value.to_owned();
+    }
+    remember(value);
+    let system = system
+        .to_ascii_uppercase()
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+    let mut vault = vault();
+    let mut names =
+        (1..=vault.by_name.len() + 1).map(|number| format!("SCHISM_SECRET_{system}_{number}"));
+    let name = names.find(|name| {
+        vault
+            .by_name
+            .entry(name.clone())
+            .or_insert_with(|| value.to_owned())
+            == value
+    });
+    format!("<{}>", name.unwrap_or_default())
+}
+
+/// The text with the secrets that are known.
+pub(crate) fn reveal(text: &str) -> String {
+    if !text.contains("<SCHISM_") {
+        return text.to_owned();
+    }
+    let revealed = MARKER.replace_all(text, |found: &Captures<'_>| {
+        let known = vault().by_name.get(&found[1]).cloned();
+        let value = known.or_else(|| {
+            std::env::var(&found[1])
+                .ok()
+                .inspect(|value| remember(value))
+        });
+        value.unwrap_or_else(|| found[0].to_owned())
+    });
+    revealed.into_owned()
+}
+
+/// The variable that must be set for the first secret of a text that is not known.
+pub(crate) fn missing(text: &str) -> Option<String> {
+    Some(MARKER.captures(&reveal(text))?[1].to_owned())
+}
+
+/// Whether this process knows any secret. Commands then stay off command lines.
+pub(crate) fn are_known() -> bool {
+    !vault().all.is_empty()
+}
+
+/// The text without any secret that this process knows.
+pub(crate) fn scrub(text: &str) -> String {
+    let vault = vault();
+    let mut found: Vec<&String> = vault
+        .all
+        .iter()
+        .filter(|value| value.len() >= SHORTEST && text.contains(*value))
+        .collect();
+    found.sort_by_key(|value| std::cmp::Reverse(value.len()));
+    found
+        .into_iter()
+        .fold(text.to_owned(), |text, value| text.replace(value, "***"))
+}
+
+/// Changes every string of the data.
+pub(crate) fn map_texts(data: &mut Data, change: &dyn Fn(&str) -> String) {
+    match data {
+        Data::String(text) => *text = change(text),
+        Data::Array(items) => items.iter_mut().for_each(|item| map_texts(item, change)),
+        Data::Object(fields) => fields
+            .values_mut()
+            .for_each(|value| map_texts(value, change)),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn secrets_are_hidden_wherever_they_are_written_and_come_back_exactly() {
+        let original = json!({
+            "connect": ["host=h password=canary1 user=u", r"password = 'a \' canary2'", "postgres://u:canary3%40@h/d"],
+            "vars": {"db_password": "canary 4", "API-Key": "$canary5"},
+            "headers": {"Authorization": "Bearer canary6"},
+            "hello": [["AUTH", "app", "canary7"], ["auth", "canary8"], ["HELLO", "2", "AUTH", "u", "canary9", "SETNAME", "x"]],
+            "steps": [
+                "PGPASSWORD=\"canary a\" psql", "redis-cli -h h -a canaryb role", "mysql -u x -pcanaryc", "curl -u me:canaryd",
+                "create role r password 'canarye'", "x --password a-long-canary", "login a-long-canary",
+            ],
+        });
+        let mut data = original.clone();
+        hide("my-db", &mut data);
+        assert!(!data.to_string().contains("canary"), "{data:#}");
+        let once = data.clone();
+        hide("my-db", &mut data);
+        assert_eq!(data, once);
+        map_texts(&mut data, &reveal);
+        assert_eq!(data, original);
+        assert_eq!(scrub("denied for canary6"), "denied for ***");
+    }
+
+    #[test]
+    fn references_stay() {
+        let original = json!(["password={env.PW}", "PGPASSWORD=$PW psql -p 5432", "mysql -P3306", {"token": "{token}"}]);
+        let mut data = original.clone();
+        hide("x", &mut data);
+        assert_eq!(data, original);
+        assert_eq!(
+            missing("a <SCHISM_SECRET_NOWHERE_1>").unwrap(),
+            "SCHISM_SECRET_NOWHERE_1"
+        );
+    }
+}

@@ -1,0 +1,342 @@
+//! What a run may do to a system of the user's own, and how it tells them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Plan, SystemName};
+use crate::hosts::footprint::MARGIN;
+use crate::hosts::inventory::{Host, Via};
+use crate::nemesis::effects::Effect;
+use crate::nemesis::fault::Fault;
+use crate::nemesis::schedule::FaultKind;
+use crate::nemesis::target::Target;
+use crate::nemesis::timetable::occurrences;
+
+impl Plan {
+    /// What a run does to a system that is attached, for its owner; none for other systems.
+    pub(crate) fn intent(&self) -> Option<String> {
+        if !self.is_attached() {
+            return None;
+        }
+        let (own, load) = (&self.own, &self.load);
+        let names: Vec<&str> = self.hosts.iter().map(|host| host.name.as_str()).collect();
+        let rate = load
+            .rate
+            .map_or("as many operations as it answers".into(), |rate| {
+                format!("{rate} operations a second")
+            });
+        let tables = if own.is_by_url() && own.steps.finish.is_some() {
+            ", in its own tables or prefix"
+        } else {
+            ""
+        };
+        let mut lines = vec![
+            format!("{} is attached: {}", own.name, names.join(", ")),
+            format!(
+                "  load     {rate} for {:?} by {} clients,\n           on keys that begin with schism-{tables}",
+                load.time, load.clients
+            ),
+        ];
+        let faults = self.typed_faults();
+        let all = occurrences(&faults, load.time, self.seed);
+        for (entry, fault) in faults.iter().enumerate() {
+            let times = all
+                .iter()
+                .filter(|occurrence| occurrence.entry == entry)
+                .count();
+            let mut sentences = described(fault, times, faults.len() > 1).into_iter();
+            lines.extend(
+                sentences
+                    .next()
+                    .map(|first| format!("  at {:<5} {first}", format!("{:?}", fault.at))),
+            );
+            lines.extend(sentences.map(|more| format!("           {more}")));
+        }
+        lines.push(format!(
+            "  after    {}",
+            match (own.is_by_url(), own.keeps_data()) {
+                (false, _) =>
+                    "the keys are read on every node, and deleted if the client can do that",
+                (true, false) => "its data is read back, and removed",
+                (true, true) => "its data is read back, and stays until `schism clean`",
+            }
+        ));
+        let promotes = self
+            .faults
+            .iter()
+            .any(|fault| fault.promote_after.is_some());
+        let steps = &own.steps;
+        for (name, step, runs, place) in [
+            (
+                "prepare",
+                &steps.prepare,
+                true,
+                "on the leader, before the load",
+            ),
+            (
+                "start",
+                &steps.start,
+                self.has_fault(FaultKind::Kill),
+                "on each killed node",
+            ),
+            ("promote", &steps.promote, promotes, "on the new leader"),
+            (
+                "rejoin",
+                &steps.rejoin,
+                promotes,
+                "on all other nodes, after the faults",
+            ),
+            (
+                "settled",
+                &steps.settled,
+                true,
+                "on each node, after the faults",
+            ),
+            ("finish", &steps.finish, true, "on the leader, at the end"),
+        ] {
+            if let Some(step) = step.as_ref().filter(|step| runs && !step.is_by_client()) {
+                lines.push(format!("  step     {name} runs {place}:"));
+                lines.extend(
+                    step.run
+                        .trim()
+                        .lines()
+                        .map(|line| format!("             {line}")),
+                );
+            }
+        }
+        let unless = if lines.iter().any(|line| line.starts_with("  step")) {
+            ", unless your steps do"
+        } else {
+            ""
+        };
+        lines.push(format!(
+            "  never    installs, wipes or touches other keys{unless}"
+        ));
+        Some(lines.join("\n"))
+    }
+
+    /// An attached system needs hosts, and its owner's word for each kind of fault.
+    pub(super) fn validate_attached(&self) -> Result<(), String> {
+        if self.system != SystemName::Own {
+            return Ok(());
+        }
+        let name = &self.own.name;
+        if self.is_attached() && self.hosts.is_empty() && self.inventory.is_none() {
+            return Err(format!(
+                "{name} is attached, and has no hosts; write at least one [[host]] in its file, or \
+                 deploy = true to try it in a lab on this machine"
+            ));
+        }
+        let faults = self.typed_faults();
+        faults.iter().try_for_each(|fault| self.permits(fault))?;
+        match self.is_attached() && !self.own.allow.iter().any(|word| word == "majority") {
+            true => self.spares_majority(&faults),
+            false => Ok(()),
+        }
+    }
+
+    /// Faults that overlap count together. Those with a trigger or at irregular times may overlap any.
+    fn spares_majority(&self, faults: &[Fault]) -> Result<(), String> {
+        let nodes = self.node_count();
+        let is_unpredictable =
+            |fault: &Fault| fault.trigger().is_some() || fault.irregular || fault.group.is_some();
+        let mut all = occurrences(faults, self.load.time, self.seed);
+        all.retain(|occurrence| !is_unpredictable(&faults[occurrence.entry]));
+        for now in all
+            .iter()
+            .map(|occurrence| occurrence.at)
+            .chain([self.load.time])
+        {
+            let timed = all
+                .iter()
+                .filter(|one| one.at <= now && now - one.at < faults[one.entry].lasts);
+            let mut together: Vec<&Fault> = timed
+                .map(|one| &faults[one.entry])
+                .chain(faults.iter().filter(|fault| is_unpredictable(fault)))
+                .collect();
+            together.retain(|fault| !fault.effect.is_instant());
+            // Of a group one comes at a time.
+            let (mut named, mut by_group, mut others) = (BTreeSet::new(), BTreeMap::new(), 0);
+            for fault in &together {
+                let count = match &fault.target {
+                    Some(Target::Nodes(names)) if fault.group.is_none() => {
+                        named.extend(names);
+                        0
+                    }
+                    Some(Target::Nodes(names)) => names.len(),
+                    Some(Target::Zones(zones)) => zones.iter().map(Vec::len).max().unwrap_or(0),
+                    Some(Target::Minority) => (nodes - 1) / 2,
+                    _ => 1,
+                };
+                match &fault.group {
+                    Some(group) => {
+                        let most = by_group.entry(group).or_insert(0);
+                        *most = count.max(*most);
+                    }
+                    None => others += count,
+                }
+            }
+            let hit = named.len() + others + by_group.values().sum::<usize>();
+            if together.len() > 1 && hit > 1 && hit > nodes / 2 {
+                let kinds: Vec<&str> = together.iter().map(|fault| fault.kind()).collect();
+                return Err(format!(
+                    "the faults {} overlap, and may hit {} of {nodes} nodes at once; let them come apart, or add \
+             \"majority\" to allow in the file of {}",
+                    kinds.join(" and "),
+                    hit.min(nodes),
+                    self.own.name
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn in_docker(&self) -> bool {
+        self.hosts.iter().any(|host| host.via == Via::Docker)
+    }
+
+    fn permits(&self, fault: &Fault) -> Result<(), String> {
+        let (own, kind) = (&self.own, fault.kind());
+        let target = fault.target.as_ref().unwrap_or(&Target::Random);
+        let name = &own.name;
+        own.clone().choose(fault.effect.options())?;
+        if !fault.effect.options().is_empty() && !own.deploy {
+            return Err(format!(
+                "{name} is attached: schism cannot change its options"
+            ));
+        }
+        if target.needs_leader() && own.steps.leads.is_none() {
+            return Err(format!(
+                "the {kind} hits the {}, and {name} has no step leads, which says who leads",
+                target.as_str()
+            ));
+        }
+        if *target == Target::Ahead {
+            return Err(format!(
+                "schism does not know how far the logs of {name} go: choose follower instead of ahead"
+            ));
+        }
+        if fault.promote_after.is_some() && own.steps.promote.is_none() {
+            return Err(format!("promote-after needs the step promote of {name}"));
+        }
+        match fault.effect {
+            Effect::Partition(_)
+            | Effect::Loss(_)
+            | Effect::Reset(_)
+            | Effect::Slow(_)
+            | Effect::Throttle(_)
+            | Effect::Unreachable(_)
+                if self.hosts.iter().any(|host| host.via == Via::Local) =>
+            {
+                return Err("nodes on this machine share its network, which cannot be cut".into());
+            }
+            Effect::Partition(_) | Effect::Loss(_) if self.hosts.iter().any(lacks_tools) => {
+                return Err(format!(
+                    "the {kind} of the containers of {name} needs net_image at each host: an image with \
+                     nft and bash"
+                ));
+            }
+            Effect::Stop(_) | Effect::DiskSlow(_) if self.in_docker() => {
+                return Err(format!(
+                    "the {kind} cannot be done to containers; use kill or pause"
+                ));
+            }
+            _ if fault.effect.nature().needs_process
+                && own.process.is_none()
+                && !self.in_docker() =>
+            {
+                return Err(format!(
+                    "the {kind} needs the process of {name}; write, for example, [process] and \
+                     program = \"/usr/bin/postgres\""
+                ));
+            }
+            Effect::Leave(_)
+                if !own.deploy || own.steps.leave.is_none() || own.steps.join.is_none() =>
+            {
+                return Err(format!(
+                    "the fault leave needs {name} to be deployed, and its steps leave and join"
+                ));
+            }
+            Effect::Repeat(_) => return Err(format!("the fault {kind} cannot be done to {name}")),
+            Effect::Partition(_)
+            | Effect::Loss(_)
+            | Effect::Kill(_)
+            | Effect::Pause(_)
+            | Effect::Failover(_) => {}
+            _ if own.deploy => {}
+            _ => {
+                return Err(format!(
+                    "the fault {kind} is only for nodes that schism deploys, and {name} is attached"
+                ));
+            }
+        }
+        if !self.is_attached() {
+            return Ok(());
+        }
+        let hits_most = target.hits_most(self.node_count());
+        let needed = [
+            Some(kind),
+            fault.promote_after.map(|_| "promote"),
+            hits_most.then_some("majority"),
+        ];
+        let missing = needed
+            .into_iter()
+            .flatten()
+            .find(|word| !own.allow.iter().any(|other| other == word));
+        missing.map_or(Ok(()), |word| {
+            Err(format!(
+                "{name} is attached, and its file does not allow this {kind}; write allow = [{word:?}] \
+                 there if it may happen"
+            ))
+        })
+    }
+}
+
+/// What a fault does and how often, in short lines.
+fn described(fault: &Fault, times: usize, has_others: bool) -> Vec<String> {
+    let (target, lasts) = (fault.whom(), fault.lasts);
+    let lease = format!("if schism is killed, the host ends that {MARGIN:?} later by itself");
+    let mut lines = match &fault.effect {
+        Effect::Partition(_) => vec![
+            format!("{target}: cut off from the others for {lasts:?}"),
+            lease,
+        ],
+        Effect::Pause(_) => vec![
+            format!("{target}: its process is stopped for {lasts:?}"),
+            lease,
+        ],
+        Effect::Kill(_) => vec![
+            format!("{target}: its process is killed, and started after {lasts:?}"),
+            "if schism itself is killed meanwhile, start it yourself".into(),
+        ],
+        Effect::Failover(failover) => vec![
+            match &failover.run {
+                Some(run) => format!("this runs on this machine: {run}"),
+                None if has_others => "the cluster is to fail over".to_owned(),
+                None => "schism asks you to cause the failover".to_owned(),
+            },
+            format!(
+                "the load goes on until a new primary is seen, for up to {:?}",
+                failover.timeout()
+            ),
+        ],
+        _ => vec![format!("{target}: {} for {lasts:?}", fault.kind()), lease],
+    };
+    lines.extend(
+        fault
+            .promote_after
+            .map(|wait| format!("after {wait:?} another node is made to lead")),
+    );
+    lines.extend(match (fault.trigger(), fault.every) {
+        (Some(trigger), None) => Some(format!("once, after {trigger}")),
+        (Some(trigger), Some(every)) => Some(format!(
+            "each time after {trigger}, at most every {every:?}"
+        )),
+        (None, every) => every.map(|every| format!("{times} times in all, about every {every:?}")),
+    });
+    lines
+}
+
+/// Whether nothing can change the network of a container or pod.
+fn lacks_tools(host: &Host) -> bool {
+    matches!(host.via, Via::Docker | Via::Kubectl) && host.net_image.is_none()
+}

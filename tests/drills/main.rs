@@ -1,0 +1,82 @@
+//! Drills against real servers with TLS and passwords, which a script starts in a lab before schism comes.
+//! `SCHISM_DRILLS` names the scripts; `make test-databases` runs all.
+//!
+//! This test has no harness: it must enter the lab before it starts a thread.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests may panic as tests may"
+)]
+
+#[path = "../harness/mod.rs"]
+mod harness;
+#[path = "../surroundings/mod.rs"]
+mod surroundings;
+
+use std::process::{Command, ExitCode};
+
+use harness::{Harness, say};
+use schism::commands::image::{ImagesArgs, equip};
+use schism::hosts::image::Recipe;
+use schism::hosts::lab::LabSpec;
+use schism::trial::Plan;
+
+fn main() -> ExitCode {
+    let names = std::env::var("SCHISM_DRILLS").unwrap_or("postgresql redis hosts".into());
+    let Some(mut harness) = Harness::new(names.split(' ')) else {
+        return ExitCode::SUCCESS;
+    };
+    let names: Vec<&str> = names
+        .split(' ')
+        .filter(|name| harness.wants(name))
+        .collect();
+    if names.is_empty() {
+        return harness.end();
+    }
+    let arguments = ImagesArgs {
+        images: std::env::var_os("SCHISM_IMAGES").map(Into::into),
+    };
+    let mut plans: Vec<Plan> = names
+        .iter()
+        .filter_map(|name| Plan::of_named(name))
+        .collect();
+    equip(&mut plans, &arguments, say).unwrap();
+    let tools = Recipe {
+        packages: vec!["haproxy".into(), "iptables".into()],
+        ..Recipe::default()
+    };
+    let recipes = plans
+        .iter()
+        .map(Plan::image)
+        .filter(|recipe| !recipe.is_empty())
+        .chain([tools]);
+    let images = arguments.images().unwrap();
+    let layers = recipes
+        .map(|recipe| images.provide(&recipe, &mut say).unwrap())
+        .collect();
+    let lab = match surroundings::enter(&LabSpec {
+        nodes: 3,
+        layers,
+        ..LabSpec::default()
+    }) {
+        Ok(lab) => lab,
+        Err(code) => return code,
+    };
+    for name in names {
+        let drivers = plans
+            .iter()
+            .filter(|plan| plan.own.name == name)
+            .flat_map(|plan| &plan.own.client.environment);
+        let mut python = Command::new("python3");
+        python.arg("-B").arg(format!(
+            "{}/tests/drills/test_{name}.py",
+            env!("CARGO_MANIFEST_DIR")
+        ));
+        python
+            .envs(drivers)
+            .env("SCHISM", env!("CARGO_BIN_EXE_schism"))
+            .env("SCHISM_LAB_INVENTORY", lab.inventory_file());
+        harness.run(name, || assert!(python.status().unwrap().success()));
+    }
+    harness.end()
+}

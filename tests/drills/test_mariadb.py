@@ -1,0 +1,54 @@
+"""MariaDB on n1, and a replica on n2."""
+
+import lab
+from lab import CLIENT, IP, LOGIN, PASSWORD, TLS, failover, on, schism, until
+
+URL = f"mysql://{LOGIN}@db.test/app?{CLIENT}"
+SQL = "mysql --no-defaults -S /var/lib/db/socket -N"
+CRASH = [
+    ("n1", lab.isolate("n1") + "sleep 2; pkill -9 mariadbd"),
+    ("n2", f"{SQL} -e 'stop slave; reset slave all; set global read_only = 0'"),
+]
+
+
+def sql(host, statement):
+    return on(host, f"{SQL} <<'END'\n{statement};\nEND").split()
+
+
+class MariaDB(lab.Case):
+    def setUp(self):
+        super().setUp()
+        for number, host in enumerate(["n1", "n2"]):
+            options = "--no-defaults --user=root --datadir=/var/lib/db/data --innodb-log-file-size=16M"
+            on(host, f"""mysql_install_db {options} --skip-test-db >/dev/null
+                setsid mariadbd {options} --socket=/var/lib/db/socket --skip-name-resolve --server-id={number + 1} --log-bin=bin \\
+                    --read-only={number} --report-host={IP[host]} --rpl-semi-sync-slave-enabled --rpl-semi-sync-master-wait-point=AFTER_SYNC \\
+                    --ssl-ca={TLS}/ca.pem --ssl-cert={TLS}/server.pem --ssl-key={TLS}/server.key </dev/null >/var/lib/db/log 2>&1 &""")
+            until(lambda host=host: sql(host, "select 1"))
+        users = "".join(f"create user {user} identified by '{PASSWORD}' require x509;" for user in ("app", "guest", "admin"))
+        sql("n1", f"""create database app; {users} grant all on app.* to app; grant replication master admin on *.* to app;
+            grant select on app.* to guest; create user copier; grant all on *.* to copier, admin""")
+        sql("n2", f"change master to master_host = '{IP['n1']}', master_user = 'copier', master_use_gtid = slave_pos; start slave")
+        until(lambda: sql("n2", "show grants for copier"))
+
+    def test_asynchronous_replication_loses_what_mysql_counts(self):
+        said = self.drill(1, URL, failover(*CRASH), "--keep")
+        (table,) = sql("n2", "show tables from app like '%elements'")
+        self.assert_counts_the_loss(said, sql("n2", f"select v from app.{table}"))
+        self.assertIn("set rpl_semi_sync_master_enabled = ON", said)
+        schism(0, "clean", MYSQL_PWD=PASSWORD)
+        self.assertEqual(sql("n2", "show tables from app"), [])
+
+    def test_bad_input_and_then_semi_synchronous_replication(self):
+        self.assert_refuses_bad_logins(URL, "Access denied")
+        self.assertIn("command denied", self.drill(3, URL.replace("//app", "//guest"), "true"))
+        self.assertIn("without SUPER", self.drill(3, URL.replace("//app", "//admin"), "true"))
+        self.assertIn("--read-only", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))
+        self.assertIn("no failover or restart was observed", self.drill(3, URL, "true", "--timeout", "3s"))
+        schism(0, "probe", URL)
+        sql("n1", "set global rpl_semi_sync_master_enabled = 1")
+        self.assert_passes(self.drill(0, URL, failover(*CRASH)))
+        self.assertEqual(sql("n2", "show tables from app"), [])
+
+
+lab.main()
