@@ -342,12 +342,12 @@ impl Programs {
             return;
         }
         if let Some(reason) = nonsense {
-            self.give_up(reason);
+            self.give_up(&reason);
         }
         let crash = u32::from(!is_replaced);
         let crashes = self.crashes.fetch_add(crash, Ordering::Relaxed) + crash;
         if crashes >= MOST_CRASHES {
-            self.give_up(format!(
+            self.give_up(&format!(
                 "the client program ended {crashes} times without an answer between; process \
                  {number} {how}{last}"
             ));
@@ -355,8 +355,8 @@ impl Programs {
         self.start_another();
     }
 
-    fn give_up(&self, reason: String) {
-        self.trouble.get_or_init(|| scrub(&reason));
+    fn give_up(&self, reason: &str) {
+        self.trouble.get_or_init(|| scrub(reason));
     }
 
     fn start_another(self: &Arc<Self>) {
@@ -369,7 +369,7 @@ impl Programs {
         let programs = Arc::clone(self);
         tokio::spawn(async move {
             if let Err(reason) = programs.start().await {
-                programs.give_up(format!("failed to {reason}"));
+                programs.give_up(&format!("failed to {reason}"));
             }
             programs.starting.store(false, Ordering::Relaxed);
             programs.changed.notify_waiters();
