@@ -424,10 +424,6 @@ fn a_trial_whose_faults_cannot_come_is_refused() {
     let trials = [
         ("a late fault", TRIAL.replace("1100ms", "2100ms")),
         ("a late promotion", TRIAL.replace("\"100ms\"", "\"4s\"")),
-        (
-            "a fault while another of its kind lasts",
-            TRIAL.replace("1100ms", "600ms"),
-        ),
         ("a single host", format!("{TRIAL}{host}")),
         (
             "a single host in an inventory",

@@ -257,10 +257,9 @@ fn containers_and_pods_are_nodes() {
             "partition, heal, pause, resume, kill, start, heal: 7 of 7 proven",
         ],
     );
-    has(
-        parts[1],
-        &["kubectl, seed 1", "partition, heal, heal: 3 of 3 proven"],
-    );
+    for (part, name) in [(1, "labels, seed 1"), (2, "kubectl, seed 1")] {
+        has(parts[part], &[name, "partition, heal, heal: 3 of 3 proven"]);
+    }
 }
 
 #[test]

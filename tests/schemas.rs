@@ -43,8 +43,9 @@ fn every_shipped_file_is_accepted() {
     for directory in ["trials", "examples", "fixtures/databases"] {
         let files = toml_files(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory));
         assert!(files.len() > 5, "{directory}: {files:?}");
-        for file in files {
-            let text = fs::read_to_string(&file).unwrap();
+        // An attach.toml is only a part of a system file. The drills load it.
+        for file in files.iter().filter(|file| !file.ends_with("attach.toml")) {
+            let text = fs::read_to_string(file).unwrap();
             let is_system = text.parse::<toml::Table>().unwrap().contains_key("client");
             let result = if is_system {
                 system(&text)
