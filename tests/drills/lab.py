@@ -7,11 +7,10 @@ import re
 import subprocess
 import tempfile
 import time
+import tomllib
 import unittest
 from pathlib import Path
 from urllib.parse import quote
-
-import tomllib
 
 INVENTORY = Path(os.environ["SCHISM_LAB_INVENTORY"])
 HOSTS = {host["name"]: host for host in tomllib.loads(INVENTORY.read_text())["host"]}

@@ -7,8 +7,8 @@ from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import Cluster
 from lab import CLIENT, IP, LOGIN, PASSWORD, TLS, failover, on, until
 
-SECURED = f"""authenticator: PasswordAuthenticator
-client_encryption_options: {{enabled: true, keystore: /var/lib/db/store, keystore_password: changeit, store_type: PKCS12}}
+SECURED = """authenticator: PasswordAuthenticator
+client_encryption_options: {enabled: true, keystore: /var/lib/db/store, keystore_password: changeit, store_type: PKCS12}
 cluster_name:"""
 
 
