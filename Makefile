@@ -29,7 +29,7 @@ ON_HOSTS = databases drills end_to_end faults installed lab operators oracle own
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 # Tests that need root, or the published histories, are reported as ignored without them.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)
-WITH_HISTORIES = $(if $(wildcard ../shared/histories),--include-ignored)
+WITH_HISTORIES = $(if $(and $(wildcard ../shared/histories),$(wildcard ../shared/cases/isolation)),--include-ignored)
 test-on-hosts:
 	cargo test --workspace --no-fail-fast $(ON_HOSTS:%=--test %) -- $(AS_ROOT)
 test-the-rest:

@@ -216,11 +216,21 @@ pub fn main() -> u8 {
         }
     };
     console.release();
+    let done = done.map(|code| {
+        if UNPRINTED.get().is_some() {
+            crate::report::verdict::Status::NotValid.exit_code()
+        } else {
+            code
+        }
+    });
     done.unwrap_or_else(|refused| {
         stderr(&refused.sentence);
         refused.code
     })
 }
+
+/// Set once a result could not be printed.
+static UNPRINTED: std::sync::OnceLock<()> = std::sync::OnceLock::new();
 
 impl Command {
     /// Whether the run is shown on the whole screen, where no line of the log may be printed.
@@ -315,6 +325,7 @@ fn stdout(text: &str) {
 
 fn print(text: &str) {
     if let Err(error) = writeln!(Out, "{text}") {
+        UNPRINTED.get_or_init(|| ());
         stderr(&format!("the result could not be printed: {error}"));
     }
 }

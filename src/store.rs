@@ -3,6 +3,8 @@
 //! `runs/<utc>-<name>/` holds `plan.toml`, `history.jsonl.zst`, `verdict.json`, `summary.txt`,
 //! `findings/` and `nodes/<name>/`; `runs/latest` points at the newest.
 
+mod decode;
+
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Read as _, Write};
 use std::path::{Path, PathBuf};
@@ -13,9 +15,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
 use checkers::calls::Calls;
-use checkers::history::{
-    Ending, Format, Op, Read, ReadError, Warning, binary, cobra, jepsen, jsonl,
-};
+use checkers::history::{Ending, Format, Op, Read, ReadError, Warning, cobra, jepsen, jsonl};
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
@@ -343,52 +343,30 @@ fn logs_in(directory: &Path) -> io::Result<Option<Vec<u8>>> {
     Ok((!logs.is_empty()).then_some(all))
 }
 
+/// Whether the directory holds logs of Cobra.
+pub(crate) fn is_of_cobra(directory: &Path) -> bool {
+    let mut files = fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path());
+    files.any(|file| {
+        file.extension().is_some_and(|kind| kind == "log")
+            && matches!(
+                Recording::File(file).read(|_, _| Ok(())),
+                Ok(Opened::Read(Format::Cobra, ()))
+            )
+    })
+}
+
 /// The history in the directory of a Jepsen test or, if it is a whole store, of its last test.
 pub(crate) fn jepsen_history(directory: &Path) -> Option<PathBuf> {
     let places = [directory.to_owned(), directory.join("latest")];
     let files = places.iter().flat_map(|place| {
-        let names = ["history.edn", "history.txt"];
+        let names = ["history.edn", "history.edn.gz", "history.txt"];
         names.map(|name| place.join(name))
     });
     files.into_iter().find(|file| file.is_file())
-}
-
-/// So much may come out of any compressed file, in bytes.
-const UNPACKED: u64 = 1 << 28;
-/// So many times its length may come out of a larger one. Histories shrink to a tenth, or to a
-/// hundredth.
-const RATIO: u64 = 1000;
-
-/// What comes out of a compressed file, up to a limit.
-struct Unpacked<R> {
-    input: R,
-    left: u64,
-    limit: u64,
-}
-
-impl<R> Unpacked<R> {
-    fn new(input: R, limit: u64) -> Self {
-        Self {
-            input,
-            left: limit,
-            limit,
-        }
-    }
-}
-
-impl<R: io::Read> io::Read for Unpacked<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = self.input.read(buffer)?;
-        let left = self.left.checked_sub(length as u64);
-        self.left = left.ok_or_else(|| {
-            io::Error::other(format!(
-                "more than {} MB come out of the compressed file, which no history of its length \
-                 holds; to read it all the same, decompress it with `zstd -d` first",
-                self.limit >> 20
-            ))
-        })?;
-        Ok(length)
-    }
 }
 
 /// A recorded history: a file, or bytes that were read whole, so that they can be read again.
@@ -432,10 +410,10 @@ impl Recording {
     /// Hands the recording, uncompressed, and its format to `read`; none if it is empty.
     fn read<T>(
         &self,
-        read: impl FnOnce(Format, &mut dyn BufRead) -> Result<T, ReadError>,
+        read: impl FnOnce(Format, &mut (dyn BufRead + Send)) -> Result<T, ReadError>,
     ) -> Result<Opened<T>, StoreError> {
         let path = self.path();
-        let (raw, length): (Box<dyn BufRead + '_>, u64) = match self {
+        let (raw, length): (decode::Input<'_>, u64) = match self {
             Self::File(path) => {
                 let file = open(path).map_err(io_error("open", path))?;
                 let length = file.metadata().map_err(io_error("open", path))?.len();
@@ -443,18 +421,7 @@ impl Recording {
             }
             Self::Bytes(_, bytes) => (Box::new(&bytes[..]), bytes.len() as u64),
         };
-        let mut input = raw;
-        let is_zstd = input
-            .fill_buf()
-            .map_err(io_error("read", path))?
-            .starts_with(&ZSTD_MAGIC);
-        if is_zstd {
-            let decoder = zstd::stream::read::Decoder::with_buffer(input);
-            let decoder = decoder.map_err(io_error("read", path))?;
-            let limit = UNPACKED.max(length.saturating_mul(RATIO));
-            let unpacked = Unpacked::new(decoder, limit);
-            input = Box::new(BufReader::with_capacity(READ_BYTES, unpacked));
-        }
+        let mut input = decode::unpacked(raw, length).map_err(io_error("read", path))?;
         let content = |reason: String| StoreError::Content {
             path: path.to_owned(),
             reason,
@@ -471,6 +438,9 @@ impl Recording {
             return Ok(Opened::Nothing { truncated: false });
         }
         let format = Format::detect(head).map_err(|unknown| content(unknown.to_string()))?;
+        if matches!(format, Format::JepsenLog | Format::CallLines) {
+            input = decode::with_latin_1(input);
+        }
         let read = read(format, &mut input).map_err(|error| content(error.to_string()))?;
         Ok(Opened::Read(format, read))
     }
@@ -490,19 +460,7 @@ impl Recording {
     /// The calls as columns, and the format. They are [irregular](Calls::irregular) if the
     /// recording must be read as a [`history`](Self::history) instead.
     pub(crate) fn calls(&self) -> Result<(Calls, Option<Format>), StoreError> {
-        let read = self.read(|format, input| {
-            let options = jepsen::Options::default();
-            if format == Format::Binary {
-                let (columns, ending) = binary::columns(input)?;
-                let mut calls = Calls::of_columns(columns);
-                calls.end(&ending);
-                return Ok(calls);
-            }
-            let mut calls = Calls::default();
-            let ending = format.stream(input, options, &mut calls)?;
-            calls.end(&ending);
-            Ok(calls)
-        })?;
+        let read = self.read(|format, input| format.calls(input, jepsen::Options::default()))?;
         Ok(match read {
             Opened::Nothing { truncated } => {
                 let mut calls = Calls::default();
@@ -528,11 +486,38 @@ impl Recording {
             });
         }
         drop(calls);
+        self.load_edited(|_| {})
+    }
+
+    /// The repaired history. `edit` must keep the rules of histories.
+    pub(crate) fn edited(
+        &self,
+        edit: impl FnOnce(&mut Read),
+    ) -> Result<(checkers::history::History, Vec<Warning>), StoreError> {
         let content = |error: ReadError| StoreError::Content {
             path: self.path().to_owned(),
             reason: error.to_string(),
         };
-        let (history, mut warnings) = self.history()?.history().map_err(content)?;
+        let read = self.history()?;
+        let format = read.format;
+        let (history, warnings) = read.history().map_err(content)?;
+        let mut read = Read {
+            ops: history.into_ops(),
+            warnings,
+            format,
+            ..Read::default()
+        };
+        edit(&mut read);
+        read.history().map_err(content)
+    }
+
+    /// The calls of the [edited](Self::edited) history.
+    pub(crate) fn load_edited(&self, edit: impl FnOnce(&mut Read)) -> Result<Loaded, StoreError> {
+        let mut format = None;
+        let (history, mut warnings) = self.edited(|read| {
+            format = read.format;
+            edit(read);
+        })?;
         warnings.retain(|warning| !warning.is_untimed());
         Ok(Loaded {
             calls: Calls::of(&history),
@@ -569,7 +554,6 @@ pub fn read_history(path: &Path) -> Result<Read, StoreError> {
 }
 
 const READ_BYTES: usize = 1 << 18;
-const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
 /// Writes a history file in that format, whole or not at all.
 pub(crate) fn write_history(path: &Path, format: Format, ops: &[Op]) -> Result<(), StoreError> {
@@ -608,7 +592,7 @@ mod tests {
         let packed = zstd::bulk::compress(&[b' '; 1000], 1).expect("memory takes all");
         let unpacked = |limit: u64| {
             let decoder = zstd::stream::read::Decoder::new(&packed[..]).expect("it is zstd");
-            io::copy(&mut Unpacked::new(decoder, limit), &mut io::sink())
+            io::copy(&mut decode::Unpacked::new(decoder, limit), &mut io::sink())
         };
         assert_eq!(unpacked(1000).expect("it is within the limit"), 1000);
         let error = unpacked(999).expect_err("it is not").to_string();

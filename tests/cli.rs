@@ -87,7 +87,7 @@ fn text_from_a_history_is_no_command_to_a_terminal_or_a_build_server() {
             &format!("\"key\":\"{odd}\",\"node\":\"{odd}\""),
         )
         .replace("\"f\":\"read\",", "\"f\":\"read\", ")
-        .replacen("\"value\":7}\n", "\"value\":8}\n", 1);
+        .replacen("\"value\":7}\n", "\"value\":8}\n", 2);
     place.file(
         "h.jsonl",
         &text.replace("\"value\":7", &format!("\"value\":\"{odd}\"")),
@@ -180,10 +180,13 @@ fn a_bank_is_recognised_by_the_results_of_its_reads() {
     // One read shows the total, and no other one can contradict it.
     let text = place.run(2, "check bank.edn");
     assert!(
-        text.starts_with("? UNDECIDED  bank.edn  1 undecided"),
+        text.starts_with("? UNDECIDED  bank.edn  2 undecided"),
         "{text}"
     );
-    has(&text, &["bank   ? undecided  1 read"]);
+    has(
+        &text,
+        &["bank            ? undecided  1 read", "bank-overdraft"],
+    );
     assert!(!text.contains("seed"), "{text}");
     for (claim, code) in [("bank:total=30", 0), ("bank:total=31", 1)] {
         let text = place.run(code, &format!("check bank.edn --claim {claim}"));
@@ -571,7 +574,10 @@ fn one_call_a_line_is_a_format_for_scripts() {
             "calls.jsonl",
             &(read + &call("w1", "write", 1, "0.10", "0.12")),
         );
-        has(&place.run(code, "check calls.jsonl"), &["one call a line"]);
+        has(
+            &place.run(code, "check calls.jsonl"),
+            &["one operation per record"],
+        );
     }
     place.file("other.jsonl", "{\"worker\":1,\"op\":\"put\"}\n");
     has(&place.run(3, "check other.jsonl"), &["{\"client\":\"w1\""]);

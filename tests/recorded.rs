@@ -218,7 +218,7 @@ fn a_weaker_claim_is_named_where_a_workload_promises_less() {
     expect(&set, "", 1, "--claim set-full");
     let steps =
         calls(r#"0 txn [[:w "x" 1]] -> [[:w "x" 1]]; 0 txn [[:r "x" nil]] -> [[:r "x" nil]]"#);
-    expect(&steps, "", 1, "strict serializability");
+    expect(&steps, "", 1, "strict-serializable");
     // A user who names the claim knows what it says.
     let (_, text) = check(&counter, "--claim linearizable");
     assert!(!text.contains("pn-counter"), "{text}");

@@ -191,6 +191,13 @@ fn proven(history: &History, judge: Linearizable) -> (Verdict, Option<(String, V
     let calls = Calls::of(history);
     let report = judge.judge(&calls, &Budget::unlimited());
     let certificate = certificate::certificate(&judge, &calls, &report, &Budget::unlimited());
+    assert!(
+        !certificate
+            .as_ref()
+            .is_err_and(|why| why.contains("reject")),
+        "{certificate:?}\n{:?}",
+        history.ops()
+    );
     let verified = certificate.ok().map(|text| {
         let verified = verify(history, &text);
         (text, verified)
@@ -217,11 +224,16 @@ fn every_verdict_is_proven_to_other_code() {
                 (Verdict::Violated, Some((_, Verified::Proven { held: false, .. }))) => {
                     violated += 1;
                 }
-                (Verdict::Undecided, _) | (_, Some((_, Verified::Unknown(_)))) => unknown += 1,
+                (Verdict::Undecided, _) => {}
+                (_, None) => unknown += 1,
                 other => panic!("{}", message(&other)),
             }
         }
         println!("{known}: {held} held, {violated} violated, {unknown} open");
+        assert!(
+            unknown * 20 < held + violated,
+            "{known}: {unknown} without a certificate"
+        );
         assert!(held > 100, "{known}: {held} held");
         let blind = matches!(known, Known::CasRegister | Known::Semaphore(_));
         assert!(

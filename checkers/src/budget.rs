@@ -14,7 +14,15 @@ pub struct Budget {
     all: bool,
 }
 
+/// Why a claim is undecided when the budget ends.
+pub(crate) const SPENT: &str = "the budget was spent: it needs more time or memory";
+
 impl Budget {
+    /// Whether there is time left, and room for so many bytes.
+    pub(crate) fn allows(&self, bytes: usize) -> bool {
+        bytes <= self.max_bytes() && !self.is_spent()
+    }
+
     /// No limit but the flag.
     #[must_use]
     pub fn unlimited() -> Self {

@@ -180,7 +180,7 @@ fn wrong_entries_are_named_by_line_and_reason() {
         ("{:process -1 :type :ok :f :read}", "process -1 is neither"),
         (
             "{:process :admin :type :ok :f :read}",
-            "process :admin is neither",
+            "has a name, and others have numbers",
         ),
         ("{:process 0 :type :ok :value 1}", "has no f"),
         ("{:process 0 :f :read :value 1}", "has no type"),
@@ -229,7 +229,7 @@ fn wrong_entries_are_named_by_line_and_reason() {
     for (bad, reason) in [
         (
             "{\"process\":\"admin\",\"type\":\"ok\",\"f\":\"read\"}",
-            "process \"admin\" is neither",
+            "process \"admin\" has a name",
         ),
         (
             "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1e3}",
@@ -348,11 +348,6 @@ fn broken_laws_are_named_by_line() {
             "process 0 starts read while its write of line 1 is still open",
         ),
         (
-            vec![(0, 0, r), (0, 1, ":type :info :f :read"), (0, 2, r)],
-            3,
-            "from a new process",
-        ),
-        (
             vec![(0, 0, r), (0, 1, ":type :ok :f :write")],
             2,
             "but had begun read",
@@ -412,7 +407,7 @@ fn broken_laws_are_named_by_line() {
     assert_eq!(law(&mixed.concat()), Ok(Vec::new()));
     // Only the first repaired entries get a warning each.
     let many: String = (0..50).map(|time| entry(time, time, ok)).collect();
-    let warnings = law(&many).unwrap();
+    let warnings = law(&(many + &entry(50, 50, w))).unwrap();
     assert_eq!(warnings.len(), 21);
     assert_eq!(warnings[20], "30 more entries were repaired like these");
 }

@@ -41,6 +41,12 @@ pub(crate) struct CheckArgs {
     /// leave no doubt. `schism list models` has all.
     #[arg(long, value_parser = model_named)]
     pub model: Option<Known>,
+    /// Check linearizability against your own model: a shell command that maps a state and an operation to the next states.
+    #[arg(long, value_name = "CMD", conflicts_with_all = ["model", "claims", "initial", "certificate", "assume"])]
+    pub model_program: Option<String>,
+    /// Leave out the operations of this name, if they change no data. Can be repeated.
+    #[arg(long, value_name = "OPERATION", conflicts_with = "certificate")]
+    pub ignore: Vec<String>,
     /// What registers held before the first call, such as 0, or nil if they were absent. Left out:
     /// what their first reads show, and absent in what schism recorded.
     #[arg(long, value_name = "VALUE", value_parser = literal)]
@@ -302,7 +308,12 @@ fn check(args: &CheckArgs, what: &Path, console: &Console) -> Result<CheckResult
         certificate: args.certificate.is_some(),
         calls: args.page.is_some(),
     };
-    let mut result = request.run(what)?;
+    let mut result = judge::Check {
+        request,
+        model_program: args.model_program.clone(),
+        ignored: args.ignore.clone(),
+    }
+    .run(what)?;
     tracing::info!(
         "{}: read and judged in {:.3} s, {} MB of memory at the peak",
         what.display(),
@@ -375,7 +386,13 @@ fn again(args: &CheckArgs, what: &Path, program: &str) -> String {
     let assumed = args.assume.iter();
     let assumed = assumed.map(|assumption| format!(" --assume {}", assumption.name()));
     let flags = model.into_iter().chain(initial).chain(nil).chain(failed);
-    let flags = flags.chain(assumed);
+    let own = args
+        .model_program
+        .iter()
+        .map(|command| ("model-program", command));
+    let own = own.chain(args.ignore.iter().map(|f| ("ignore", f)));
+    let own = own.map(|(flag, text)| format!(" --{flag} {}", crate::hosts::remote::quote(text)));
+    let flags = flags.chain(assumed).chain(own);
     let flags: String = flags.chain(claims).chain(expected).collect();
     format!(
         "{program} check {}{flags}",

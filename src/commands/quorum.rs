@@ -14,7 +14,7 @@ use crate::report::terminal::fold;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::store;
 use crate::suites::quorum::{Point, SPARE, plan, svg, tables};
-use crate::suites::{simulate_all, with_seeds};
+use crate::suites::simulate_all;
 use crate::trial::Plan;
 
 /// Flags of `schism quorum`.
@@ -39,7 +39,7 @@ pub(crate) fn run(args: &QuorumArgs, console: &Console) -> Result<(String, u8), 
     let pairs = [false, true]
         .into_iter()
         .flat_map(|sloppy| (1..=n).flat_map(move |r| (1..=n).map(move |w| plan(n, r, w, sloppy))));
-    let plans = with_seeds(&pairs.collect::<Vec<Plan>>(), &args.seeds.0);
+    let plans = args.seeds.plans(&pairs.collect::<Vec<Plan>>())?;
     let verdicts = simulate_all(&plans);
     let points: Vec<Point> = Results::group(&plans, &verdicts)
         .iter()

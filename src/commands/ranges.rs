@@ -18,6 +18,23 @@ pub(crate) fn partition(text: &str) -> Result<Part, String> {
 #[derive(Clone, Debug)]
 pub(crate) struct SeedRange(pub(crate) std::ops::RangeInclusive<u64>);
 
+impl SeedRange {
+    /// Each plan with each seed, for a command that keeps all of them in memory.
+    pub(crate) fn plans(
+        &self,
+        plans: &[crate::trial::Plan],
+    ) -> Result<Vec<crate::trial::Plan>, super::Refused> {
+        const MOST: u64 = 200_000;
+        let runs = (self.0.end() - self.0.start() + 1) * plans.len() as u64;
+        if runs > MOST {
+            return Err(super::Refused::usage(format!(
+                "--seeds gives {runs} runs, and this command takes at most {MOST}; use a shorter range, or `sim`"
+            )));
+        }
+        Ok(crate::suites::with_seeds(plans, &self.0))
+    }
+}
+
 pub(crate) fn seed_range(text: &str) -> Result<SeedRange, String> {
     let (first, last) = text
         .split_once("..")
@@ -30,6 +47,8 @@ pub(crate) fn seed_range(text: &str) -> Result<SeedRange, String> {
     let range = number(first)?..=number(last)?;
     if range.is_empty() {
         Err("the range of seeds is empty".into())
+    } else if range.end() - range.start() >= 1_000_000_000 {
+        Err("a range has at most a billion seeds".into())
     } else {
         Ok(SeedRange(range))
     }

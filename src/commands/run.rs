@@ -33,7 +33,7 @@ use crate::run::campaign::Campaign;
 use crate::run::live::Screen;
 use crate::run::progress::Mode;
 use crate::store;
-use crate::suites::{select, with_seeds};
+use crate::suites::select;
 use crate::trial::expect::Wanted;
 use crate::trial::family::{built_in, load};
 use crate::trial::{Plan, digest};
@@ -193,7 +193,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         plans.extend(trials.into_iter().map(|trial| trial.plan));
     }
     if let Some(seeds) = &args.seeds {
-        plans = with_seeds(&plans, &seeds.0);
+        plans = seeds.plans(&plans)?;
     }
     for plan in &mut plans {
         plan.seed = args.seed.unwrap_or(plan.seed);
@@ -294,7 +294,7 @@ pub(crate) fn demo(args: &DemoArgs, console: &Console) -> Result<u8, Refused> {
     let seeds = seeds(range, (args.seed != 1).then_some(args.seed));
     let range = range.map_or(args.seed..=args.seed, |seeds| seeds.0.clone());
     let job = Job {
-        plans: with_seeds(&plans, &range),
+        plans: SeedRange(range).plans(&plans)?,
         name: "demo",
         command: format!("{} demo{only}{seeds}", console.program),
         ..Job::default()
@@ -351,7 +351,7 @@ pub(crate) fn matrix(args: &MatrixArgs, console: &Console) -> Result<u8, Refused
 /// Measures the levels of isolation of a database.
 pub(crate) fn levels(args: &LevelsArgs, console: &Console) -> Result<u8, Refused> {
     let plans = args.plans(console)?;
-    let plans = with_seeds(&plans, &args.seeds.0);
+    let plans = args.seeds.plans(&plans)?;
     if let Some(intent) = plans.first().and_then(Plan::intent).filter(|_| !args.yes) {
         let runs = format!("  runs     {}, one after the other", plans.len());
         ask(&[intent, runs], console)?;

@@ -18,7 +18,7 @@ use crate::report::verdict::Status;
 use crate::run::simulate::{judge, simulate};
 use crate::settings;
 use crate::store;
-use crate::suites::{named, with_seeds};
+use crate::suites::named;
 use crate::trial::{Plan, digest};
 
 /// Flags of `schism sim`.
@@ -102,9 +102,12 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
     let mut place = 0..;
     let mut counts = Vec::new();
     for trial in &trials {
-        let mut plans = with_seeds(std::slice::from_ref(trial), &args.seeds.0);
-        plans.retain(|_| place.next().is_some_and(|place| part.has(place)));
-        counts.extend(count(args, &plans)?);
+        let seeds = args
+            .seeds
+            .0
+            .clone()
+            .filter(|_| place.next().is_some_and(|place| part.has(place)));
+        counts.extend(count(args, trial, seeds)?);
     }
     let took = begun.elapsed().as_secs_f64();
     if let Some(directory) = &args.keep {
@@ -129,16 +132,27 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
 }
 
 /// Runs a trial with each of its seeds; none if it has none in this part.
-fn count(args: &SimArgs, plans: &[Plan]) -> Result<Option<Counts>, Refused> {
+fn count(
+    args: &SimArgs,
+    plan: &Plan,
+    seeds: impl Iterator<Item = u64>,
+) -> Result<Option<Counts>, Refused> {
     let mut counts: Option<Counts> = None;
     let mut kept: Option<(bool, u64)> = None;
-    for plans in plans.chunks(BATCH) {
+    let mut all = seeds
+        .map(|seed| Plan {
+            seed,
+            ..plan.clone()
+        })
+        .peekable();
+    while all.peek().is_some() {
+        let plans: Vec<Plan> = all.by_ref().take(BATCH).collect();
         let verdicts = checkers::on_cores(plans.iter().collect(), |plan| {
             let verdict = judge(plan, simulate(plan));
             (verdict.operations(), verdict.row())
         });
         let operations = verdicts.iter().map(|(operations, _)| operations).sum();
-        let results = Results::group(plans, verdicts.iter().map(|(_, run)| run));
+        let results = Results::group(&plans, verdicts.iter().map(|(_, run)| run));
         let results = &results[0];
         let telling = results.most_telling().map(|run| (run.refutes(), run.seed));
         kept = match kept {
@@ -152,7 +166,7 @@ fn count(args: &SimArgs, plans: &[Plan]) -> Result<Option<Counts>, Refused> {
             Some(counts) => counts.add(next),
         }
     }
-    if let (Some(directory), Some((_, seed)), Some(plan)) = (&args.keep, kept, plans.first()) {
+    if let (Some(directory), Some((_, seed))) = (&args.keep, kept) {
         keep(plan, seed, &directory.join(&plan.name))?;
     }
     Ok(counts)

@@ -20,7 +20,7 @@ pub(crate) struct VerifyArgs {
 
 /// What the certificate proves, and the exit code: 0 proven, 1 wrong, 2 unknown.
 pub(crate) fn run(args: &VerifyArgs) -> Result<(String, u8), Refused> {
-    let (history, _) = judge::read_lawful(&args.history)?;
+    let history = judge::read_rewritten(&args.history)?;
     let text = std::fs::read_to_string(&args.certificate).map_err(|error| {
         let file = args.certificate.display();
         Refused::failed(format!("read {file}: {error}"))

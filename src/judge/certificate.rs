@@ -1,10 +1,11 @@
 //! Writing certificates: what [`verify`](crate::judge::verify) checks.
 
 use checkers::calls::Calls;
-use checkers::history::Value;
+use checkers::calls::operations::Role;
+use checkers::history::{History, Op, Value};
 use checkers::{Budget, Dependency, Linearizable, Report, Verdict};
 
-use crate::judge::verify::{FORMAT, Head, Line, Link};
+use crate::judge::verify::{FORMAT, Head, Line, Link, Verified, verify};
 
 /// The certificate of a verdict on linearizability, in lines of JSON.
 ///
@@ -47,7 +48,11 @@ pub fn certificate(
                 }
                 key => key,
             };
-            let model = judge.model_of(calls, &key).ok_or(missing)?;
+            // The key of a register in transactions is none of the history's own.
+            let model = judge
+                .model_of(calls, &key)
+                .or_else(|| judge.model_of(calls, &Value::Nil))
+                .ok_or(missing)?;
             let absent = judge.initial(calls, &key);
             let line = Line {
                 model: model.to_string(),
@@ -59,7 +64,68 @@ pub fn certificate(
             ("violated", vec![line])
         }
     };
-    Ok(written(verdict, &lines))
+    let history = calls.whole();
+    proven(&history, written(verdict, &lines)).or_else(|why| {
+        // The verifier cannot see why the other operations do not matter, so it gets them too.
+        let [
+            line @ Line {
+                contradiction: Some(events),
+                ..
+            },
+        ] = &lines[..]
+        else {
+            return Err(why);
+        };
+        let core: Vec<_> = events
+            .iter()
+            .filter_map(|index| history.by_index(*index))
+            .collect();
+        let last = core.last().ok_or(why)?;
+        let is_related = |op: &&Op| {
+            op.key == last.key && op.time <= last.time && !Role::of(op.f.as_str()).is_operator()
+        };
+        let contradiction = Some(
+            history
+                .ops()
+                .iter()
+                .filter(is_related)
+                .map(|op| op.index)
+                .collect(),
+        );
+        proven(
+            &history,
+            written(
+                verdict,
+                &[Line {
+                    contradiction,
+                    ..line.clone()
+                }],
+            ),
+        )
+    })
+}
+
+/// The certificate, if the verifier accepts it.
+fn proven(history: &History, text: String) -> Result<String, String> {
+    match verify(history, &text) {
+        Verified::Proven { .. } | Verified::Circle { .. } => Ok(text),
+        Verified::Wrong(why) => Err(format!("`verify` would reject it: {why}")),
+        Verified::Unknown(why) => Err(format!("`verify` could not decide it: {why}")),
+    }
+}
+
+/// The shortest cycle of a violated isolation level that the verifier accepts.
+pub(super) fn of_cycle(calls: &Calls, report: &Report) -> Result<String, String> {
+    let history = calls.whole();
+    proven(&history, of_isolation(report)?).or_else(|why| {
+        let each = report.anomalies.iter().map(|anomaly| Report {
+            anomalies: vec![anomaly.clone()],
+            ..report.clone()
+        });
+        each.filter_map(|one| proven(&history, of_isolation(&one).ok()?).ok())
+            .min_by_key(String::len)
+            .ok_or(why)
+    })
 }
 
 /// The certificate of a level of isolation that is refuted: the shortest circle that the report has.

@@ -4,8 +4,12 @@
 //! which can be repaired.
 
 pub mod certificate;
+mod dialect;
+mod doubts;
 pub(crate) mod glossary;
+mod model_program;
 pub mod verify;
+mod watch;
 mod workload;
 
 use std::collections::BTreeMap;
@@ -14,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use checkers::calls::{Assumption, Calls};
 use checkers::compose::side_by_side;
-use checkers::history::{Format, History, Value, Warning};
+use checkers::history::{Format, History, Process, Read, Value, Warning};
 use checkers::model::Known;
 use checkers::{Budget, Checker, Isolation, Level, Linearizable, Report, Verdict};
 
@@ -112,7 +116,56 @@ fn not_valid(sentence: String) -> Refusal {
     Refusal::not_valid(sentence)
 }
 
+/// A request, with the options that only the command line has.
+#[derive(Default)]
+pub(crate) struct Check {
+    pub(crate) request: CheckRequest,
+    /// The shell command of a model.
+    pub(crate) model_program: Option<String>,
+    /// Operations to leave out, by name.
+    pub(crate) ignored: Vec<String>,
+}
+
 impl CheckRequest {
+    /// Checks a run's directory or a history file.
+    pub(crate) fn run(self, what: &Path) -> Result<CheckResult, Refusal> {
+        Check {
+            request: self,
+            ..Check::default()
+        }
+        .run(what)
+    }
+}
+
+impl Check {
+    /// Reads a history, in the spelling that the checkers know.
+    fn load(&self, recording: &Recording) -> Result<Loaded, Refusal> {
+        let is_rewritten = self.model_program.is_none();
+        let loaded = watch::progress("reading", None, || {
+            let loaded = recording.load()?;
+            if self.ignored.is_empty() && !(is_rewritten && dialect::may_apply(&loaded.calls)) {
+                return Ok(loaded);
+            }
+            drop(loaded);
+            recording.load_edited(|read| {
+                read.ops.retain(|op| {
+                    op.process == Process::Nemesis || !self.ignored.iter().any(|f| op.f == **f)
+                });
+                if is_rewritten {
+                    rewrite(read);
+                }
+            })
+        });
+        loaded.map_err(|error| failed(&error))
+    }
+
+    /// Whether the user has said what to check.
+    fn is_asked(&self) -> bool {
+        !self.request.claims.is_empty()
+            || self.request.model.is_some()
+            || self.model_program.is_some()
+    }
+
     /// Judges the recording of that name: a run's directory, a history file, or `-`.
     pub(crate) fn run(&self, what: &Path) -> Result<CheckResult, Refusal> {
         let begun = Instant::now();
@@ -132,6 +185,9 @@ impl CheckRequest {
             if let Some(history) = store::jepsen_history(what) {
                 return self.judge_file(&history);
             }
+            if store::is_of_cobra(what) {
+                return self.judge_file(what);
+            }
             return Err(Refusal {
                 code: crate::exit::USAGE,
                 ..not_valid(not_a_run(what))
@@ -141,7 +197,7 @@ impl CheckRequest {
         let recording = Recording::File(what.join(store::HISTORY));
         let loaded = Loaded {
             format: None,
-            ..recording.load().map_err(|error| failed(&error))?
+            ..self.load(&recording)?
         };
         // Only the run itself could see its hosts, whether the nodes became equal, and a disk that
         // refused the history.
@@ -167,7 +223,7 @@ impl CheckRequest {
         let mut plan = Plan::parse("name = \"history\"\n", what).expect("this plan is right");
         plan.name = what.display().to_string();
         let recording = Recording::named(what).map_err(|error| failed(&error))?;
-        let loaded = recording.load().map_err(|error| failed(&error))?;
+        let loaded = self.load(&recording)?;
         let evidence = Evidence::of(&plan, &loaded.calls, Source::File, None, None);
         let mut result = self.judge(&plan, what, loaded, Recovery::default(), evidence);
         // No one says which system it was.
@@ -188,27 +244,42 @@ impl CheckRequest {
             format,
             warnings,
         } = loaded;
+        let is_built_in = self.model_program.is_none();
+        let doubts = is_built_in.then(|| doubts::Doubts::of(&calls, &warnings));
         let mut notes = self.settle(&mut calls);
+        notes.extend(
+            self.ignored
+                .iter()
+                .map(|f| format!("every {f} is left out")),
+        );
         let workload = self.workload(&calls);
-        let checkers = self.checkers(workload.as_ref());
-        let is_asked = !self.claims.is_empty() || self.model.is_some();
-        let mut reports = match !is_asked && calls.has_phases() {
-            true => self.within_budget(|budget| plan.check(&calls, budget)),
-            false => self.judged(&checkers, &calls),
-        };
-        let refuted = reports.iter().any(|r| r.verdict == Verdict::Violated);
-        if refuted && self.initial.is_none() && !calls.has_phases() {
-            let initial = calls.find_initial();
-            if !initial.is_empty() {
-                notes.extend(initial.iter().map(began));
-                reports = self.judged(&checkers, &calls);
+        let checkers = self.checkers(workload.as_ref(), &calls);
+        let is_asked = self.is_asked();
+        let mut reports = self.within_budget(|budget| {
+            if !is_asked && calls.has_phases() {
+                return plan.check(&calls, budget);
             }
-        }
-        if let Some(others) = self.otherwise(&calls, &reports) {
-            reports = others;
-        } else if !is_asked && !calls.has_phases() && evidence.holds().is_err() {
-            // Its final reads disagree.
-            reports.extend(self.judged(&[Claim::CONVERGENCE.judge()], &calls));
+            let mut reports = judged(&checkers, &calls, budget);
+            let refuted = reports.iter().any(|r| r.verdict == Verdict::Violated);
+            if refuted && is_built_in && self.request.initial.is_none() && !calls.has_phases() {
+                let initial = calls.find_initial();
+                if !initial.is_empty() {
+                    notes.extend(initial.iter().map(began));
+                    reports = judged(&checkers, &calls, budget);
+                }
+            }
+            if let Some(others) = self.otherwise(&calls, &reports, budget) {
+                reports = others;
+            } else if !is_asked && evidence.holds().is_err() {
+                // Its final reads disagree.
+                reports.extend(judged(&[Claim::CONVERGENCE.judge()], &calls, budget));
+            }
+            reports
+        });
+        if let Some(doubts) = doubts {
+            reports
+                .iter_mut()
+                .for_each(|report| doubts.apply(report, &calls));
         }
         let linearizable = reports.iter().find(|r| r.checker == "linearizable");
         let of_level = |report: &&Report| {
@@ -217,9 +288,9 @@ impl CheckRequest {
         let certificate = match linearizable {
             Some(report) => self.certify(&calls, report),
             None => (reports.iter().find(of_level))
-                .filter(|_| self.certificate)
-                .map(|report| match self.assume.is_empty() {
-                    true => certificate::of_isolation(report),
+                .filter(|_| self.request.certificate)
+                .map(|report| match self.request.assume.is_empty() {
+                    true => certificate::of_cycle(&calls, report),
                     false => Err(AS_RECORDED.to_owned()),
                 }),
         };
@@ -238,7 +309,10 @@ impl CheckRequest {
         notes.extend(self.nil_reads(&calls, verdict.status));
         notes.extend(self.weaker(&calls, &reports));
         verdict.notes.extend(notes);
-        let warnings = warnings.iter().map(ToString::to_string);
+        let warnings = warnings
+            .iter()
+            .filter(|warning| !warning.is_of_counts())
+            .map(ToString::to_string);
         let why: Vec<String> = verdict.why.take().into_iter().chain(warnings).collect();
         verdict.why = (!why.is_empty()).then(|| why.join("; "));
         let findings = verdict.findings.iter();
@@ -255,7 +329,7 @@ impl CheckRequest {
             bars: bars.collect(),
             certificate,
             verdict,
-            calls: self.calls.then_some(calls),
+            calls: self.request.calls.then_some(calls),
             took: Duration::ZERO,
         }
     }
@@ -263,19 +337,19 @@ impl CheckRequest {
     /// Applies the flags for what a format leaves open; returns the assumptions, in sentences.
     fn settle(&self, calls: &mut Calls) -> Vec<String> {
         let mut notes = Vec::new();
-        if let Some(value) = &self.initial {
+        if let Some(value) = &self.request.initial {
             calls.begin_with(value);
         }
-        if self.failed_cas_is_mismatch {
+        if self.request.failed_cas_is_mismatch {
             let count = many(calls.trust_failed_cas(), "failed compare-and-set");
             notes.push(format!("{count}: taken as finding another value"));
         }
-        if self.nil_is_unknown {
+        if self.request.nil_is_unknown {
             let count = many(calls.forget_nil_reads(), "read");
             notes.push(format!("{count} of nil: taken as not recorded"));
         }
-        calls.assume(&self.assume);
-        notes.extend(self.assume.iter().map(|assumption| {
+        calls.assume(&self.request.assume);
+        notes.extend(self.request.assume.iter().map(|assumption| {
             let needs_order = *assumption != Assumption::SequentialKeys && !calls.has_order();
             let but = match needs_order {
                 true => ", which says nothing, as the history has no order of what different sessions did",
@@ -290,7 +364,11 @@ impl CheckRequest {
     /// How reads of nil were understood, if that can change the verdict and no flag says it.
     fn nil_reads(&self, calls: &Calls, status: Status) -> Option<String> {
         let matters = matches!(status, Status::Held | Status::Violated);
-        if self.nil_is_unknown || calls.has_phases() || !matters {
+        if self.request.nil_is_unknown
+            || self.model_program.is_some()
+            || calls.has_phases()
+            || !matters
+        {
             return None;
         }
         let count = Some(calls.nil_reads()).filter(|count| *count > 0)?;
@@ -302,37 +380,47 @@ impl CheckRequest {
 
     /// The workload of a history from another program, unless a flag says what to judge.
     fn workload(&self, calls: &Calls) -> Option<Workload> {
-        let asked = !self.claims.is_empty() || self.model.is_some() || calls.has_phases();
-        (!asked).then(|| Workload::of(calls)).flatten()
+        let asked = self.is_asked() || calls.has_phases();
+        let workload = (!asked).then(|| Workload::of(calls)).flatten();
+        // Only linearizability has a certificate when it holds.
+        workload.filter(|workload| {
+            !(self.request.certificate
+                && *workload == Workload::Transactions
+                && calls.has_order()
+                && !calls.has_appends())
+        })
     }
 
     /// The checkers: those of the claims in the request, or the claim that fits the history, or
     /// linearizability.
-    fn checkers(&self, workload: Option<&Workload>) -> Vec<Box<dyn Checker>> {
+    fn checkers(&self, workload: Option<&Workload>, calls: &Calls) -> Vec<Box<dyn Checker>> {
+        if let Some(command) = &self.model_program {
+            return vec![Box::new(model_program::ModelProgram(command.clone()))];
+        }
         match workload {
-            Some(Workload::Judged(claim)) => return vec![claim.judge()],
+            Some(Workload::Judged(claims)) => return Claim::judges(claims),
             Some(Workload::Transactions) => return vec![Box::new(Isolation::default())],
             Some(Workload::Nothing(_)) => return Vec::new(),
             None => {}
         }
-        if self.claims.is_empty() {
-            return vec![Box::new(self.linearizable())];
+        if self.request.claims.is_empty() {
+            return vec![Box::new(self.linearizable(calls))];
         }
-        let mut claims = self.claims.clone();
+        let mut claims = self.request.claims.clone();
         claims.sort_unstable();
         claims.dedup();
         let linearizable = claims.contains(&Claim::LINEARIZABLE);
         claims.retain(|claim| *claim != Claim::LINEARIZABLE);
         let mut checkers = Claim::judges(&claims);
         if linearizable {
-            checkers.insert(0, Box::new(self.linearizable()));
+            checkers.insert(0, Box::new(self.linearizable(calls)));
         }
         checkers
     }
 
     /// The verdicts on all other claims, for a history without an object of a known model.
-    fn otherwise(&self, calls: &Calls, reports: &[Report]) -> Option<Vec<Report>> {
-        let asked = !self.claims.is_empty() || self.model.is_some() || calls.has_phases();
+    fn otherwise(&self, calls: &Calls, reports: &[Report], budget: &Budget) -> Option<Vec<Report>> {
+        let asked = self.is_asked() || calls.has_phases();
         let has_no_verdict = |report: &Report| {
             report.verdict == Verdict::Undecided && report.number("ops_checked") == Some(0)
         };
@@ -340,38 +428,31 @@ impl CheckRequest {
             return None;
         }
         let others: Vec<Claim> = Claim::all().skip(1).collect();
-        let mut reports = self.judged(&Claim::judges(&others), calls);
+        let mut reports = judged(&Claim::judges(&others), calls, budget);
         reports.retain(|report| report.verdict != Verdict::Undecided);
         (!reports.is_empty()).then_some(reports)
     }
 
-    fn judged(&self, checkers: &[Box<dyn Checker>], calls: &Calls) -> Vec<Report> {
-        let reports = self.within_budget(|budget| side_by_side(checkers, calls, budget));
-        let reports = reports.into_iter().flat_map(Report::flatten);
-        let needs_order = |report: &Report| Level::find(&report.checker).is_none();
-        reports
-            .map(|report| match needs_order(&report) && !calls.has_order() {
-                true => Report::undecided(
-                    &report.checker,
-                    "the history has no order of what different sessions did",
-                ),
-                false => report,
-            })
-            .collect()
-    }
-
-    fn linearizable(&self) -> Linearizable {
-        self.model.map_or(Linearizable::default(), Linearizable::of)
+    fn linearizable(&self, calls: &Calls) -> Linearizable {
+        let checker = self
+            .request
+            .model
+            .map_or(Linearizable::default(), Linearizable::of);
+        if calls.has_phases() {
+            checker
+        } else {
+            checker.in_process_order()
+        }
     }
 
     /// A weaker promise that a refuted object may have made, unless a flag says what to judge.
     fn weaker(&self, calls: &Calls, reports: &[Report]) -> Option<String> {
         let refuted = reports.iter().find(|report| is_refuted(report))?;
-        if !self.claims.is_empty() || calls.has_phases() {
+        if !self.request.claims.is_empty() || self.model_program.is_some() || calls.has_phases() {
             return None;
         }
         let key = refuted.anomalies.first()?.key.clone().unwrap_or_default();
-        let judge = self.linearizable();
+        let judge = self.linearizable(calls);
         // The key of a register in transactions is none of the history's own.
         let model = judge.model_of(calls, &key);
         let model = model.or_else(|| judge.model_of(calls, &Value::Nil))?;
@@ -379,11 +460,13 @@ impl CheckRequest {
     }
 
     fn certify(&self, calls: &Calls, report: &Report) -> Option<Result<String, String>> {
-        if self.certificate && (self.nil_is_unknown || self.failed_cas_is_mismatch) {
+        if self.request.certificate
+            && (self.request.nil_is_unknown || self.request.failed_cas_is_mismatch)
+        {
             return Some(Err(AS_RECORDED.to_owned()));
         }
-        self.certificate.then(|| {
-            let judge = self.linearizable();
+        self.request.certificate.then(|| {
+            let judge = self.linearizable(calls);
             self.within_budget(|budget| certificate::certificate(&judge, calls, report, budget))
         })
     }
@@ -391,16 +474,17 @@ impl CheckRequest {
     /// Calls `judge` with a budget that ends when the time is over.
     fn within_budget<T>(&self, judge: impl FnOnce(&Budget) -> T) -> T {
         let mut budget = Budget::unlimited();
-        if let Some(memory) = self.memory {
+        if let Some(memory) = self.request.memory {
             budget = budget.with_max_bytes(memory);
         }
-        if self.all {
+        if self.request.all {
             budget = budget.with_all_contradictions();
         }
-        match self.time {
+        let judge = |budget: &Budget| watch::memory(budget, || judge(budget));
+        watch::progress("checking", self.request.time, || match self.request.time {
             Some(time) => budget.run_for(time, judge),
             None => judge(&budget),
-        }
+        })
     }
 }
 
@@ -415,6 +499,40 @@ fn began((value, count): &(Value, usize)) -> String {
         "{registers} held {value} at first, as the first reads show; --initial nil takes registers \
          as absent"
     )
+}
+
+/// The reports of these checkers, one for each claim.
+fn judged(checkers: &[Box<dyn Checker>], calls: &Calls, budget: &Budget) -> Vec<Report> {
+    let reports = side_by_side(checkers, calls, budget)
+        .into_iter()
+        .flat_map(Report::flatten);
+    let needs_order =
+        |name: &str| Level::find(name).is_none() && checkers::Guarantee::find(name).is_none();
+    reports
+        .map(
+            |report| match needs_order(&report.checker) && !calls.has_order() {
+                true => Report::undecided(
+                    &report.checker,
+                    "the history has no order of what different sessions did",
+                ),
+                false => report,
+            },
+        )
+        .collect()
+}
+
+fn rewrite(read: &mut Read) {
+    let is_jepsen = matches!(
+        read.format,
+        Some(Format::JepsenEdn | Format::JepsenJson | Format::JepsenLog)
+    );
+    dialect::rewrite(&mut read.ops, is_jepsen);
+}
+
+/// A history as `check` understands it.
+pub(crate) fn read_rewritten(what: &Path) -> Result<History, Refusal> {
+    let read = Recording::named(what).and_then(|recording| recording.edited(rewrite));
+    Ok(read.map_err(|error| failed(&error))?.0)
 }
 
 fn failed(error: &store::StoreError) -> Refusal {
@@ -516,10 +634,7 @@ fn rank(status: Status) -> u8 {
 /// The most memory that this process ever had, in megabytes; 0 where the system does not report it.
 #[must_use]
 pub fn peak_megabytes() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find(|line| line.starts_with("VmHWM:"));
-    let kilobytes = line.and_then(|line| line.split_whitespace().nth(1)?.parse().ok());
-    kilobytes.unwrap_or(0_u64) / 1024
+    watch::status("VmHWM:") >> 20
 }
 
 /// The calls of a recording, repaired where necessary.

@@ -11,7 +11,7 @@ use crate::trial::claim::Claim;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Workload {
     /// Linearizability does not fit it, but this claim does.
-    Judged(Claim),
+    Judged(Vec<Claim>),
     /// Transactions on lists: all levels of isolation.
     Transactions,
     /// There is nothing to check, for this reason.
@@ -22,20 +22,29 @@ impl Workload {
     /// None if it is not one of those that are known here.
     pub(super) fn of(calls: &Calls) -> Option<Self> {
         let used = Used::of(calls);
-        let judged = |claim: &str| Some(Self::Judged(claim.parse().expect("it is a claim")));
+        let judged = |claims: &[&str]| {
+            Some(Self::Judged(
+                claims
+                    .iter()
+                    .map(|claim| claim.parse().expect("it is a claim"))
+                    .collect(),
+            ))
+        };
         if used.only(&["echo"]) {
             let why = "the clients asked only for echoes, which have no state that could be wrong";
             Some(Self::Nothing(why))
         } else if used.has("broadcast") && used.only(&["broadcast", "read"]) {
-            judged("set-full")
+            judged(&["set-full"])
         } else if used.only(&LOG) && (used.has("send") || used.has("poll") || sends(calls)) {
-            judged("log")
-        } else if !calls.has_order() || calls.has_appends() {
+            judged(&["log"])
+        } else if !calls.has_order() && used.only(&["read", "write", "cas"]) {
+            judged(&["linearizable", "sequential"])
+        } else if used.only(&["txn"]) || calls.has_appends() {
             Some(Self::Transactions)
         } else if used.only(&["read", "transfer"]) && reads_are(calls, is_map) {
-            judged("bank")
+            judged(&["bank", "bank-overdraft"])
         } else if used.only(&["read", "write"]) && reads_are(calls, is_steps) {
-            judged("long-fork")
+            judged(&["long-fork"])
         } else {
             None
         }

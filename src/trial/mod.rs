@@ -627,6 +627,9 @@ impl Load {
                 return Err(format!("load.{name} is {number}: at most {most}"));
             }
         }
+        if self.timeout > Duration::from_secs(3600) {
+            return Err("load.timeout must be at most 1h".into());
+        }
         if self.time.is_zero() || self.timeout.is_zero() {
             return Err("load.time and load.timeout must be longer than 0s".into());
         }

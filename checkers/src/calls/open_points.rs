@@ -67,6 +67,76 @@ struct Shown {
 }
 
 impl Calls {
+    /// Takes over the initial values of another history.
+    pub(crate) fn begin_as(&mut self, other: &Self) {
+        self.begin_with(&other.value(other.initial.others));
+        for (key, value) in &other.initial.of {
+            let [key, value] = [key, value].map(|number| self.values.number(&other.value(*number)));
+            self.initial.of.insert(key, value);
+        }
+    }
+
+    /// Whether a process invokes an operation at the time at which its last one completed.
+    pub(crate) fn has_ties(&self) -> bool {
+        let mut ends = vec![NEVER; self.processes.list().len()];
+        (0..self.len()).any(|at| {
+            std::mem::replace(&mut ends[self.process[at] as usize], self.ends[at])
+                == self.begins[at]
+        })
+    }
+
+    /// Values that transactions read before any write of the key was acknowledged, and that no write
+    /// explains. If a read returned nil, keys begin absent.
+    fn find_initial_of_transactions(&mut self) -> Vec<(Value, usize)> {
+        if self.function("txn").is_none() || self.has_appends() || self.nil_reads() > 0 {
+            return Vec::new();
+        }
+        let mut acknowledged = vec![NEVER; self.values.len()];
+        let mut written: crate::hash::Table<(u32, u32), (Rank, usize)> =
+            crate::hash::Table::default();
+        let (mut early, has_order) = (Vec::new(), self.has_order());
+        for call in 0..narrow(self.len()) {
+            let (begins, ends) = (self.begins[call as usize], self.ends[call as usize]);
+            super::transactions::each(self, call, |act, key, value| {
+                let first = &mut acknowledged[key as usize];
+                if act != Act::Read {
+                    written.entry((key, value)).or_insert((begins, 0)).1 += 1;
+                    *first = if self.is_ok(call) {
+                        ends.min(*first)
+                    } else {
+                        *first
+                    };
+                } else if begins <= *first || !has_order {
+                    early.push((key, value, ends));
+                }
+            });
+        }
+        for (key, value, ends) in early {
+            let is_zero = self.values.get(value) == Interned::Int(0);
+            let is_initial = match written.get(&(key, value)) {
+                _ if !has_order => is_zero,
+                // A unique write that began later is a read from the future.
+                Some(&(begins, count)) => begins > ends && (count > 1 || is_zero),
+                None => !self.is_composite(value),
+            };
+            if is_initial {
+                self.initial.of.entry(key).or_insert(value);
+            }
+        }
+        let mut counts: BTreeMap<u32, usize> = BTreeMap::new();
+        self.initial
+            .of
+            .values()
+            .for_each(|value| *counts.entry(*value).or_default() += 1);
+        if let [&only] = counts.keys().collect::<Vec<_>>()[..] {
+            self.initial.others = only;
+        }
+        counts
+            .into_iter()
+            .map(|(value, count)| (self.value(value), count))
+            .collect()
+    }
+
     /// What the object of that key held before the first call, by number; nil if it was absent.
     #[must_use]
     pub fn initial(&self, key: u32) -> u32 {
@@ -110,7 +180,7 @@ impl Calls {
         let roles = Role::all(self);
         let mut shown = self.shown_first(&roles);
         if shown.is_empty() {
-            return Vec::new();
+            return self.find_initial_of_transactions();
         }
         for at in 0..self.len() {
             let new = match roles[usize::from(self.f[at])] {
@@ -165,6 +235,8 @@ impl Calls {
         let (mut absent, mut deleted) = (vec![false; keys], vec![false; keys]);
         // Stores that know no absent keys return an empty text.
         let get = self.function("get");
+        // The first invocation that adds to a key: a read must be over by then.
+        let mut added = vec![u32::MAX; keys];
         let is_nothing = |at: usize| match self.values.get(self.result[at]) {
             Interned::Nil => true,
             Interned::Str(text) => text.is_empty() && Some(self.f[at]) == get,
@@ -177,6 +249,9 @@ impl Calls {
                 Role::Write | Role::Put | Role::Cas if outcome == Kind::Ok => {
                     first[key] = first[key].min(self.end_index[at]);
                     absent[key] |= self.second[at] != NO_VALUE && self.argument[at] == NIL;
+                }
+                Role::Add | Role::Increment | Role::Decrement => {
+                    added[key] = added[key].min(self.index[at])
                 }
                 Role::Delete => deleted[key] |= outcome != Kind::Fail,
                 _ => {}
@@ -192,6 +267,10 @@ impl Calls {
             };
             let key = self.key[at];
             let early = self.outcome[at] == Kind::Ok && self.index[at] < first[key as usize];
+            let is_counter = added[key as usize] != u32::MAX;
+            let early = early
+                && self.end_index[at] < added[key as usize]
+                && !(is_counter && self.values.get(value) == Interned::Int(0));
             let began_absent = absent[key as usize] && !deleted[key as usize];
             if !early || began_absent || value == NIL || self.is_composite(value) {
                 continue;
@@ -216,12 +295,19 @@ impl Calls {
             .iter()
             .any(|role| matches!(role, Role::Write | Role::Put | Role::Cas));
         let txn = self.function("txn");
+        let reads_nil = |at: usize| {
+            let mut found = false;
+            steps(self, narrow(at), true, |act, _, value| {
+                found |= act == Act::Read && value == NIL;
+                true
+            });
+            found
+        };
         let is_nil = |at: &usize| {
             let f = self.f[*at];
             let single = of_registers && matches!(roles[usize::from(f)], Role::Read | Role::Get);
             self.outcome[*at] == Kind::Ok
-                && (single && self.result[*at] == NIL
-                    || Some(f) == txn && self.known_steps(*at).is_some())
+                && (single && self.result[*at] == NIL || Some(f) == txn && reads_nil(*at))
         };
         (0..self.len()).filter(is_nil).count()
     }

@@ -3,6 +3,8 @@
 //! A list is kept as the numbers of its elements, so that the old and the new value of a
 //! compare-and-set, or the elements of a read, are numbers as well.
 
+mod tokens;
+
 use super::Value;
 use super::event::{Node, Tape, ValueRef};
 use crate::by_key::narrow;
@@ -712,7 +714,10 @@ fn hash_bytes(bytes: &[u8]) -> u64 {
 
 fn hash_parts(parts: &[u32], is_map: bool) -> u64 {
     let start = mix(2 * parts.len() as u64 + u64::from(is_map));
-    parts.iter().fold(start, |hash, &part| {
-        mix(hash.rotate_left(23) ^ u64::from(part))
-    })
+    let (pairs, last) = parts.as_chunks();
+    let words = pairs
+        .iter()
+        .map(|&[low, high]| u64::from(high) << 32 | u64::from(low));
+    let words = words.chain(last.iter().map(|&part| u64::from(part)));
+    mix(words.fold(start, |hash, word| mix(hash.rotate_left(23) ^ word)))
 }

@@ -218,6 +218,20 @@ pub(super) struct Tape<'t> {
 }
 
 impl<'t> Tape<'t> {
+    /// The value, with 1.0 as the integer 1 and 1.50 as the text "1.5".
+    pub(super) fn with_fractions(&mut self, mut value: Node<'t>) -> Value {
+        for node in self.nodes.iter_mut().chain([&mut value]) {
+            if let Node::Odd(text) = *node
+                && text.contains('.')
+                && !text.contains(['e', 'E'])
+            {
+                let text = text.trim_end_matches('0').trim_end_matches('.');
+                *node = text.parse().map_or(Node::Str(text), Node::Int);
+            }
+        }
+        self.view(value).into()
+    }
+
     pub(super) fn clear(&mut self) {
         self.nodes.clear();
         self.scratch.clear();

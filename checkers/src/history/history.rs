@@ -62,6 +62,12 @@ impl<'h> Call<'h> {
 }
 
 impl History {
+    /// Gives up its events.
+    #[must_use]
+    pub fn into_ops(self) -> Vec<Op> {
+        self.ops
+    }
+
     /// Checks the laws and pairs starts with ends.
     ///
     /// Indices rise strictly; time never goes back; a client has one open call at a time; no

@@ -22,6 +22,7 @@ pub use columns::Columns;
 pub use event::{Entries, Event, Items, Sink, ValueRef, with_pair};
 #[expect(deprecated, reason = "these are their public paths")]
 pub use formats::deprecated::{jepsen_edn, jepsen_json, jepsen_log, porcupine};
+pub(crate) use formats::tokens::Token;
 pub use formats::{Format, Unknown, WriteError, binary, cobra, jepsen, jsonl};
 pub use history::{Call, History, Malformed};
 pub use op::{F, Kind, Nanos, Op, Process};
@@ -30,3 +31,6 @@ pub use value::Value;
 
 /// What the nemesis says first in a history that has no order of what different clients did.
 pub const NO_ORDER: &str = "no-order";
+
+/// What a read that Maelstrom marks with `:final? true` has in the place of an error.
+pub(crate) const FINAL: &str = "final?";

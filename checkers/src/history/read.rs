@@ -37,7 +37,17 @@ pub struct Warning {
     pub text: String,
 }
 
+/// In an event, a count that equals the increment looks like Jepsen's echo of the argument.
+pub(super) const COUNTS: &str = "increments and decrements have results";
+
 impl Warning {
+    /// Whether it says that changes of a counter return its value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_of_counts(&self) -> bool {
+        self.text == COUNTS
+    }
+
     /// Whether it says that the entries bear no times, which is no fault of theirs.
     #[must_use]
     pub fn is_untimed(&self) -> bool {

@@ -12,6 +12,8 @@
 //! - An end without a key gets that of its start.
 //! - In JSON the keys `1` and `"1"` are the same key.
 
+mod handwritten;
+
 use std::collections::{HashMap, HashSet};
 
 use super::mixed;
@@ -39,7 +41,16 @@ pub(super) fn repair(
     format: Option<Format>,
 ) -> Result<(History, Vec<Warning>), ReadError> {
     let line = |position: usize| lines.get(position).copied().unwrap_or(position + 1);
+    let mut lines: Vec<usize> = (0..ops.len()).map(line).collect();
     let mut warnings = Warnings::default();
+    if !matches!(format, None | Some(Format::Binary)) {
+        warnings
+            .list
+            .extend(handwritten::invoke(&mut ops, &mut lines));
+        warnings.list.extend(handwritten::index(&mut ops, &lines));
+        warnings.list.extend(handwritten::restart(&mut ops, &lines));
+    }
+    let line = |position: usize| lines[position];
     if matches!(
         format,
         Some(Format::JepsenJson | Format::JsonLines | Format::CallLines)

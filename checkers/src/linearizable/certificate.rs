@@ -60,12 +60,35 @@ impl Linearizable {
     ///
     /// The object, and what it lacks.
     pub fn orders(&self, calls: &Calls, budget: &Budget) -> Result<Vec<Order>, String> {
+        let Some((stricter, indices)) = self
+            .in_process_order
+            .then(|| super::ties::separated(calls))
+            .flatten()
+        else {
+            return self.find_orders(calls, budget, false);
+        };
+        let Ok(mut orders) = self.find_orders(&stricter, budget, false) else {
+            return self.find_orders(calls, budget, true);
+        };
+        orders
+            .iter_mut()
+            .flat_map(|order| &mut order.calls)
+            .for_each(|index| *index = indices[*index]);
+        Ok(orders)
+    }
+
+    fn find_orders(
+        self,
+        calls: &Calls,
+        budget: &Budget,
+        in_order: bool,
+    ) -> Result<Vec<Order>, String> {
         let kinds = Kinds::of(calls, self.asked);
         let mut group = Group::new(calls, budget, &kinds);
         let mut orders = Vec::new();
         for (place, &known) in kinds.list.iter().enumerate() {
             group.place = place;
-            let (algorithm, model) = ways(known, calls);
+            let (algorithm, model) = ways(known, calls, in_order);
             match algorithm {
                 Some((_, exact)) => group.ordered(known, &*exact, &*model, &mut orders),
                 None => {

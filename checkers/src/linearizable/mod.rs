@@ -47,6 +47,7 @@ mod parts;
 mod register;
 pub mod search;
 mod tally;
+pub(crate) mod ties;
 #[cfg(test)]
 mod trial;
 mod unordered;
@@ -81,6 +82,7 @@ use unordered::Unordered;
 pub struct Linearizable {
     /// The model of all objects; none if the operations show it.
     asked: Option<Known>,
+    in_process_order: bool,
 }
 
 impl Linearizable {
@@ -90,7 +92,19 @@ impl Linearizable {
     /// Judges every object by this model.
     #[must_use]
     pub fn of(model: Known) -> Self {
-        Self { asked: Some(model) }
+        Self {
+            asked: Some(model),
+            ..Self::default()
+        }
+    }
+
+    /// Keeps the operations of a process in order even at equal times, as a coarse clock records them.
+    #[must_use]
+    pub fn in_process_order(self) -> Self {
+        Self {
+            in_process_order: true,
+            ..self
+        }
     }
 }
 
@@ -100,23 +114,44 @@ impl Checker for Linearizable {
     }
 
     fn judge(&self, calls: &Calls, budget: &Budget) -> Report {
+        if !self.in_process_order {
+            return self.report(calls, budget, false);
+        }
+        ties::judge(calls, budget, |calls, in_order| {
+            let report = self.report(calls, budget, in_order);
+            if in_order {
+                ties::across_keys(report, calls, budget)
+            } else {
+                report
+            }
+        })
+    }
+}
+
+impl Linearizable {
+    fn report(self, calls: &Calls, budget: &Budget, in_order: bool) -> Report {
         let mut report = Report::new("linearizable", Verdict::Held);
         let kinds = Kinds::of(calls, self.asked);
         for (name, count) in count_ops(calls, &kinds) {
             report.figure(name, count);
         }
-        let (tallies, spent, doubtful) = judge_kinds(calls, &kinds, budget);
+        let (tallies, spent, doubtful) = judge_kinds(calls, &kinds, budget, in_order);
         tally::conclude(&mut report, tallies, doubtful, spent);
         report
     }
 }
 
-fn judge_kinds(calls: &Calls, kinds: &Kinds, budget: &Budget) -> (Tallies, bool, Doubt) {
+fn judge_kinds(
+    calls: &Calls,
+    kinds: &Kinds,
+    budget: &Budget,
+    in_order: bool,
+) -> (Tallies, bool, Doubt) {
     let mut group = Group::new(calls, budget, kinds);
     let mut tallies: Tallies = Vec::new();
     for (place, &known) in kinds.list.iter().enumerate() {
         group.place = place;
-        group.by(known);
+        group.by(known, in_order);
         tallies.push((Some(known), std::mem::take(&mut group.tally)));
     }
     // Of all models together: none is finished before all had one turn.
@@ -181,18 +216,45 @@ struct Group<'a> {
 /// and the model, by which search judges the rest.
 type Ways = (Option<(&'static str, Box<dyn Exact>)>, Box<dyn AnyModel>);
 
-fn ways(known: Known, calls: &Calls) -> Ways {
-    fn by<E: Exact + 'static, M: Model>(name: &'static str, exact: E, model: M) -> Ways {
-        (Some((name, Box::new(exact))), search(model).1)
+fn ways(known: Known, calls: &Calls, in_order: bool) -> Ways {
+    fn by<E: Exact + 'static, M: Model>(
+        in_order: bool,
+        name: &'static str,
+        exact: E,
+        model: M,
+    ) -> Ways {
+        (
+            (!in_order).then_some((name, Box::new(exact))),
+            search(in_order, model).1,
+        )
     }
-    fn search(model: impl Model) -> Ways {
-        (None, Box::new(Numbered::new(model)))
+    fn search(in_order: bool, model: impl Model) -> Ways {
+        match in_order {
+            true => (None, Box::new(Numbered::new(ties::InOrder::new(model)))),
+            false => (None, Box::new(Numbered::new(model))),
+        }
     }
     match known {
-        Known::Register => by("blocks", Blocks::new(calls), model::Register::default()),
-        Known::CasRegister => by("blocks", Blocks::strict(calls), model::Register::default()),
-        Known::FifoQueue => by("sweep", Fifo::new(calls), model::FifoQueue::default()),
+        Known::Register => by(
+            in_order,
+            "blocks",
+            Blocks::new(calls),
+            model::Register::default(),
+        ),
+        Known::CasRegister => by(
+            in_order,
+            "blocks",
+            Blocks::strict(calls),
+            model::Register::default(),
+        ),
+        Known::FifoQueue => by(
+            in_order,
+            "sweep",
+            Fifo::new(calls),
+            model::FifoQueue::default(),
+        ),
         Known::UnorderedQueue => by(
+            in_order,
             "sweep",
             Unordered::new(calls),
             model::UnorderedQueue::default(),
@@ -200,27 +262,39 @@ fn ways(known: Known, calls: &Calls) -> Ways {
         Known::KeyValue => {
             let absent = Linearizable::absent(calls);
             let appends = append::Appends::new(calls, absent == Value::str(""));
-            by("blocks", appends, model::KeyValue(absent))
+            by(in_order, "blocks", appends, model::KeyValue(absent))
         }
-        Known::Mutex => by("turns", Mutexes::new(calls), model::Mutex::default()),
+        Known::Mutex => by(
+            in_order,
+            "turns",
+            Mutexes::new(calls),
+            model::Mutex::default(),
+        ),
         Known::GrowOnlySet => by(
+            in_order,
             "inclusion",
             Collections::sets(calls),
             model::GrowOnlySet::default(),
         ),
-        Known::Counter => by("deadlines", Counters::new(calls), model::Counter::default()),
+        Known::Counter => by(
+            in_order,
+            "deadlines",
+            Counters::new(calls),
+            model::Counter::default(),
+        ),
         Known::AppendList => by(
+            in_order,
             "blocks",
             Collections::lists(calls),
             model::AppendList::default(),
         ),
-        Known::MultiRegister => search(model::MultiRegister::default()),
-        Known::PriorityQueue => search(model::PriorityQueue::default()),
-        Known::Stack => search(model::Stack::default()),
-        Known::ReentrantMutex => search(model::ReentrantMutex::default()),
-        Known::Semaphore(permits) => search(model::Semaphore::new(permits)),
-        Known::Set => search(model::Set::default()),
-        Known::UniqueIds => search(model::UniqueId::default()),
+        Known::MultiRegister => search(in_order, model::MultiRegister::default()),
+        Known::PriorityQueue => search(in_order, model::PriorityQueue::default()),
+        Known::Stack => search(in_order, model::Stack::default()),
+        Known::ReentrantMutex => search(in_order, model::ReentrantMutex::default()),
+        Known::Semaphore(permits) => search(in_order, model::Semaphore::new(permits)),
+        Known::Set => search(in_order, model::Set::default()),
+        Known::UniqueIds => search(in_order, model::UniqueId::default()),
     }
 }
 
@@ -239,8 +313,17 @@ impl<'a> Group<'a> {
 }
 
 impl Group<'_> {
-    fn by(&mut self, known: Known) {
-        let (algorithm, model) = ways(known, self.calls);
+    fn by(&mut self, known: Known, in_order: bool) {
+        let (algorithm, model) = ways(known, self.calls, in_order);
+        if in_order && known != Known::MultiRegister {
+            let keys = self
+                .kinds
+                .objects
+                .iter()
+                .map(|(key, _)| *key)
+                .filter(|key| self.kinds.is(*key, self.place));
+            return self.search_objects(&*model, &keys.collect::<Vec<_>>());
+        }
         if let Some((name, exact)) = algorithm {
             return self.judge_exact(name, &*exact, &*model);
         }

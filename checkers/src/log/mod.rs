@@ -44,6 +44,7 @@
 //! **Source**: Jepsen's Kafka test (jepsen.tests.kafka); lag is the certain age of Golab, Li and
 //! Shah with offsets as versions.
 
+mod cycle;
 mod gather;
 mod judge;
 mod parse;
@@ -105,6 +106,10 @@ impl Checker for Log {
         }
         let lacks = lacks(&logs, |name| findings.number(name));
         let mut report = findings.report(self.name(), calls, lacks);
+        if let Some(anomaly) = cycle::find(calls, &logs) {
+            (report.verdict, report.why) = (crate::Verdict::Violated, None);
+            report.anomalies.push(anomaly);
+        }
         report.default_percentiles("lag", "_us");
         report
     }

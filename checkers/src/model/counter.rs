@@ -43,6 +43,10 @@ impl Model for Counter {
         })
     }
 
+    fn holding(&self, value: &crate::history::Value) -> Self {
+        Self(value.as_int().unwrap_or(self.0))
+    }
+
     fn shown(&self) -> String {
         self.0.to_string()
     }

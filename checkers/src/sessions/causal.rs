@@ -175,6 +175,7 @@ pub(super) struct Wanted {
 }
 
 struct Sweep<'a> {
+    budget: &'a crate::Budget,
     calls: &'a Calls,
     wanted: Wanted,
     rows: &'a Rows,
@@ -203,7 +204,13 @@ struct Sweep<'a> {
 ///
 /// **Cost**: O(n k) with k sessions at a time; some 16 bytes a row and 8 a write, and 8 for each
 /// session whose write was passed over for a write.
-pub(super) fn judge(calls: &Calls, rows: &Rows, previous: &[u32], wanted: Wanted) -> Swept {
+pub(super) fn judge(
+    calls: &Calls,
+    rows: &Rows,
+    previous: &[u32],
+    wanted: Wanted,
+    budget: &crate::Budget,
+) -> Option<Swept> {
     let mut readers = vec![0; rows.len()];
     for &source in &rows.source {
         if source < INITIAL {
@@ -224,6 +231,7 @@ pub(super) fn judge(calls: &Calls, rows: &Rows, previous: &[u32], wanted: Wanted
         over: false,
     };
     let mut sweep = Sweep {
+        budget,
         calls,
         wanted,
         rows,
@@ -249,21 +257,28 @@ pub(super) fn judge(calls: &Calls, rows: &Rows, previous: &[u32], wanted: Wanted
         suspects: 0,
     };
     let stuck = walk(calls, rows, &mut sweep);
+    if sweep.gives_up() {
+        return None;
+    }
     let ring = circle(rows, &stuck);
     if !ring.is_empty() {
         sweep.circle(&ring);
     }
-    Swept {
+    Some(Swept {
         causal: sweep.causal,
         follow: sweep.follow,
         suspects: sweep.suspects,
         passed: sweep.passed,
         cyclic: !ring.is_empty(),
         taken: sweep.taken,
-    }
+    })
 }
 
 impl Visit for Sweep<'_> {
+    fn gives_up(&self) -> bool {
+        !self.budget.allows(self.clocks.bytes())
+    }
+
     fn waits(&self, row: u32, taken: &[bool]) -> Option<u32> {
         let source = self.rows.source[row as usize];
         (source < INITIAL && (source == row || !taken[source as usize])).then_some(source)

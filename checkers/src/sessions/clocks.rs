@@ -14,6 +14,11 @@ pub(super) struct Clocks {
 }
 
 impl Clocks {
+    /// With the room that widening them takes.
+    pub(super) fn bytes(&self) -> usize {
+        size_of_val(&self.words[..]) * 5 / 2
+    }
+
     /// The words of a clock; [`NONE`] knows nothing.
     #[inline]
     pub(super) fn words(&self, clock: u32) -> &[u32] {

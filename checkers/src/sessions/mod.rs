@@ -237,21 +237,21 @@ struct Past {
 }
 
 impl Past {
-    fn of(calls: &Calls, rows: &Rows, wanted: Wanted) -> Self {
+    fn of(calls: &Calls, rows: &Rows, wanted: Wanted, budget: &Budget) -> Option<Self> {
         let asked = causal::Wanted {
             follow: wanted.follow,
             passed: wanted.convergent || wanted.ordered,
         };
-        let mut swept = causal::judge(calls, rows, &rows.previous_writes(), asked);
+        let mut swept = causal::judge(calls, rows, &rows.previous_writes(), asked, budget)?;
         let convergent = (wanted.convergent).then(|| arbitration::judge(calls, rows, &swept));
         let built = || swept.causal.count == 0 && sequential::build(calls, rows, &swept.passed);
         let ordered = (wanted.ordered).then(|| !swept.cyclic && built());
         swept.passed = causal::PassedOver::default();
-        Self {
+        Some(Self {
             swept,
             convergent,
             ordered,
-        }
+        })
     }
 }
 
@@ -262,7 +262,7 @@ struct Analysis<'a> {
     rows: Rows,
     own: OnceCell<(Found, Found)>,
     delivered: OnceCell<Found>,
-    past: OnceCell<Past>,
+    past: OnceCell<Option<Past>>,
     pram: OnceCell<Judged>,
     convergent: OnceCell<Judged>,
     memory: OnceCell<Judged>,
@@ -302,8 +302,14 @@ impl<'a> Analysis<'a> {
     }
 
     fn past(&self) -> &Past {
+        self.try_past().expect("a report asks for it first")
+    }
+
+    /// None if the budget is spent.
+    fn try_past(&self) -> Option<&Past> {
         self.past
-            .get_or_init(|| Past::of(self.calls, &self.rows, self.wanted))
+            .get_or_init(|| Past::of(self.calls, &self.rows, self.wanted, self.budget))
+            .as_ref()
     }
 
     fn swept(&self) -> &causal::Swept {
@@ -312,8 +318,8 @@ impl<'a> Analysis<'a> {
 
     fn views(&self, causal: bool) -> Judged {
         // PRAM alone needs no clocks to know in which order the rows can be taken.
-        let walked =
-            (!causal && self.past.get().is_none()).then(|| walk::order(self.calls, &self.rows));
+        let walked = (!causal && self.past.get().is_none_or(Option::is_none))
+            .then(|| walk::order(self.calls, &self.rows));
         let order = match &walked {
             Some(order) => order.as_deref(),
             None => (!self.swept().cyclic).then_some(self.swept().taken.as_slice()),
@@ -417,6 +423,11 @@ impl<'a> Analysis<'a> {
     }
 
     fn report(&self, guarantee: Guarantee) -> Report {
+        let needs_past =
+            guarantee == Guarantee::WritesFollowReads || guarantee >= Guarantee::Causal;
+        if needs_past && self.try_past().is_none() {
+            return Report::undecided(guarantee.name(), SPENT);
+        }
         let rows = &self.rows;
         let found = self.found(guarantee);
         let mut report = Report::new(guarantee.name(), Verdict::Held);

@@ -16,6 +16,11 @@ pub(super) trait Visit {
 
     /// The last row of a session was taken.
     fn over(&mut self, session: u32);
+
+    /// Whether to end the walk early.
+    fn gives_up(&self) -> bool {
+        false
+    }
 }
 
 /// A session that never got on: the row that it stands at, and what that waits for.
@@ -48,6 +53,9 @@ pub(super) fn walk(calls: &Calls, rows: &Rows, visit: &mut impl Visit) -> Vec<St
             let end = rows.starts[session as usize + 1];
             let cursor = &mut cursor[session as usize];
             while *cursor < end {
+                if visit.gives_up() {
+                    return Vec::new();
+                }
                 let next = *cursor;
                 if rows.call[next as usize] > call {
                     break;

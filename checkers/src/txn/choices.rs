@@ -148,6 +148,59 @@ impl Choices {
         let last = self.choices[way as usize / 2].last;
         self.levels.push(self.trail.len());
         self.put(if last == NONE { way } else { last }, NONE);
+        self.propagate()
+    }
+
+    pub(super) fn is_taken(&self, way: Way) -> bool {
+        self.taken[way as usize]
+    }
+
+    /// Takes one of these ways, none of which is taken, or learns why it cannot. The first is preferred.
+    /// `nodes` show that one is needed. The caller asks again if the choice is taken back.
+    pub(super) fn require(
+        &mut self,
+        ways: Vec<Way>,
+        nodes: Vec<u32>,
+    ) -> Result<(), Option<Vec<u32>>> {
+        let mut free = ways.iter().copied().filter(|way| !self.is_taken(way ^ 1));
+        let was_taken = free
+            .clone()
+            .find(|way| self.choices[*way as usize / 2].last == *way);
+        let (first, second) = (free.next(), free.next());
+        let clause = Clause {
+            ways,
+            shown_by: Some(nodes),
+        };
+        match (first, second) {
+            (Some(way), Some(_)) => {
+                self.levels.push(self.trail.len());
+                self.put(was_taken.unwrap_or(way), NONE);
+            }
+            (Some(way), None) => {
+                self.clauses.push(clause);
+                self.put(way, narrow(self.clauses.len() - 1));
+            }
+            (None, _) => {
+                let levels = clause
+                    .ways
+                    .iter()
+                    .map(|way| self.choices[*way as usize / 2].level);
+                let level = levels.max().unwrap_or(0) as usize;
+                if level < self.levels.len() {
+                    self.go_back(level);
+                }
+                self.learn(clause)?;
+            }
+        }
+        self.propagate()
+    }
+
+    /// About how much memory the choices and clauses take.
+    pub(super) fn bytes(&self) -> usize {
+        (self.choices.len() + self.clauses.len()) * 256
+    }
+
+    fn propagate(&mut self) -> Result<(), Option<Vec<u32>>> {
         while let Some(clause) = self.settle() {
             self.learn(clause)?;
         }

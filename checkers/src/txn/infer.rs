@@ -126,6 +126,8 @@ pub(super) struct Reader<'t> {
     own: Vec<u32>,
     /// Versions of a register of which the first came before the second, by assumption.
     known: Vec<(u32, u32)>,
+    /// Transactions that wrote the register and then read another's write, with that write.
+    overwritten: Vec<(u32, u32)>,
     /// By place in the order: the next transaction that did not fail, from there on.
     next: Vec<u32>,
 }
@@ -145,6 +147,7 @@ impl<'t> Reader<'t> {
             misses: Vec::new(),
             own: Vec::new(),
             known: Vec::new(),
+            overwritten: Vec::new(),
             next: Vec::new(),
         }
     }
@@ -176,6 +179,7 @@ impl<'t> Reader<'t> {
         self.next.clear();
         self.reads.clear();
         self.misses.clear();
+        self.overwritten.clear();
         let steps = self.table.on(key);
         let holds = self.table.holds(key);
         let mut why = "it holds values of different kinds";
@@ -282,7 +286,13 @@ impl<'t> Reader<'t> {
                 Some((earlier.value, later.value))
             }
             kind::WR if is_register => {
-                let mut seen = reads(to).filter_map(|read| self.writes.get(read.value as usize));
+                let late = self
+                    .overwritten
+                    .iter()
+                    .filter(|read| read.0 == to)
+                    .map(|read| read.1);
+                let seen = reads(to).map(|read| read.value).chain(late);
+                let mut seen = seen.filter_map(|write| self.writes.get(write as usize));
                 let seen = seen.rfind(|write| write.txn == from)?;
                 Some((seen.value, seen.value))
             }
@@ -447,13 +457,15 @@ impl<'t> Reader<'t> {
                 [] => Some(seen),
                 own => seen.strip_suffix(own),
             };
-            let Some(others) = others else {
+            let others = others.unwrap_or_else(|| {
                 let txn = step.txn();
                 self.found("internal", key, &[txn], || {
                     "It did not read what it had itself appended before, at the end.".into()
                 });
-                continue;
-            };
+                // It still shows a version, which the weakest levels are about.
+                let last = seen.iter().rposition(|element| !self.own.contains(element));
+                &seen[..last.map_or(0, |last| last + 1)]
+            });
             let count = narrow(others.len());
             if count > longest.0 {
                 *longest = (count, step.value());
@@ -873,6 +885,19 @@ impl<'t> Reader<'t> {
                     self.found("internal", key, &[txn], || {
                         format!("It wrote {own} and then read {read}.")
                     });
+                    // The weakest levels allow that, but not every value.
+                    match self
+                        .writes
+                        .get(write as usize)
+                        .filter(|write| write.txn != txn)
+                    {
+                        Some(write) if !write.committed => self.aborted(key, txn, step.value()),
+                        Some(_) => {
+                            self.saw_last(key, txn, step.value());
+                            self.overwritten.push((txn, write));
+                        }
+                        None => {}
+                    }
                 }
                 continue;
             }

@@ -19,6 +19,7 @@ mod levels;
 mod loose;
 #[cfg(test)]
 mod oracle;
+mod repeated;
 mod table;
 mod versions;
 mod views;
@@ -43,6 +44,9 @@ use versions::{Explanation, Versions};
 use views::Missed;
 use weak::{Seen, Weak};
 use words::Words;
+
+/// The least memory that a transaction takes, and each of its steps.
+const BYTES: usize = 24;
 
 /// Judges one or several levels of isolation over one reading of the history.
 #[derive(Clone, Debug)]
@@ -114,11 +118,72 @@ struct Judged {
 }
 
 impl Judged {
+    /// Decides open levels by a search that needs no unique values.
+    fn by_values(&mut self, table: &Table<'_>, asked: &[Level], budget: &Budget) {
+        let registers = repeated::Registers::of(table);
+        self.direct(table, &registers.found);
+        if !registers.found.is_empty() {
+            return;
+        }
+        if !registers.has_power {
+            self.open = lacking(table, &Inferred::default(), 0);
+            return;
+        }
+        if let Some(why) = self.open.take() {
+            self.unsure
+                .extend(Level::ALL.map(|level| (level, why.clone())));
+        }
+        for level in Level::SERIAL.into_iter().chain(Level::SNAPSHOTS) {
+            let is_needed = |asked: &Level| {
+                level.proves(*asked) && self.unsure.contains_key(asked) && !self.refutes(*asked)
+            };
+            if level.needs_time() && !table.calls.has_order()
+                || self.refutes(level)
+                || !asked.iter().any(is_needed)
+            {
+                continue;
+            }
+            match registers.explain(level, budget) {
+                Explanation::Exists => self.unsure.retain(|other, _| !level.proves(*other)),
+                Explanation::Unknown => {
+                    drop(self.unsure.insert(level, crate::budget::SPENT.to_owned()))
+                }
+                Explanation::Impossible(txns) => self.add(
+                    |other| match other {
+                        Level::RepeatableRead => Level::Serializable.proves(level),
+                        other => other.is_of_order() && other.proves(level),
+                    },
+                    Words::new(table).no_order(&txns, level),
+                ),
+            }
+        }
+    }
+
     fn of(calls: &Calls, asked: &[Level], budget: &Budget) -> Self {
+        let open = |why: Option<String>| Self {
+            anomalies: Vec::new(),
+            figures: BTreeMap::new(),
+            open: why,
+            unsure: BTreeMap::new(),
+        };
+        let spent = || open(Some(crate::budget::SPENT.to_owned()));
+        if !budget.allows(calls.len() * BYTES) {
+            return spent();
+        }
         let table = Table::of(calls);
+        if table.unreadable.is_some() {
+            // What they wrote may explain any anomaly.
+            return open(lacking(&table, &Inferred::default(), 0));
+        }
+        if !budget.allows((calls.len() + table.len()) * BYTES) {
+            return spent();
+        }
         // Weaker levels do not depend on the order of versions.
         let sees = asked.iter().any(|level| *level > Level::ReadCommitted);
         let (mut inferred, edges) = infer(&table, sees);
+        if budget.is_spent() {
+            return spent();
+        }
         let joints = inferred.joints;
         let dependencies = edges.iter().map(Vec::len).sum();
         let clear = graph::moments(calls, &table.txns, joints, &edges);
@@ -144,8 +209,23 @@ impl Judged {
             seen.writes.retain(|(_, txn)| happened(*txn));
         }
         let is_explained = |clear: &Vec<u64>| weak::explains(&inferred.seen, clear);
-        if sees && !inferred.blind.is_empty() && !clear.as_ref().is_some_and(is_explained) {
+        let of_registers =
+            || (0..graph::narrow(table.keys.len())).all(|key| table.holds(key) == Holds::Register);
+        let is_by_values = calls.assumed().is_empty() && !table.has_misses() && of_registers();
+        let repeats = is_by_values && inferred.left_out.is_some();
+        if sees
+            && !repeats
+            && !inferred.blind.is_empty()
+            && !clear.as_ref().is_some_and(is_explained)
+        {
             judged.versions(&table, &graph, &inferred, asked, budget);
+        }
+        let is_open = inferred.left_out.is_some()
+            || asked
+                .iter()
+                .any(|level| level.is_of_order() && judged.unsure.contains_key(level));
+        if is_open && is_by_values && inferred.found.is_empty() {
+            judged.by_values(&table, asked, budget);
         }
         if !calls.has_order() {
             let levels = Level::ALL.into_iter().filter(|level| level.needs_time());

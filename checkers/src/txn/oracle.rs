@@ -297,7 +297,9 @@ fn appends(txn: &Txn, of: usize) -> Vec<i64> {
 struct Seen {
     key: usize,
     /// Others' elements, before what its transaction had appended; none if it did not see its own.
-    others: Option<Vec<i64>>,
+    others: Vec<i64>,
+    /// Whether it contradicts its transaction's own writes.
+    internal: bool,
     /// Whether it is the last read of the key itself before its transaction wrote it.
     updates: bool,
     /// Whether the key was missing from a range.
@@ -319,20 +321,27 @@ fn reads(txn: &Txn) -> Vec<Seen> {
         }
         for (key, seen) in step.clone().reads() {
             let own = own.get(&key).map_or(&[][..], Vec::as_slice);
-            let others = match Holds::of(std::slice::from_ref(txn), key) {
+            let mut others = seen.clone();
+            let internal = match Holds::of(std::slice::from_ref(txn), key) {
                 // Its own write hides what others wrote.
                 Holds::Register if own.last() == seen.first() && !own.is_empty() => continue,
-                Holds::Register => own.is_empty().then(|| seen.clone()),
-                Holds::Set => {
-                    let others = seen.iter().copied().filter(|one| !own.contains(one));
-                    Some(others.collect())
-                        .filter(|others: &Vec<_>| others.len() + own.len() == seen.len())
+                Holds::Register => {
+                    others.retain(|one| own.is_empty() || !appends(txn, key).contains(one));
+                    !own.is_empty()
                 }
-                _ => seen.strip_suffix(own).map(<[i64]>::to_vec),
+                Holds::Set => {
+                    others.retain(|one| !own.contains(one));
+                    others.len() + own.len() != seen.len()
+                }
+                _ => {
+                    while others.pop_if(|one| own.contains(one)).is_some() {}
+                    !seen.ends_with(own)
+                }
             };
             reads.push(Seen {
                 key,
                 others,
+                internal,
                 updates: false,
                 missing: seen.is_empty() && matches!(step, Do::Scan(_)),
             });
@@ -449,8 +458,7 @@ impl World<'_> {
                     }
             });
             let mut reads = reads(&self.txns[txn]).into_iter();
-            if !right || self.txns[txn].kind == Kind::Ok && reads.any(|read| read.others.is_none())
-            {
+            if !right || self.txns[txn].kind == Kind::Ok && reads.any(|read| read.internal) {
                 return false;
             }
             sees.insert(txn, own);
@@ -467,7 +475,7 @@ impl World<'_> {
         let reads = reads(&self.txns[txn]).into_iter();
         reads
             .filter(|read| level != Level::RepeatableRead || !read.missing)
-            .filter_map(|read| Some((read.key, self.sorted(read.key, read.others?))))
+            .map(|read| (read.key, self.sorted(read.key, read.others)))
             .collect()
     }
 
@@ -565,7 +573,7 @@ impl World<'_> {
             }
             reads(&self.txns[txn]).into_iter().all(|read| {
                 let Seen { key, updates, .. } = read;
-                let Some(seen) = read.others else { return true };
+                let seen = read.others;
                 let before = &self.order[..place];
                 if Holds::of(self.txns, key) == Holds::Register {
                     let last = |txn: &usize| appends(&self.txns[*txn], key).last().copied();
@@ -758,6 +766,98 @@ fn compare(made: fn(&mut ChaCha8Rng) -> Vec<Txn>, assumed: fn(u64) -> Vec<Assump
 fn every_level_is_judged_as_all_orders_of_small_histories_say() {
     let opened = compare(made, |_| Vec::new());
     assert!(opened < 300, "{opened}");
+}
+
+/// Makes reads after an own write contradict it.
+fn contradicted(mut txns: Vec<Txn>, rng: &mut ChaCha8Rng) -> Vec<Txn> {
+    let all = txns.clone();
+    for txn in &mut txns {
+        let Some((key, _)) = txn
+            .steps
+            .iter()
+            .find_map(Do::writes)
+            .filter(|_| rng.random_bool(0.3))
+        else {
+            continue;
+        };
+        let mut seen: Vec<i64> = all.iter().flat_map(|txn| appends(txn, key)).collect();
+        seen.truncate(rng.random_range(0..=seen.len()));
+        if Holds::of(&all, key) == Holds::Register {
+            seen.drain(..seen.len().saturating_sub(1));
+        }
+        txn.steps.push(Do::Read(key, seen));
+    }
+    txns
+}
+
+#[test]
+fn reads_that_contradict_own_appends_are_checked_at_every_level() {
+    compare(|rng| contradicted(made(rng), rng), |_| Vec::new());
+}
+
+#[test]
+fn reads_that_contradict_own_writes_are_checked_at_every_level() {
+    compare(
+        |rng| contradicted(made_of_registers(rng), rng),
+        |_| Vec::new(),
+    );
+}
+
+/// Whether some snapshot for each transaction explains its reads, whoever wrote the values.
+fn has_snapshots(world: &World<'_>, level: Level) -> bool {
+    world.order.iter().enumerate().all(|(place, &txn)| {
+        let must_see =
+            |one: &usize| level.order() != 0 && world.precedes(*one, txn, level.needs_time());
+        let conflicts = |one: &usize| {
+            (0..3).any(|key| {
+                [*one, txn]
+                    .iter()
+                    .all(|at| !appends(&world.txns[*at], key).is_empty())
+            })
+        };
+        let first = if level.is_serial() { place } else { 0 };
+        (first..=place).any(|cut| {
+            let (seen, unseen) = world.order.split_at(cut);
+            let fits = |read: &Seen| !read.internal && read.others == world.list(read.key, seen);
+            !unseen.iter().any(must_see)
+                && !unseen[..place - cut].iter().any(conflicts)
+                && (world.txns[txn].kind != Kind::Ok || reads(&world.txns[txn]).iter().all(fits))
+        })
+    })
+}
+
+#[test]
+fn repeated_values_are_decided_as_all_orders_say() {
+    let mut counts = [0; 3];
+    for seed in 0..12_000 {
+        let mut txns = made_of_registers(&mut ChaCha8Rng::seed_from_u64(seed));
+        for step in txns.iter_mut().flat_map(|txn| &mut txn.steps) {
+            if let Do::Scan(rows) = step {
+                *step = Do::Read(rows[0].0, rows[0].1.clone());
+            }
+            match step {
+                Do::Write(_, value) => *value %= 2,
+                Do::Read(_, seen) => seen.iter_mut().for_each(|value| *value %= 2),
+                _ => {}
+            }
+        }
+        let kinds: Vec<Kind> = txns.iter().map(|txn| txn.kind).collect();
+        let all = Isolation::default().check(&history(&txns), &Budget::unlimited());
+        for level in Level::SERIAL.into_iter().chain(Level::SNAPSHOTS) {
+            let mut orders = happened(&kinds).into_iter().flat_map(|all| orders(&all));
+            let truth = orders.any(|order| has_snapshots(&World { txns: &txns, order }, level));
+            let report = Isolation::of(level).check(&history(&txns), &Budget::unlimited());
+            let is_right = report
+                .why
+                .as_ref()
+                .is_none_or(|why| why.contains("needs transactions"))
+                && truth != (report.verdict == Verdict::Violated)
+                && all.parts[level as usize].verdict == report.verdict;
+            assert!(is_right, "seed {seed}: {truth}\n{txns:?}\n{report:?}");
+            counts[report.verdict as usize] += 1;
+        }
+    }
+    assert!(counts[0] > 10_000 && counts[2] > 10_000, "{counts:?}");
 }
 
 #[test]

@@ -136,6 +136,19 @@ impl<'c> Table<'c> {
                 starts[*of_key as usize + 2] += part.counts[key as usize];
             }
         }
+        if txns.len() < calls.len() {
+            // An operation outside a transaction, on a key that transactions use.
+            let is_outside = |call: &u32| {
+                let at = *call as usize;
+                place[calls.key[at] as usize] != NONE
+                    && calls.outcome[at] != Kind::Fail
+                    && !Role::of(calls.name(*call)).is_operator()
+                    && txns.binary_search(call).is_err()
+            };
+            for call in (0..narrow(calls.len())).filter(is_outside) {
+                unreadable.get_or_insert((0, call)).0 += 1;
+            }
+        }
         for at in 2..starts.len() {
             starts[at] += starts[at - 1];
         }

@@ -93,7 +93,7 @@ impl Versions<'_> {
                 place += 1;
                 continue;
             };
-            if budget.is_spent() {
+            if !budget.allows(choices.bytes()) {
                 return Explanation::Unknown;
             }
             let pair = (one.min(other), one.max(other));

@@ -3,7 +3,7 @@
 //! Every link is proven again from what the transactions wrote and read. Values are written once, so a
 //! read says which write it saw. What follows only from several reads together is left open.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 use checkers::history::{Call, Kind, Value};
 use serde::{Deserialize, Serialize};
@@ -106,17 +106,54 @@ fn range<'h>(keys: &'h [Value], rows: Option<&'h [Value]>) -> Vec<(&'h Value, St
 
 /// All transactions that may have happened.
 struct History<'h> {
-    txns: HashMap<usize, Txn<'h>>,
+    txns: BTreeMap<usize, Txn<'h>>,
     /// How often each value was written to each key, and what of it was read.
     writes: HashMap<(&'h Value, &'h Value), usize>,
     seen: HashSet<(&'h Value, &'h Value)>,
+    /// Keys on which a read does not identify its writes. They prove nothing.
+    ambiguous: HashSet<&'h Value>,
+}
+
+/// The search for a causal path ends after so many transactions.
+const MOST_PASSED: usize = 2_000;
+
+/// Keys that are written with nil, or used as more than one of register, list and set.
+fn ambiguous<'a, 'h: 'a>(
+    steps: impl Iterator<Item = &'a (&'h Value, Step<'h>)>,
+) -> HashSet<&'h Value> {
+    const REGISTER: u8 = 1;
+    const LIST: u8 = 2;
+    const SET: u8 = 4;
+    let mut kinds: HashMap<&Value, u8> = HashMap::new();
+    for (key, step) in steps {
+        *kinds.entry(key).or_insert(u8::MAX) &= match step {
+            Step::Write(Value::Nil | Value::List(_)) => 0,
+            Step::Read(None | Some(Value::Nil)) | Step::Missed => u8::MAX,
+            Step::Read(Some(Value::List(_))) => LIST | SET,
+            Step::Write(_) | Step::Read(Some(_)) => REGISTER,
+            Step::Append(_) => LIST,
+            Step::Add(_) => SET,
+        };
+    }
+    kinds
+        .into_iter()
+        .filter(|(_, possible)| *possible == 0)
+        .map(|(key, _)| key)
+        .collect()
+}
+
+/// Whether an operation may have changed data, and is no transaction that can be read.
+fn is_foreign(call: &Call<'_>, txns: &BTreeMap<usize, Txn<'_>>) -> bool {
+    call.outcome() != Kind::Fail
+        && !txns.contains_key(&call.invoke.index)
+        && !super::IGNORED.contains(&call.invoke.f.as_str())
 }
 
 impl<'h> History<'h> {
     fn of(calls: &[Call<'h>]) -> Self {
         let txns = calls.iter().filter(|call| call.invoke.f == "txn");
         let txns = txns.filter_map(|call| Some((call.invoke.index, Txn::of(*call)?)));
-        let txns: HashMap<usize, Txn<'h>> = txns.collect();
+        let txns: BTreeMap<usize, Txn<'h>> = txns.collect();
         let (mut writes, mut seen) = (HashMap::new(), HashSet::new());
         for (key, step) in txns.values().flat_map(|txn| &txn.steps) {
             match step {
@@ -130,14 +167,94 @@ impl<'h> History<'h> {
                 Step::Read(None) | Step::Missed => {}
             }
         }
-        Self { txns, writes, seen }
+        let mut ambiguous = ambiguous(txns.values().flat_map(|txn| &txn.steps));
+        ambiguous.extend(
+            writes
+                .iter()
+                .filter(|(_, count)| **count > 1)
+                .map(|((key, _), _)| *key),
+        );
+        ambiguous.extend(
+            calls
+                .iter()
+                .filter(|call| is_foreign(call, &txns))
+                .map(|call| {
+                    call.invoke
+                        .key
+                        .as_ref()
+                        .filter(|_| call.invoke.f != "txn")
+                        .unwrap_or(&Value::Nil)
+                }),
+        );
+        Self {
+            txns,
+            writes,
+            seen,
+            ambiguous,
+        }
+    }
+
+    fn is_clear(&self, key: &Value) -> bool {
+        !self.ambiguous.contains(key) && !self.ambiguous.contains(&Value::Nil)
+    }
+
+    /// The versions of a list that were read, without what each reader had itself appended.
+    fn versions<'a>(&'a self, key: &'a Value) -> impl Iterator<Item = &'h [Value]> + 'a {
+        self.txns.values().flat_map(move |txn| {
+            let mut own = Vec::new();
+            txn.on(key).filter_map(move |step| match step {
+                Step::Append(element) => {
+                    own.push(*element);
+                    None
+                }
+                Step::Read(Some(Value::List(list))) => {
+                    Some(&list[..=list.iter().rposition(|element| !own.contains(&element))?])
+                }
+                _ => None,
+            })
+        })
+    }
+
+    /// Whether a reader of `other`'s write had seen `one`, which wrote the same register.
+    fn is_seen_before(&self, one: &Txn<'h>, other: &Txn<'h>, level: &str) -> bool {
+        let keys = one
+            .steps
+            .iter()
+            .filter(|(key, step)| matches!(step, Step::Write(_)) && self.is_clear(key));
+        let reads_other = |txn: &Txn<'h>| {
+            keys.clone().any(|(key, _)| {
+                txn.saw(key)
+                    .is_some_and(|seen| other.made(key).any(|made| made == seen))
+            })
+        };
+        let is_causal = level == "transactional-causal" || level.starts_with("str");
+        let (mut open, mut passed) = (VecDeque::from([one]), HashSet::new());
+        while let Some(from) = open.pop_front().filter(|_| passed.len() < MOST_PASSED) {
+            let follows = |txn: &&Txn<'h>| {
+                self.happened(txn)
+                    && (self.proves("wr", from, txn, level)
+                        || is_causal && self.proves("so", from, txn, level))
+            };
+            for txn in self
+                .txns
+                .values()
+                .filter(follows)
+                .filter(|txn| !std::ptr::eq(*txn, one))
+            {
+                if reads_other(txn) {
+                    return true;
+                }
+                open.extend((is_causal && passed.insert(txn.call.invoke.index)).then_some(txn));
+            }
+        }
+        false
     }
 
     /// Whether it certainly took effect: it was acknowledged, or something of it was read.
     fn happened(&self, txn: &Txn<'_>) -> bool {
         let seen = |(key, step): &(&Value, Step<'_>)| match step {
             Step::Write(value) | Step::Append(value) | Step::Add(value) => {
-                self.seen.contains(&(*key, *value))
+                self.is_clear(key) && self.seen.contains(&(*key, *value))
             }
             Step::Read(_) | Step::Missed => false,
         };
@@ -173,23 +290,31 @@ impl<'h> History<'h> {
 
     /// Whether a list was read that has the element and lacks what `later` appended.
     fn read_without(&self, key: &Value, element: &Value, later: &Txn<'_>) -> bool {
-        let lists = self.txns.values().flat_map(|txn| txn.on(key));
-        let mut lists = lists.filter_map(|step| match step {
-            Step::Read(Some(Value::List(list))) => Some(list),
-            _ => None,
-        });
+        let longest = self
+            .versions(key)
+            .max_by_key(|list| list.len())
+            .unwrap_or_default();
+        if !self.versions(key).all(|list| longest.starts_with(list)) {
+            return false;
+        }
         let place = |list: &[Value], value: &Value| list.iter().position(|other| other == value);
-        lists.any(|list| {
-            let after = |value| place(list, value).is_none_or(|at| place(list, element) < Some(at));
-            place(list, element).is_some() && later.made(key).all(after)
+        place(longest, element).is_some_and(|first| {
+            later
+                .made(key)
+                .any(|value| place(longest, value).is_none_or(|at| first < at))
         })
     }
 
     /// With `only_items` a key that was missing from a range proves nothing.
-    fn proves(&self, kind: &str, one: &Txn<'h>, other: &Txn<'h>, only_items: bool) -> bool {
+    fn proves(&self, kind: &str, one: &Txn<'h>, other: &Txn<'h>, level: &str) -> bool {
+        let only_items = level == "repeatable-read";
         let (earlier, later) = (&one.call, &other.call);
         let ended = earlier.outcome() == Kind::Ok;
-        let mut keys = one.steps.iter().map(|(key, _)| *key);
+        let mut keys = one
+            .steps
+            .iter()
+            .map(|(key, _)| *key)
+            .filter(|key| self.is_clear(key));
         match kind {
             "so" => {
                 ended
@@ -222,14 +347,12 @@ impl<'h> History<'h> {
                     && other.made(key).next().is_some()
                     && one.made(key).any(|made| match appends(other) {
                         true => self.read_without(key, made, other),
-                        false => self.replaced(key, made, other),
+                        // That it read a version orders the writes only if the version was committed.
+                        false => level != "read-uncommitted" && self.replaced(key, made, other),
                     })
             }),
             "rw" => keys.any(|key| {
-                let lacks = |list: &[Value]| {
-                    let mut made = other.made(key).peekable();
-                    made.peek().is_some() && made.all(|made| !list.contains(made))
-                };
+                let lacks = |list: &[Value]| other.made(key).any(|made| !list.contains(made));
                 let changed = || other.made(key).next().is_some();
                 one.on(key).any(|step| match step {
                     Step::Read(Some(Value::List(list))) => lacks(list),
@@ -302,7 +425,14 @@ pub(super) fn verify(
         let txn = history.txns.get(&index);
         txn.ok_or_else(|| wrong(format!("no transaction begins at index {index}")))
     };
-    let mut readers = 0;
+    let readers = links
+        .iter()
+        .filter(|link| find(link.from).is_ok_and(Txn::only_reads))
+        .count();
+    let kinds: Vec<&str> = links.iter().map(|link| &*link.kind).collect();
+    if !forbids(level, &kinds, readers) {
+        return Err(wrong(format!("{level} does not forbid such a cycle")));
+    }
     for link in links {
         if link.from == link.to {
             return Err(wrong("a transaction never comes before itself".to_owned()));
@@ -314,19 +444,25 @@ pub(super) fn verify(
                 "nothing shows that the transaction at index {index} took effect"
             )));
         }
-        if !history.proves(&link.kind, one, other, level == "repeatable-read") {
+        let is_atomic =
+            !["read-uncommitted", "read-committed", "cursor-stability"].contains(&level);
+        let is_shown =
+            || is_atomic && link.kind == "ww" && history.is_seen_before(one, other, level);
+        if level == "read-uncommitted" && one.call.outcome() != Kind::Ok {
+            return Err(wrong(format!(
+                "the transaction at index {} may have aborted",
+                link.from
+            )));
+        }
+        if !history.proves(&link.kind, one, other, level) && !is_shown() {
             return Err(Verified::Unknown(format!(
                 "line {number}: no single read shows that the transaction at index {} comes before that at {} \
                  by {}",
                 link.from, link.to, link.kind
             )));
         }
-        readers += usize::from(one.only_reads());
     }
-    let kinds: Vec<&str> = links.iter().map(|link| &*link.kind).collect();
-    if !forbids(level, &kinds, readers) {
-        return Err(wrong(format!("{level} does not forbid such a cycle")));
-    }
+
     Ok(Verified::Circle {
         level: level.to_owned(),
         txns: links.len(),

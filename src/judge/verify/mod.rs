@@ -79,7 +79,14 @@ pub enum Verified {
 const MOST_STATES: usize = 4_000_000;
 
 /// Functions that are no client's.
-const IGNORED: [&str; 3] = ["final-read", "final-read-set", "final-read-counter"];
+const IGNORED: [&str; 6] = [
+    "final-read",
+    "final-read-set",
+    "final-read-counter",
+    "node-log",
+    "resolve",
+    "status",
+];
 
 /// Checks a certificate against the history that it is about.
 #[must_use]
@@ -115,7 +122,7 @@ pub fn verify(history: &History, certificate: &str) -> Verified {
     }
     let calls: Vec<Call<'_>> = history.calls().collect();
     let judged = match head.verdict.as_str() {
-        "held" => orders(&calls, &parsed),
+        "held" => orders(&calls, &parsed, history.nemesis().any(|op| op.f == "phase")),
         "violated" => contradiction(&calls, &parsed),
         other => Err(Verified::Wrong(format!("line 1: {other} is no verdict"))),
     };
@@ -159,7 +166,7 @@ fn objects(sort: Sort, call: &Call<'_>, whole: bool) -> Vec<(Value, Option<Value
     }
 }
 
-fn orders(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified, Verified> {
+fn orders(calls: &[Call<'_>], lines: &[(usize, Line)], is_run: bool) -> Result<Verified, Verified> {
     let places: HashMap<usize, usize> = (calls.iter().enumerate())
         .map(|(place, call)| (call.invoke.index, place))
         .collect();
@@ -173,7 +180,9 @@ fn orders(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified, Verif
     let mut count = 0;
     for (number, line) in lines {
         let wrong = |why: String| Err(Verified::Wrong(format!("line {number}: {why}")));
-        let (sort, mut state) = sort(*number, line)?;
+        let (sort, initial) = sort(*number, line)?;
+        let mut states = BTreeSet::from([initial]);
+        let mut last_of = HashMap::new();
         let Some(order) = &line.order else {
             return wrong("it has no order".to_owned());
         };
@@ -186,8 +195,13 @@ fn orders(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified, Verif
             if std::mem::replace(&mut ordered[place], true) {
                 return wrong(format!("the operation at index {index} takes effect twice"));
             }
-            if !sort.has(call.invoke.f.as_str()) {
-                return wrong(format!("a {} has no {}", line.model, call.invoke.f));
+            if !sort.understands(call) {
+                return wrong(format!("a {} has no such {}", line.model, call.invoke.f));
+            }
+            if last_of.insert(call.invoke.process, index) > Some(index) && !is_run {
+                return wrong(format!(
+                    "the operation at index {index} follows a later one of its process"
+                ));
             }
             if call.outcome() == Kind::Fail && !sort.is_required(call) {
                 return wrong(format!("the operation at index {index} failed"));
@@ -208,17 +222,20 @@ fn orders(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified, Verif
                 ));
             }
             latest = latest.max(call.invoke.time);
-            let Some(next) = sort.step(&state, call) else {
-                if sort == Sort::Unordered && call.outcome() == Kind::Info {
-                    return Err(Verified::Unknown(format!(
-                        "line {number}: the certificate does not say which element the operation at index {index} took"
-                    )));
-                }
+            states = states
+                .iter()
+                .flat_map(|state| sort.steps(state, call))
+                .collect();
+            if states.is_empty() {
                 return wrong(format!(
                     "the operation at index {index} is not possible there"
                 ));
-            };
-            state = next;
+            }
+            if states.len() > MOST_STATES >> 8 {
+                return Err(Verified::Unknown(format!(
+                    "line {number}: too many dequeues have an unknown outcome"
+                )));
+            }
             count += 1;
         }
     }
@@ -300,9 +317,9 @@ fn contradiction(calls: &[Call<'_>], lines: &[(usize, Line)]) -> Result<Verified
             held: false,
             calls: pieces.len(),
         }),
-        None => Err(Verified::Unknown(format!(
-            "more than {MOST_STATES} states would have to be tried"
-        ))),
+        None => Err(Verified::Unknown(
+            "too many states would have to be tried".to_owned(),
+        )),
     }
 }
 
@@ -315,6 +332,7 @@ fn covers(sort: Sort, calls: &[Call<'_>], pieces: &[Piece<'_>]) -> Result<(), Ve
         .and_then(|piece| piece.call.invoke.key.clone());
     let last = pieces
         .iter()
+        .filter(|piece| piece.required)
         .filter_map(|piece| piece.call.returned())
         .max();
     let mentioned: BTreeSet<Value> = pieces
@@ -338,6 +356,17 @@ fn covers(sort: Sort, calls: &[Call<'_>], pieces: &[Piece<'_>]) -> Result<(), Ve
             "the operation at index {index} {why}"
         )))
     };
+    let is_foreign = |call: &&Call<'_>| {
+        let may_touch =
+            sort == Sort::Registers || call.invoke.key.is_none() || call.invoke.key == key;
+        may_touch
+            && call.outcome() != Kind::Fail
+            && !IGNORED.contains(&call.invoke.f.as_str())
+            && !sort.understands(call)
+    };
+    if let Some(call) = calls.iter().find(is_foreign) {
+        return unsure(call, "does not fit the model");
+    }
     let others = calls.iter().filter(|call| {
         let later = last.is_some_and(|last| call.invoke.time > last);
         let same = sort == Sort::Registers || call.invoke.key == key;
@@ -457,7 +486,17 @@ fn any_order(sort: Sort, initial: &State, pieces: &[Piece<'_>]) -> Option<bool> 
             if first_end.is_some_and(|end| end < call.invoke.time) {
                 continue;
             }
-            if let Some(next) = sort.step(&state, call) {
+            let is_earlier = |other: usize| {
+                let Piece {
+                    call: other,
+                    required,
+                } = &pieces[other];
+                *required && other.invoke.process == call.invoke.process
+            };
+            if left().take_while(|other| *other < at).any(is_earlier) {
+                continue;
+            }
+            for next in sort.steps(&state, call) {
                 let mut done = done.clone();
                 done[at] = true;
                 if seen.insert((done.clone(), next.clone())) {
@@ -465,7 +504,7 @@ fn any_order(sort: Sort, initial: &State, pieces: &[Piece<'_>]) -> Option<bool> 
                 }
             }
         }
-        if seen.len() > MOST_STATES {
+        if seen.len() * pieces.len().div_ceil(32) > MOST_STATES {
             return None;
         }
     }

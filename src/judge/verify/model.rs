@@ -39,6 +39,53 @@ pub(super) enum Sort {
 }
 
 impl Sort {
+    /// Whether the operation has the form that [`Self::step`] expects. If not, it proves nothing.
+    pub(super) fn understands(self, call: &Call<'_>) -> bool {
+        let (f, argument) = (call.invoke.f.as_str(), &call.invoke.value);
+        let end = call.complete.filter(|op| op.kind == Kind::Ok);
+        let result = end.map(|op| &op.value);
+        let is_step = |step: &Value| matches!(step.as_list(), Some([Value::Str(f), _, _]) if matches!(&**f, "r" | "w"));
+        self.has(f)
+            && end.is_none_or(|end| end.key.is_none() || end.key == call.invoke.key)
+            && match (self, f) {
+                (Self::Register { .. }, "cas") => matches!(argument.as_list(), Some([_, _])),
+                (Self::Register { .. }, "read") => {
+                    result.is_none_or(|seen| seen.as_list().is_none())
+                }
+                (Self::Counter, "read") => result.is_none_or(|seen| seen.as_int().is_some()),
+                (Self::Counter, _) => argument.as_int().is_some(),
+                (Self::Text, "append") => argument.as_str().is_some(),
+                (Self::Set | Self::List, "read" | "read-set") => {
+                    matches!(result, None | Some(Value::Nil | Value::List(_)))
+                }
+                (Self::Set, "contains") => matches!(result, None | Some(Value::Bool(_))),
+                (Self::Registers, _) => result
+                    .unwrap_or(argument)
+                    .as_list()
+                    .is_some_and(|steps| steps.iter().all(is_step)),
+                _ => true,
+            }
+    }
+
+    /// All possible next states. A dequeue with an unknown outcome may have taken any element of an unordered queue.
+    pub(super) fn steps(self, state: &State, call: &Call<'_>) -> Vec<State> {
+        match state {
+            State::Line(line)
+                if self == Self::Unordered
+                    && call.invoke.f == "dequeue"
+                    && call.outcome() != Kind::Ok =>
+            {
+                let without = |at| {
+                    let mut rest = line.clone();
+                    rest.remove(at);
+                    State::Line(rest)
+                };
+                (0..=line.len()).map(without).collect()
+            }
+            _ => self.step(state, call).into_iter().collect(),
+        }
+    }
+
     pub(super) fn named(name: &str) -> Option<Self> {
         if let Some(permits) = name.strip_prefix("semaphore:") {
             return permits.parse().ok().map(Self::Semaphore);
@@ -72,7 +119,7 @@ impl Sort {
                 State::Line(VecDeque::new())
             }
             Self::Set | Self::Ids => State::Elements(BTreeSet::new()),
-            Self::Counter => State::Count(0),
+            Self::Counter => State::Count(absent.as_int().unwrap_or(0)),
         }
     }
 
@@ -238,8 +285,8 @@ fn set(held: &BTreeSet<Value>, call: &Call<'_>) -> Option<BTreeSet<Value>> {
         (_, None) => true,
         ("contains", Some(seen)) => *seen == Value::Bool(held.contains(argument)),
         (_, Some(seen)) => {
-            let seen = seen.as_list()?;
-            seen.len() == held.len() && seen.iter().all(|element| held.contains(element))
+            let seen = seen.as_list().unwrap_or_default();
+            seen.len() == held.len() && seen.iter().collect::<BTreeSet<_>>().into_iter().eq(held)
         }
     };
     fits.then_some(next)

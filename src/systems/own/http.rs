@@ -195,12 +195,21 @@ impl Http {
             Ok((operation, sent)) => (operation, sent.timeout(timeout)),
             Err(reason) => return Answer::Fail(reason),
         };
+        const LONGEST: usize = 16 << 20;
         let answered = async {
-            let answer = sent.send().await?;
-            Ok((answer.status().as_u16(), answer.bytes().await?))
+            let (mut answer, mut body) = (sent.send().await?, Vec::new());
+            while body.len() <= LONGEST
+                && let Some(chunk) = answer.chunk().await?
+            {
+                body.extend(chunk);
+            }
+            Ok((answer.status().as_u16(), body))
         };
         match answered.await {
             Err(error) => Answer::none(no_answer(&error)),
+            Ok((_, body)) if body.len() > LONGEST => {
+                Answer::Unknown(format!("the response is longer than {} MiB", LONGEST >> 20))
+            }
             Ok((status, body)) => {
                 let text = String::from_utf8_lossy(&body);
                 let body = serde_json::from_str(&text).unwrap_or_else(|_| Json::from(&*text));

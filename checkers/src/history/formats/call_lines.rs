@@ -1,12 +1,13 @@
-//! JSON Lines as scripts write them: one call in each line, with its start and its end.
+//! Histories as scripts write them: one record for each operation, with its start and its end.
 //!
 //! `{"client":"w1","f":"write","key":"x","value":1,"start":0.10,"end":0.12,"type":"ok"}`
 //!
-//! The lines may stand in any order. Times are seconds since any fixed time. `type` is
-//! `ok`, `fail` or `info`, and only an `info` may lack its end. `value` is the argument or, of a
-//! call that only returns something, what it returned; a call with both has the latter in
-//! `result`. `key`, `value`, `result`, `node` and `error` may be left out, and `process` is another
-//! name for `client`; any other field is an error. The format is only read.
+//! The records are JSON Lines, a JSON array or the rows of a table, in any order.
+//! `docs/history-format.md` describes the fields. The format is only read.
+
+mod record;
+mod table;
+mod times;
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -14,72 +15,53 @@ use super::fields::Field;
 use super::json::Json;
 use super::scan::{Stop, seen};
 use super::stream::{Parse, lines};
-use crate::history::event::{Event, Node, Tape, ValueRef};
-use crate::history::read::{Ending, ReadError};
-use crate::history::{Kind, Nanos, Process, Sink, Value};
+use crate::history::event::Tape;
+use crate::history::read::COUNTS;
+use crate::history::{Ending, Event, Kind, Nanos, Process, ReadError, Sink, Value, Warning};
+use record::{Call, Cell, Ignored};
+pub(super) use table::is_table;
 
 /// A line of this format, for messages.
 pub(super) const EXAMPLE: &str =
     r#"{"client":"w1","f":"write","key":"x","value":1,"start":0.10,"end":0.12,"type":"ok"}"#;
 
-/// Functions that have no argument: their value is what they returned.
-const RETURNS: [&str; 10] = [
-    "read",
-    "get",
-    "r",
-    "read-set",
-    "dequeue",
-    "pop",
-    "generate",
-    "final-read",
-    "final-read-set",
-    "final-read-counter",
-];
-
-/// No run takes as many seconds: such times are in another unit.
-const LONGEST: f64 = 1e9;
-
-/// One call, as its line has it.
-struct Call {
-    line: usize,
-    client: String,
-    f: String,
-    key: Option<Value>,
-    argument: Value,
-    result: Value,
-    start: f64,
-    end: Option<f64>,
-    kind: Kind,
-    node: Option<String>,
-    error: Option<String>,
-}
-
 #[derive(Default)]
 pub(super) struct Lines {
-    /// How many lines were read.
+    /// The first character that is not blank. It tells lines, arrays and tables apart.
+    first: Option<char>,
     lines: usize,
     calls: Vec<Call>,
-    truncated: bool,
+    ignored: Ignored,
+    ending: Ending,
 }
 
 impl Parse for Lines {
     fn parse(&mut self, text: &str, last: bool, sink: &mut impl Sink) -> Result<usize, ReadError> {
-        let used = lines(text, last, |line, is_cut| {
-            let number = self.lines + 1;
-            if !line.trim().is_empty() {
-                match call(line, number) {
-                    Ok(call) => self.calls.push(call),
-                    Err(_) if is_cut => self.truncated = true,
-                    Err(reason) => return Err(wrong(number, &reason)),
-                }
+        self.first = self.first.or_else(|| text.trim_start().chars().next());
+        let mut used = text.len();
+        match self.first {
+            None | Some('{') => {
+                used = lines(text, last, |line, is_cut| self.object_line(line, is_cut))?
             }
-            self.lines = number;
-            Ok(())
-        })?;
+            Some(_) if !last => return Ok(0),
+            Some('[') => {
+                let mut json = Json::new(text, self.line());
+                self.array(&mut json)
+                    .map_err(|stop| wrong(json.line, &reason(stop)))?;
+            }
+            Some(_) => {
+                self.calls = table::read(&("\n".repeat(self.lines) + text), &mut self.ignored)?
+            }
+        }
         if last {
+            self.warn()?;
             hand_on(std::mem::take(&mut self.calls), sink)?;
         }
         Ok(used)
+    }
+
+    fn reads_whole(&self) -> bool {
+        self.first.is_some_and(|first| first != '{')
     }
 
     fn line(&self) -> usize {
@@ -87,10 +69,101 @@ impl Parse for Lines {
     }
 
     fn end(self) -> Ending {
-        Ending {
-            truncated: self.truncated,
-            warnings: Vec::new(),
+        self.ending
+    }
+}
+
+impl Lines {
+    fn object_line(&mut self, text: &str, is_cut: bool) -> Result<(), ReadError> {
+        self.lines += 1;
+        if text.trim().is_empty() {
+            return Ok(());
         }
+        let mut json = Json::new(text, self.lines);
+        match self.object(&mut json) {
+            Ok(()) if json.peek().is_ok() => {
+                let found = seen(text, json.at);
+                return Err(wrong(
+                    self.lines,
+                    &format!("expected the end of the line, found {found}"),
+                ));
+            }
+            Ok(()) => {}
+            Err(Stop::Short) if is_cut => self.ending.truncated = true,
+            Err(stop) => return Err(wrong(self.lines, &reason(stop))),
+        }
+        Ok(())
+    }
+
+    fn array(&mut self, json: &mut Json<'_>) -> Result<(), Stop> {
+        json.expect(b'[', "an array")?;
+        while json.peek()? != b']' {
+            self.object(json)?;
+            if json.peek()? != b']' {
+                json.expect(b',', "a comma or the end of the array")?;
+            }
+        }
+        json.at += 1;
+        match json.peek() {
+            Ok(_) => Err(json.wrong("nothing after the end of the history")),
+            Err(_) => Ok(()),
+        }
+    }
+
+    fn object(&mut self, json: &mut Json<'_>) -> Result<(), Stop> {
+        json.expect(b'{', "an object")?;
+        let (line, mut tape, mut cells) = (json.line, Tape::default(), Vec::new());
+        loop {
+            tape.clear();
+            json.field(&mut tape)?;
+            let (name, start) = (json.name(), json.at);
+            let node = json.value(&mut tape, 0)?;
+            cells.push(Cell {
+                name,
+                value: tape.with_fractions(node),
+                source: json.since(start),
+            });
+            if !json.another_field()? {
+                break;
+            }
+        }
+        self.calls
+            .push(Call::of(cells, line, &mut self.ignored).map_err(Stop::wrong)?);
+        Ok(())
+    }
+
+    /// Warns of what the events cannot carry.
+    fn warn(&mut self) -> Result<(), ReadError> {
+        if let Some(&line) = self.ignored.values().min() {
+            let names: Vec<_> = self
+                .ignored
+                .keys()
+                .take(10)
+                .map(|name| format!("{name:?}"))
+                .collect();
+            let names = names.join(", ");
+            let mut reads = self.calls.iter().filter(|call| call.is_read()).peekable();
+            if reads.peek().is_some() && reads.all(|read| read.result == Value::Nil) {
+                let reason = format!(
+                    "no read has a result, and there are unknown fields ({names}); rename one to result, or remove them"
+                );
+                return Err(ReadError::Line { line, reason });
+            }
+            self.ending.warnings.push(Warning::new(
+                line,
+                format!("unknown fields are ignored: {names}"),
+            ));
+        }
+        let counts = |call: &&Call| {
+            call.has_result
+                && call.result.as_int().is_some()
+                && matches!(&*call.f, "increment" | "decrement")
+        };
+        let counted = self.calls.iter().find(counts);
+        self.ending
+            .warnings
+            .extend(counted.map(|call| Warning::new(call.line, COUNTS)));
+        Ok(())
     }
 }
 
@@ -108,114 +181,34 @@ fn reason(stop: Stop) -> String {
     }
 }
 
-/// Reads the call of a line.
-fn call(text: &str, line: usize) -> Result<Call, String> {
-    let mut json = Json::new(text, line);
-    let mut tape = Tape::default();
-    let mut fields: HashMap<&str, (Node<'_>, &str)> = HashMap::new();
-    json.expect(b'{', "an object").map_err(reason)?;
-    loop {
-        json.field(&mut tape).map_err(reason)?;
-        let (name, start) = (json.name(), json.at);
-        let value = json.value(&mut tape, 0).map_err(reason)?;
-        if fields.insert(name, (value, json.since(start))).is_some() {
-            return Err(format!("the field {name} stands twice"));
-        }
-        if !json.another_field().map_err(reason)? {
-            break;
-        }
-    }
-    if json.peek().is_ok() {
-        let found = seen(text, json.at);
-        return Err(format!("expected the end of the line, found {found}"));
-    }
-    let mut take = |name: &str| fields.remove(name).filter(|(node, _)| *node != Node::Nil);
-    let lacks = |name: &str| format!("it has no {name}");
-    let words = |(node, source): (Node<'_>, &str)| match tape.view(node) {
-        ValueRef::Str(text) => text.to_owned(),
-        _ => source.to_owned(),
-    };
-    let value = |(node, _): (Node<'_>, &str)| match tape.odd(node) {
-        Some(odd) => Err(format!(
-            "{odd} is neither an integer, nor text, null, true or false"
-        )),
-        None => Ok(Value::from(tape.view(node))),
-    };
-    let client = take("client").or_else(|| take("process"));
-    let client = client.map(words).ok_or_else(|| lacks("client"))?;
-    let f = take("f").map(words).ok_or_else(|| lacks("f"))?;
-    let kind = match take("type").map(words).as_deref() {
-        Some("ok") => Kind::Ok,
-        Some("fail") => Kind::Fail,
-        Some("info") => Kind::Info,
-        Some(other) => return Err(format!("type {other:?} is none of ok, fail and info")),
-        None => return Err(lacks("type")),
-    };
-    let start = take("start").ok_or_else(|| lacks("start"))?;
-    let start = seconds("start", start)?;
-    let end = take("end").map(|end| seconds("end", end)).transpose()?;
-    match end {
-        Some(end) if end < start => return Err("it ends before it starts".to_owned()),
-        None if kind != Kind::Info => return Err(lacks("end")),
-        Some(_) | None => {}
-    }
-    let key = take("key").map(value).transpose()?;
-    let given = take("value").map(value).transpose()?;
-    let result = take("result").map(value).transpose()?;
-    let (node, error) = (take("node").map(words), take("error").map(words));
-    fields.retain(|_, (node, _)| *node != Node::Nil);
-    if let Some(name) = fields.keys().min() {
-        return Err(format!("the field {name:?} is not known"));
-    }
-    let (argument, result) = match (given, result) {
-        (given, Some(result)) => (given.unwrap_or_default(), result),
-        (Some(given), None) if RETURNS.contains(&&*f) => (Value::Nil, given),
-        (given, None) => (given.clone().unwrap_or_default(), given.unwrap_or_default()),
-    };
-    Ok(Call {
-        line,
-        client,
-        f,
-        key,
-        argument,
-        result,
-        start,
-        end,
-        kind,
-        node,
-        error,
-    })
-}
-
-fn seconds(name: &str, (node, source): (Node<'_>, &str)) -> Result<f64, String> {
-    let number = match node {
-        Node::Int(_) | Node::Odd(_) => source.parse().ok().filter(|time: &f64| time.is_finite()),
-        _ => None,
-    };
-    number.ok_or_else(|| format!("{name} {source} is no number of seconds"))
-}
-
 /// Hands on the starts and ends of all calls in the order of their times.
 fn hand_on(mut calls: Vec<Call>, sink: &mut impl Sink) -> Result<(), ReadError> {
-    let end = |call: &Call| call.end.unwrap_or(f64::INFINITY);
-    calls.sort_by(|a, b| {
-        let starts = a.start.total_cmp(&b.start);
-        starts.then(end(a).total_cmp(&end(b)))
-    });
+    calls.sort_by_key(|call| (call.start, call.end.is_none(), call.end));
     let Some(first) = calls.first().map(|call| call.start) else {
         return Ok(());
     };
-    let far = |call: &&Call| call.end.unwrap_or(call.start) - first > LONGEST;
-    if let Some(call) = calls.iter().find(far) {
-        let reason = "its times are far from those of other lines; they must be numbers of seconds";
-        return Err(wrong(call.line, reason));
-    }
-    let processes = processes(&calls)?;
     let mut entries: Vec<(Nanos, usize, bool)> = Vec::with_capacity(2 * calls.len());
     for (place, call) in calls.iter().enumerate() {
-        entries.push((nanos(call.start - first), place, false));
-        entries.extend(call.end.map(|end| (nanos(end - first), place, true)));
+        for (time, ends) in std::iter::once(call.start)
+            .chain(call.end)
+            .zip([false, true])
+        {
+            let reason = match time.since(first) {
+                _ if time.notation != first.notation => {
+                    "its times are written unlike those of other lines; use one notation, and a time zone for all or for none"
+                }
+                None => {
+                    "its times are far from those of other lines; they must be numbers of seconds, or epoch times in one unit"
+                }
+                Some(time) => {
+                    entries.push((time, place, ends));
+                    continue;
+                }
+            };
+            return Err(wrong(call.line, reason));
+        }
     }
+    let processes = processes(&calls)?;
     // At equal times the calls of one client keep their order.
     entries.sort_unstable();
     for (time, place, ends) in entries {
@@ -242,15 +235,6 @@ fn hand_on(mut calls: Vec<Call>, sink: &mut impl Sink) -> Result<(), ReadError> 
         });
     }
     Ok(())
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "it is from zero on and below 2^60"
-)]
-fn nanos(seconds: f64) -> Nanos {
-    (seconds * 1e9).round() as Nanos
 }
 
 /// The process of each call: a client's own number or, after a call with unknown outcome, a new
@@ -320,7 +304,10 @@ pub(super) fn first_object(text: &str) -> Object {
         }
     }
     let has = |name: &str| names.contains(name);
-    if has("start") && has("end") || has("client") && !has("process") {
+    let means = |field: &str| names.iter().any(|name| record::field(name) == Some(field));
+    if means("start") && (means("end") || !has("time") && !has("index"))
+        || has("client") && !has("process")
+    {
         Object::Call
     } else if names.iter().any(|name| Field::named(name).is_some()) {
         Object::Entry

@@ -57,6 +57,10 @@ pub(super) struct Fields<'a> {
     pub(super) index: Option<usize>,
     pub(super) time: Option<Nanos>,
     pub(super) process: Option<Process>,
+    /// The process, if it has a name instead of a number.
+    pub(super) name: Option<&'a str>,
+    /// Whether it has `:final? true`.
+    pub(super) is_final: bool,
     pub(super) kind: Option<Kind>,
     pub(super) f: Option<Node<'a>>,
     pub(super) key: Option<Node<'a>>,
@@ -73,6 +77,8 @@ impl<'a> Fields<'a> {
             index: None,
             time: None,
             process: None,
+            name: None,
+            is_final: false,
             kind: None,
             f: None,
             key: None,
@@ -111,7 +117,12 @@ impl<'a> Fields<'a> {
                 }
             }
             Field::Time => self.time = whole(field, node)?,
-            Field::Process => self.process = process(node, source, tape)?,
+            Field::Process => match node {
+                Node::Str(name) if name.trim_start_matches(':') != "nemesis" => {
+                    self.name = Some(name)
+                }
+                _ => self.process = process(node, source, tape)?,
+            },
             Field::Type => self.kind = Some(kind(node, source)?),
             Field::F => self.f = text(field, node, source)?,
             Field::Key => self.key = Some(node).filter(|node| !matches!(node, Node::Nil)),
@@ -134,7 +145,7 @@ impl<'a> Fields<'a> {
 
     /// Whether something is missing that every entry must have.
     pub(super) fn lacks_any(&self) -> bool {
-        self.process.is_none() || self.kind.is_none() || self.f.is_none()
+        self.process.is_none() && self.name.is_none() || self.kind.is_none() || self.f.is_none()
     }
 
     /// The entry, once all is known that an entry must have.
@@ -144,7 +155,12 @@ impl<'a> Fields<'a> {
         'a: 'e,
     {
         let lacks = |field: Field| format!("the entry has no {}", field.name());
-        let process = self.process.ok_or_else(|| lacks(Field::Process))?;
+        let process = self.process.ok_or_else(|| match self.name {
+            Some(name) => {
+                format!("process {name:?} is neither a number from 0 to 4294967295 nor nemesis")
+            }
+            None => lacks(Field::Process),
+        })?;
         if let (Process::Client(_), Some(odd)) = (process, self.odd(tape)) {
             return Err(format!(
                 "{odd} is neither an integer, nor text, nil, true or false"
@@ -164,7 +180,11 @@ impl<'a> Fields<'a> {
             key: self.key.map(|key| tape.view(key)),
             value: tape.view(self.value),
             node: self.node.and_then(text),
-            error: self.error.and_then(text),
+            error:
+                self.error
+                    .and_then(text)
+                    .or((self.is_final && self.kind == Some(Kind::Ok))
+                        .then_some(crate::history::FINAL)),
         })
     }
 

@@ -10,6 +10,8 @@
 //!   of its start. A start without a pair has no key; this is an error if another start of the same
 //!   function has one.
 
+use std::collections::BTreeMap;
+
 use super::fields::{Field, Fields};
 use crate::history::event::{Event, Tape, ValueRef};
 use crate::history::read::{ReadError, Warning};
@@ -48,9 +50,17 @@ pub(super) struct Conventions {
     keyed: Vec<Box<str>>,
     without_f: Option<usize>,
     without_process: Option<usize>,
+    /// The numbers of processes that have names.
+    named: BTreeMap<Box<str>, u32>,
+    has_numbered: bool,
 }
 
 impl Conventions {
+    /// Whether keys are independent, once events of numbered clients need nothing else from here.
+    pub(super) fn settled(&self) -> Option<bool> {
+        self.independent.filter(|_| self.has_numbered)
+    }
+
     pub(super) fn new(options: Options) -> Self {
         Self {
             independent: options.independent,
@@ -66,6 +76,12 @@ impl Conventions {
         tape: &Tape<'a>,
         sink: &mut impl Sink,
     ) -> Result<(), String> {
+        if let Some(name) = fields.name {
+            let next = crate::by_key::narrow(self.named.len());
+            fields.process = Some(Process::Client(
+                *self.named.entry(name.into()).or_insert(next),
+            ));
+        }
         if fields.process.is_none() {
             self.without_process.get_or_insert(fields.line);
             fields.process = Some(Process::Client(0));
@@ -75,7 +91,7 @@ impl Conventions {
             let f = crate::history::event::Node::Str("txn");
             fields.set(Field::F, f, || "txn", tape)?;
         }
-        self.give(fields.event(tape)?, sink)
+        self.give(fields.event(tape)?, fields.name.is_some(), sink)
     }
 
     /// Hands on an entry that lacks nothing.
@@ -83,8 +99,17 @@ impl Conventions {
     pub(super) fn give(
         &mut self,
         mut event: Event<'_>,
+        is_named: bool,
         sink: &mut impl Sink,
     ) -> Result<(), String> {
+        self.has_numbered |= !is_named && event.process != Process::Nemesis;
+        if self.has_numbered
+            && let Some(name) = self.named.keys().next()
+        {
+            return Err(format!(
+                "process {name:?} has a name, and others have numbers; give all clients names, or all numbers"
+            ));
+        }
         if self.independent == Some(true)
             && event.process != Process::Nemesis
             && event.key.is_none()
@@ -115,6 +140,18 @@ impl Conventions {
 
     pub(super) fn warnings(&self) -> Vec<Warning> {
         let mut warnings = Vec::new();
+        if !self.named.is_empty() {
+            let some: Vec<_> = self
+                .named
+                .iter()
+                .take(10)
+                .map(|(name, number)| format!("{name} is p{number}"))
+                .collect();
+            warnings.push(Warning::new(
+                None,
+                format!("processes are numbered as they appear: {}", some.join(", ")),
+            ));
+        }
         if let Some(line) = self.without_process {
             let text = "an entry without a process: all such are taken to be of process 0";
             warnings.push(Warning::new(line, text));

@@ -55,6 +55,9 @@ impl Entries for Maps {
                 Err(Stop::Short) => {
                     self.line = edn.line;
                     let within = edn.at < text.len() && text[edn.at..].starts_with("#_");
+                    if last && within && swallows(&text[edn.at + 2..]) {
+                        return wrong(edn.line, UNCLOSED.to_owned());
+                    }
                     self.truncated |= last && (within || matches!(self.frame, Frame::Open(_)));
                     return Ok(if last { text.len() } else { edn.at });
                 }
@@ -78,7 +81,7 @@ impl Entries for Maps {
                     tape.clear();
                     if let Some(quick) = quick::map(&mut edn, &mut tape) {
                         let event = quick.event(self.line, &tape);
-                        if let Err(reason) = self.conventions.give(event, sink) {
+                        if let Err(reason) = self.conventions.give(event, false, sink) {
                             return wrong(self.line, reason);
                         }
                         continue;
@@ -86,8 +89,14 @@ impl Entries for Maps {
                     tape.clear();
                     let mut fields = Fields::new(self.line);
                     let handed = match entry(&mut edn, &mut tape, &mut fields) {
+                        Ok(()) if edn.line > self.line && has_event_line(edn.since(start)) => {
+                            Err(UNCLOSED.to_owned())
+                        }
                         Ok(()) => self.conventions.hand_on(&mut fields, &tape, sink),
                         Err(Stop::Wrong(why)) => Err(why.0),
+                        Err(Stop::Short) if last && swallows(&text[start..]) => {
+                            Err(UNCLOSED.to_owned())
+                        }
                         Err(Stop::Short) if last => {
                             self.truncated = true;
                             return Ok(text.len());
@@ -102,6 +111,51 @@ impl Entries for Maps {
             }
             edn.at += 1;
         }
+    }
+}
+
+const UNCLOSED: &str =
+    "a bracket or quote of this event is not closed before the next event; close it";
+
+/// Whether another event begins inside this unfinished one. Then the file was not just cut off.
+fn swallows(unfinished: &str) -> bool {
+    const TRIED: usize = 100;
+    let braces = || unfinished.match_indices('{').map(|(at, _)| at);
+    let first = braces().next();
+    let mut inner = braces().take(TRIED).chain(braces().rev().take(TRIED));
+    has_event_line(unfinished)
+        || inner.any(|at| Some(at) != first && begins_event(&unfinished[at..]))
+}
+
+/// Whether a later line begins an event. Events inside a value are indented further.
+fn has_event_line(text: &str) -> bool {
+    text.lines()
+        .skip(1)
+        .any(|line| !line.starts_with("  ") && begins_event(line))
+}
+
+fn begins_event(text: &str) -> bool {
+    let mut fields = Fields::new(1);
+    // It counts even if it is broken too.
+    drop(entry(
+        &mut Edn::new(text, 1),
+        &mut Tape::default(),
+        &mut fields,
+    ));
+    fields.kind.is_some()
+}
+
+impl Maps {
+    /// Whether keys are independent; none if the next event must go through this parser.
+    pub(super) fn bypass(&self) -> Option<bool> {
+        self.conventions
+            .settled()
+            .filter(|_| self.frame != Frame::Closed)
+    }
+
+    /// Counts a line that bypassed this parser.
+    pub(super) fn skip_line(&mut self) {
+        self.line += 1;
     }
 }
 
@@ -132,9 +186,9 @@ fn entry<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>, fields: &mut Fields<'a>) ->
     }
     edn.at += 1;
     loop {
-        let field = match edn.peek()? {
+        let name = match edn.peek()? {
             b'}' => break,
-            b':' => Field::named(edn.keyword()?),
+            b':' => Some(edn.keyword()?),
             _ => {
                 edn.value(tape, 0)?;
                 None
@@ -145,7 +199,8 @@ fn entry<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>, fields: &mut Fields<'a>) ->
         }
         let start = edn.at;
         let node = edn.value(tape, 0)?;
-        if let Some(field) = field {
+        fields.is_final |= name == Some(crate::history::FINAL) && edn.since(start) == "true";
+        if let Some(field) = name.and_then(Field::named) {
             let set = fields.set(field, node, || edn.since(start), tape);
             set.map_err(Stop::wrong)?;
         }

@@ -158,7 +158,9 @@ fn entry<'a>(
     loop {
         let field = json.field(tape)?;
         let start = json.at;
+        let marks_final = json.name() == crate::history::FINAL;
         let node = json.value(tape, 0)?;
+        fields.is_final |= marks_final && json.since(start) == "true";
         if let Some(field) = field {
             let set = fields.set(field, node, || json.since(start), tape);
             set.map_err(Stop::wrong)?;

@@ -223,6 +223,9 @@ fn entry<'a>(
     tape: &mut Tape<'a>,
 ) -> Result<Option<Fields<'a>>, String> {
     let Some((process, kind, rest)) = head(text) else {
+        if is_damaged(text) {
+            return Err("it looks like an event, but has no process and type as in 3 :ok :read 7; correct it".to_owned());
+        }
         return Ok(None);
     };
     let mut fields = Fields::new(line);
@@ -279,9 +282,25 @@ fn value<'a>(edn: &mut Edn<'a>, fields: &mut Fields<'a>, tape: &mut Tape<'a>) ->
         fields.value = node;
     }
     if edn.peek().map(Some).or_else(ended)?.is_some() {
+        if edn.rest().contains("\t:") && head(edn.text()).is_some() {
+            return Err(Stop::wrong("two events share this line; break it"));
+        }
         fields.error = Some(Node::Str(edn.rest().trim_end()));
     }
     Ok(())
+}
+
+/// Whether a line without an event has the columns of one.
+fn is_damaged(text: &str) -> bool {
+    let columns: Vec<&str> = text.split('\t').map(str::trim).collect();
+    let is_number = |word: &str| word.parse::<u32>().is_ok();
+    let has_process = columns[0].rsplit(' ').next().is_some_and(is_number);
+    let has_type = |column: &&str| {
+        [":invoke", ":ok", ":fail"]
+            .iter()
+            .any(|kind| column.ends_with(kind))
+    };
+    text.contains("\t:") && (has_process || columns.iter().any(has_type))
 }
 
 fn reason(stop: Stop) -> String {

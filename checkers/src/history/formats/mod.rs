@@ -1,6 +1,7 @@
 //! The formats of history files, one file each: detecting, reading and writing them.
 
 pub mod binary;
+mod bincode;
 mod call_lines;
 pub mod cobra;
 pub(super) mod deprecated;
@@ -13,11 +14,13 @@ mod jepsen_log;
 mod json;
 pub mod jsonl;
 mod packed;
+mod parallel;
 mod porcupine;
 mod quick;
 mod scan;
 mod sessions;
 mod stream;
+pub(super) mod tokens;
 
 use std::fmt;
 use std::io::{self, BufRead, Write};
@@ -27,6 +30,7 @@ use self::jepsen::{Entries, Options, PLAIN};
 use self::scan::seen;
 use super::read::{Ending, Ops, Read, ReadError};
 use super::{Event, Kind, Nanos, Op, Sink};
+use crate::calls::Calls;
 
 /// A format of history files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -57,7 +61,7 @@ pub enum Format {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{seen}; a history is JSON Lines, EDN or JSON of Jepsen, a text log of Jepsen, key-value \
-     lines of Porcupine, text of Plume, JSON of dbcop, logs of Cobra, our own binary form, or JSON Lines with one call a line, such as {}",
+     lines of Porcupine, text of Plume, JSON or bincode of dbcop, CSV with a header row, logs of Cobra, our own binary form, or JSON Lines with one call a line, such as {}",
     call_lines::EXAMPLE
 )]
 pub struct Unknown {
@@ -90,6 +94,37 @@ impl fmt::Display for Format {
 }
 
 impl Format {
+    /// Reads a history as columns, on all cores where the format allows it. They are
+    /// [irregular](Calls::irregular) if the history must be [read](Self::read) and repaired.
+    ///
+    /// # Errors
+    ///
+    /// The first event that cannot be read, with its line.
+    pub fn calls(
+        self,
+        input: &mut (dyn BufRead + Send),
+        options: Options,
+    ) -> Result<Calls, ReadError> {
+        let mut calls = Calls::default();
+        let ending = match self {
+            Self::JepsenEdn => parallel::read(input, options, &mut calls)?,
+            Self::Porcupine => parallel::read(input, PLAIN, &mut calls)?,
+            Self::Plume => stream::stream(
+                sessions::Lines::filling(&mut calls),
+                input,
+                &mut First(false),
+            )?,
+            Self::Binary => {
+                let (columns, ending) = binary::columns(input)?;
+                calls = Calls::of_columns(columns);
+                ending
+            }
+            _ => self.stream(input, options, &mut calls)?,
+        };
+        calls.end(&ending);
+        Ok(calls)
+    }
+
     /// All formats.
     pub const ALL: [Self; 10] = [
         Self::JsonLines,
@@ -129,13 +164,13 @@ impl Format {
     pub fn described(self) -> &'static str {
         match self {
             Self::JsonLines => "JSON Lines of schism",
-            Self::CallLines => "JSON Lines with one call a line",
+            Self::CallLines => "one operation per record",
             Self::JepsenEdn => "EDN of Jepsen",
             Self::JepsenJson => "JSON of Jepsen",
             Self::JepsenLog => "a text log of Jepsen",
             Self::Porcupine => "key-value lines of Porcupine",
             Self::Plume => "text of Plume",
-            Self::Dbcop => "JSON of dbcop",
+            Self::Dbcop => "a history of dbcop",
             Self::Cobra => "binary logs of Cobra",
             Self::Binary => "the binary form of schism",
         }
@@ -165,10 +200,20 @@ impl Format {
         if cobra::is_log(head) {
             return Ok(Self::Cobra);
         }
+        if bincode::is_bincode(head) {
+            return Ok(Self::Dbcop);
+        }
+        if let Some((_, what)) = OTHERS.iter().find(|(magic, _)| head.starts_with(magic)) {
+            return unknown(format!("the file is {what}"));
+        }
         if head.starts_with(&ZSTD) {
             return unknown("the file is compressed with zstd".to_owned());
         }
         let cut = &head[..head.len().min(Self::HEAD)];
+        let lossy = String::from_utf8_lossy(cut);
+        if call_lines::is_table(&lossy) {
+            return Ok(Self::CallLines);
+        }
         let text = match str::from_utf8(cut) {
             Ok(text) => text,
             Err(error) => str::from_utf8(&cut[..error.valid_up_to()]).unwrap_or_default(),
@@ -197,6 +242,11 @@ impl Format {
                 Object::Entry => Ok(Self::JepsenJson),
                 Object::Unknown => unknown(format!("the file begins with {}", seen(text, 0))),
             },
+            (Some('['), Some('{'), Some('"'))
+                if call_lines::first_object(&text[1..]) == Object::Call =>
+            {
+                Ok(Self::CallLines)
+            }
             (Some('['), Some('{'), Some('"')) | (Some('['), Some('{' | ']'), None) => {
                 Ok(Self::JepsenJson)
             }
@@ -205,7 +255,7 @@ impl Format {
             | (Some('[' | '('), Some('{'), Some(':' | '}'))
             | (Some('[' | '('), Some('#' | ';' | ']' | ')'), _)
             | (Some('#'), _, _) => Ok(Self::JepsenEdn),
-            _ if jepsen_log::is_log(text) => Ok(Self::JepsenLog),
+            _ if jepsen_log::is_log(&lossy) => Ok(Self::JepsenLog),
             _ => unknown(format!("the file begins with {}", seen(text, 0))),
         }
     }
@@ -231,7 +281,7 @@ impl Format {
             // It is a dialect of EDN.
             Self::Porcupine => stream::stream(jepsen_edn::Maps::new(PLAIN), input, sink),
             Self::Plume => stream::stream(sessions::Lines::default(), input, sink),
-            Self::Dbcop => stream::stream(sessions::Whole, input, sink),
+            Self::Dbcop => bincode::stream(input, sink),
             Self::Cobra => cobra::stream(input, sink),
             Self::Binary => binary::stream(input, sink),
         }
@@ -256,7 +306,7 @@ impl Format {
             Self::JepsenLog => stream::slice(jepsen_log::Lines::new(options), input, sink),
             Self::Porcupine => stream::slice(jepsen_edn::Maps::new(PLAIN), input, sink),
             Self::Plume => stream::slice(sessions::Lines::default(), input, sink),
-            Self::Dbcop => stream::slice(sessions::Whole, input, sink),
+            Self::Dbcop => bincode::stream(input, sink),
             Self::Cobra => cobra::stream(input, sink),
             Self::Binary => binary::stream(input, sink),
         }
@@ -347,6 +397,22 @@ impl Format {
 
 /// The beginning of a zstd frame. The caller decompresses files before they get here.
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+
+/// Files that may hold a history, by their first bytes.
+const OTHERS: [(&[u8], &str); 6] = [
+    (
+        b"PK\x03\x04",
+        "a workbook or a zip archive: save it as CSV, or unpack it",
+    ),
+    (b"\xd0\xcf\x11\xe0", "a workbook: save it as CSV"),
+    (b"\xfd7zXZ", "compressed with xz: unpack it"),
+    (b"BZh", "compressed with bzip2: unpack it"),
+    (b"PAR1", "in Parquet: export it as CSV"),
+    (
+        b"JEPSEN",
+        "Jepsen's test.jepsen: name the history.edn beside it",
+    ),
+];
 
 /// What follows the blanks and comments at the front.
 fn after_comments(mut text: &str) -> &str {

@@ -13,15 +13,15 @@ use crate::history::{Kind, Process};
 const DEEP: usize = 6;
 
 /// An entry that was read.
-pub(super) struct Quick<'a> {
-    index: Option<usize>,
-    time: Option<u64>,
-    process: Process,
-    kind: Kind,
-    f: &'a str,
-    key: Option<Node<'a>>,
-    value: Node<'a>,
-    node: Option<&'a str>,
+pub(super) struct Quick<'a, V = Node<'a>> {
+    pub(super) index: Option<usize>,
+    pub(super) time: Option<u64>,
+    pub(super) process: Process,
+    pub(super) kind: Kind,
+    pub(super) f: &'a str,
+    pub(super) key: Option<V>,
+    pub(super) value: V,
+    pub(super) node: Option<&'a str>,
 }
 
 impl<'a> Quick<'a> {
@@ -96,6 +96,18 @@ pub(super) fn line<'a>(json: &mut Json<'a>, tape: &mut Tape<'a>) -> Option<Quick
 #[inline]
 pub(super) fn map<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>) -> Option<Quick<'a>> {
     let mut at = Cursor::new(edn.text(), edn.at);
+    let mut quick = fields(&mut at, |at| at.edn_value(tape, 0))?;
+    quick.key.take_if(|key| matches!(key, Node::Nil));
+    edn.at = at.at;
+    Some(quick)
+}
+
+/// The fields of an EDN map. `read` reads its key and its value.
+#[inline]
+pub(super) fn fields<'a, V>(
+    at: &mut Cursor<'a>,
+    mut read: impl FnMut(&mut Cursor<'a>) -> Option<V>,
+) -> Option<Quick<'a, V>> {
     at.exactly(b"{")?;
     let (mut index, mut time, mut process, mut kind) = (None, None, None, None);
     let (mut f, mut key, mut value, mut node) = (None, None, None, None);
@@ -113,7 +125,7 @@ pub(super) fn map<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>) -> Option<Quick<'a
         } else if at.exactly(b":f :").is_some() {
             f.replace(at.word()?).is_some()
         } else if at.exactly(b":value ").is_some() {
-            value.replace(at.edn_value(tape, 0)?).is_some()
+            value.replace(read(at)?).is_some()
         } else if at.exactly(b":index ").is_some() {
             index.replace(usize::try_from(at.number()?).ok()?).is_some()
         } else if at.exactly(b":time ").is_some() {
@@ -122,69 +134,60 @@ pub(super) fn map<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>) -> Option<Quick<'a
             node.replace(at.string()?).is_some()
         } else {
             at.exactly(b":key ")?;
-            key.replace(at.edn_value(tape, 0)?).is_some()
+            key.replace(read(at)?).is_some()
         };
         // A field that stands twice is the scanner's, to say so.
         if again || !matches!(at.byte()?, b' ' | b',' | b'}') {
             return None;
         }
     }
-    let quick = Quick {
+    Some(Quick {
         index,
         time,
         process: process?,
         kind: kind?,
         f: f?,
-        key: key.filter(|key| !matches!(key, Node::Nil)),
-        value: value.unwrap_or(Node::Nil),
+        key,
+        value: value?,
         node,
-    };
-    edn.at = at.at;
-    Some(quick)
+    })
 }
 
-struct Cursor<'a> {
+pub(super) struct Cursor<'a> {
     text: &'a str,
     bytes: &'a [u8],
-    at: usize,
+    pub(super) at: usize,
 }
 
 impl<'a> Cursor<'a> {
     #[inline]
-    fn new(text: &'a str, at: usize) -> Self {
+    pub(super) fn new(text: &'a str, at: usize) -> Self {
         let bytes = text.as_bytes();
         Self { text, bytes, at }
     }
 
     #[inline]
-    fn byte(&self) -> Option<u8> {
+    pub(super) fn byte(&self) -> Option<u8> {
         self.bytes.get(self.at).copied()
     }
 
     #[inline]
-    fn exactly<const N: usize>(&mut self, what: &[u8; N]) -> Option<()> {
+    pub(super) fn exactly<const N: usize>(&mut self, what: &[u8; N]) -> Option<()> {
         let there: &[u8; N] = self.bytes.get(self.at..)?.first_chunk()?;
         (there == what).then(|| self.at += N)
     }
 
     /// Digits, as many as surely fit, and no zeros before them.
-    #[inline]
-    fn number(&mut self) -> Option<u64> {
-        let mut number = 0;
-        let start = self.at;
-        loop {
-            let digit = self.byte()?.wrapping_sub(b'0');
-            if digit > 9 {
-                break;
-            }
-            number = number * 10 + u64::from(digit);
-            self.at += 1;
-            if self.at - start > 18 {
-                return None;
-            }
+    #[inline(always)]
+    pub(super) fn number(&mut self) -> Option<u64> {
+        let rest = self.bytes.get(self.at..)?;
+        let (mut number, mut count) = (0_u64, 0);
+        while let digit @ 0..=9 = rest.get(count)?.wrapping_sub(b'0') {
+            number = number.wrapping_mul(10).wrapping_add(u64::from(digit));
+            count += 1;
         }
-        let zeros = self.bytes[start] == b'0' && self.at > start + 1;
-        (self.at > start && !zeros).then_some(number)
+        self.at += count;
+        (count == 1 || (2..=18).contains(&count) && rest[0] != b'0').then_some(number)
     }
 
     #[inline]
@@ -209,7 +212,7 @@ impl<'a> Cursor<'a> {
 
     /// The rest of a string without escapes, and its closing quote.
     #[inline]
-    fn string(&mut self) -> Option<&'a str> {
+    pub(super) fn string(&mut self) -> Option<&'a str> {
         let start = self.at;
         loop {
             match self.byte()? {
@@ -224,8 +227,8 @@ impl<'a> Cursor<'a> {
     }
 
     /// A keyword's word: letters, digits and what our own writer takes for harmless.
-    #[inline]
-    fn word(&mut self) -> Option<&'a str> {
+    #[inline(always)]
+    pub(super) fn word(&mut self) -> Option<&'a str> {
         let start = self.at;
         while let b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'?' | b'!' =
             self.byte()?

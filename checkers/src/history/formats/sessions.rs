@@ -10,7 +10,10 @@ use serde::Deserialize;
 use super::packed::{Input, unsigned, zigzag};
 use super::stream::{Parse, lines};
 use crate::by_key::narrow;
+use crate::calls::Calls;
 use crate::hash::Table;
+use crate::history::Token;
+use crate::history::dictionary::Act;
 use crate::history::event::{Event, Node, Tape, ValueRef};
 use crate::history::read::{Ending, ReadError, SESSIONS, Warning};
 use crate::history::{Kind, NO_ORDER, Process, Sink};
@@ -67,7 +70,25 @@ impl Sessions {
 
     /// Hands on all transactions by turns: neighbours in time are near each other. Who reads
     /// `nothing` found no value.
-    pub(super) fn hand_on(mut self, nothing: Option<i64>, sink: &mut impl Sink) {
+    pub(super) fn hand_on(self, nothing: Option<i64>, sink: &mut impl Sink) {
+        sink.event(&UNORDERED);
+        let mut tape = Tape::default();
+        self.each(nothing, |end, tokens| {
+            tape.clear();
+            let steps = node(&mut tokens.iter(), &mut tape);
+            // The file does not say what was asked, so it is what was done.
+            for kind in [Kind::Invoke, end.kind] {
+                sink.event(&Event {
+                    kind,
+                    value: tape.view(steps),
+                    ..*end
+                });
+            }
+        });
+    }
+
+    /// The completion and the steps of each transaction.
+    fn each(mut self, nothing: Option<i64>, mut each: impl FnMut(&Event<'_>, &[Token])) {
         let ends = self.runs.iter().skip(1).map(|run| run.1);
         let ends = ends.chain([self.steps.len()]);
         let runs = self.runs.iter().zip(ends);
@@ -78,22 +99,7 @@ impl Sessions {
         for (at, run) in runs.iter().enumerate().rev() {
             starts[run.0 as usize] = at;
         }
-        let mut event = |line, process, kind, f: &str, value: ValueRef<'_>| {
-            sink.event(&Event {
-                line,
-                index: None,
-                time: None,
-                process,
-                kind,
-                f,
-                key: None,
-                value,
-                node: None,
-                error: None,
-            });
-        };
-        event(1, Process::Nemesis, Kind::Info, NO_ORDER, ValueRef::Nil);
-        let mut tape = Tape::default();
+        let mut tokens = Vec::new();
         let longest = self.sessions.iter().map(Vec::len).max().unwrap_or(0);
         for turn in 0..longest {
             for (process, session) in (0..).zip(&self.sessions) {
@@ -104,27 +110,44 @@ impl Sessions {
                 let runs = &runs[starts[number as usize]..];
                 let runs = runs.iter().take_while(|run| run.0 == number);
                 let runs = runs.map(|run| &self.steps[run.1.clone()]);
-                tape.clear();
-                let steps = steps(runs, txn.committed, nothing, &mut tape);
-                let process = Process::Client(process);
-                // The file does not say what was asked, so it is what was done.
-                let end = if txn.committed { Kind::Ok } else { Kind::Fail };
-                for kind in [Kind::Invoke, end] {
-                    event(txn.line, process, kind, "txn", tape.view(steps));
-                }
+                steps(runs, txn.committed, nothing, &mut tokens);
+                let kind = if txn.committed { Kind::Ok } else { Kind::Fail };
+                let end = Event {
+                    line: txn.line,
+                    process: Process::Client(process),
+                    kind,
+                    f: "txn",
+                    ..UNORDERED
+                };
+                each(&end, &tokens);
             }
         }
     }
 }
 
-/// The steps of a transaction as a list; what it read only if it was committed.
-fn steps<'t, 'b>(
+/// The first event of such a history.
+const UNORDERED: Event<'static> = Event {
+    line: 1,
+    index: None,
+    time: None,
+    process: Process::Nemesis,
+    kind: Kind::Info,
+    f: NO_ORDER,
+    key: None,
+    value: ValueRef::Nil,
+    node: None,
+    error: None,
+};
+
+/// The steps of a transaction, as a list of lists.
+fn steps<'b>(
     runs: impl Iterator<Item = &'b [u8]>,
     committed: bool,
     nothing: Option<i64>,
-    tape: &mut Tape<'t>,
-) -> Node<'t> {
-    let (start, mut count) = (tape.open(), 0);
+    tokens: &mut Vec<Token>,
+) {
+    tokens.clear();
+    tokens.push(Token::Nil);
     for run in runs {
         let mut run = Input::new(run);
         while let Some(step) = run.byte() {
@@ -132,23 +155,35 @@ fn steps<'t, 'b>(
             let writes = step & 1 == 1;
             let key = number();
             let value = (step & 2 == 2).then(number);
-            let value = value.filter(|value| writes || committed && nothing != Some(*value));
-            let slot = tape.slot();
-            let inner = tape.open();
-            for part in [
-                Node::Str(if writes { "w" } else { "r" }),
-                Node::Int(key),
-                value.map_or(Node::Nil, Node::Int),
-            ] {
-                let slot = tape.slot();
-                tape.put(slot, part);
-            }
-            let list = tape.list(inner, 3);
-            tape.put(slot, list);
-            count += 1;
+            let value = value.filter(|value| nothing != Some(*value) && committed || writes);
+            let act = if writes { Act::Write } else { Act::Read };
+            tokens.extend([
+                Token::List(3),
+                Token::Act(act),
+                Token::Int(key),
+                value.map_or(Token::Nil, Token::Int),
+            ]);
         }
     }
-    tape.list(start, count)
+    tokens[0] = Token::List(narrow(tokens.len() / 4));
+}
+
+/// The next value of [`steps`], on a tape.
+fn node<'t>(tokens: &mut std::slice::Iter<'_, Token>, tape: &mut Tape<'t>) -> Node<'t> {
+    match tokens.next() {
+        Some(&Token::List(count)) => {
+            let start = tape.open();
+            for _ in 0..count {
+                let slot = tape.slot();
+                let item = node(tokens, tape);
+                tape.put(slot, item);
+            }
+            tape.list(start, count as usize)
+        }
+        Some(&Token::Int(number)) => Node::Int(number),
+        Some(&Token::Act(act)) => Node::Str(if act == Act::Write { "w" } else { "r" }),
+        _ => Node::Nil,
+    }
 }
 
 pub(super) fn ending(truncated: bool) -> Ending {
@@ -160,7 +195,9 @@ pub(super) fn ending(truncated: bool) -> Ending {
 
 /// The text of Plume.
 #[derive(Default)]
-pub(super) struct Lines {
+pub(super) struct Lines<'c> {
+    /// Takes the transactions instead of the sink, which is faster.
+    calls: Option<&'c mut Calls>,
     lines: usize,
     /// The place of each session, by its number.
     places: Table<i64, usize>,
@@ -173,7 +210,15 @@ pub(super) struct Lines {
     truncated: bool,
 }
 
-impl Lines {
+impl<'c> Lines<'c> {
+    pub(super) fn filling(calls: &'c mut Calls) -> Self {
+        Self {
+            calls: Some(calls),
+            ..Self::default()
+        }
+    }
+
+    #[inline]
     fn take(&mut self, line: usize, [writes, key, value, session, txn]: [i64; 5]) {
         // Most lines are of the same transaction as the one before.
         if self.last != Some((session, txn)) || txn == -1 {
@@ -202,58 +247,66 @@ impl Lines {
 
 /// Whether it writes, the key, the value, the session and the transaction of a line.
 pub(super) fn step(line: &str) -> Option<[i64; 5]> {
-    let (writes, mut rest) = match line.as_bytes() {
+    let (step, rest) = first_step(line.as_bytes())?;
+    rest.is_empty().then_some(step)
+}
+
+#[inline(always)]
+fn first_step(text: &[u8]) -> Option<([i64; 5], &[u8])> {
+    let (writes, mut rest) = match text {
         [b'w', b'(', rest @ ..] => (1, rest),
         [b'r', b'(', rest @ ..] => (0, rest),
         _ => return None,
     };
     let mut step: [i64; 5] = [writes, 0, 0, 0, 0];
     for (number, ends) in step[1..].iter_mut().zip(b",,,)") {
-        let sign = if let [b'-', digits @ ..] = rest {
-            rest = digits;
-            -1
-        } else {
-            1
-        };
-        let count = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        for digit in &rest[..count] {
-            *number = number
-                .checked_mul(10)?
-                .checked_add(i64::from(digit - b'0'))?;
-        }
-        *number *= sign;
-        match &rest[count..] {
-            [end, others @ ..] if end == ends && count > 0 => rest = others,
-            _ => return None,
-        }
+        rest.first()?;
+        let (read, length) = super::scan::integer(rest, 0);
+        *number = read?;
+        rest = rest[length..].strip_prefix(&[*ends])?;
     }
-    rest.is_empty().then_some(step)
+    Some((step, rest))
 }
 
-impl Parse for Lines {
+impl Parse for Lines<'_> {
     fn parse(&mut self, text: &str, last: bool, sink: &mut impl Sink) -> Result<usize, ReadError> {
-        let used = lines(text, last, |line, is_cut| {
+        let mut rest = text.as_bytes();
+        while let Some((step, [b'\n', after @ ..])) = first_step(rest) {
             self.lines += 1;
-            match step(line).or_else(|| step(line.trim())) {
-                Some(step) => self.take(self.lines, step),
-                None if line.trim().is_empty() => {}
-                None if is_cut => self.truncated = true,
-                None => {
-                    return Err(ReadError::Line {
-                        line: self.lines,
-                        reason: format!(
-                            "expected r or w with a key, a value, a session and a transaction, as in \
+            self.take(self.lines, step);
+            rest = after;
+        }
+        let plain = text.len() - rest.len();
+        let used = plain
+            + lines(&text[plain..], last, |line, is_cut| {
+                self.lines += 1;
+                match step(line).or_else(|| step(line.trim())) {
+                    Some(step) => self.take(self.lines, step),
+                    None if line.trim().is_empty() => {}
+                    None if is_cut => self.truncated = true,
+                    None => {
+                        return Err(ReadError::Line {
+                            line: self.lines,
+                            reason: format!(
+                                "expected r or w with a key, a value, a session and a transaction, as in \
                              {EXAMPLE}, found {line:?}"
-                        ),
-                    });
+                            ),
+                        });
+                    }
                 }
-            }
-            Ok(())
-        })?;
+                Ok(())
+            })?;
         if last {
             self.txns = Table::default();
             let nothing = (!self.writes_zero).then_some(0);
-            std::mem::take(&mut self.sessions).hand_on(nothing, sink);
+            let sessions = std::mem::take(&mut self.sessions);
+            match &mut self.calls {
+                Some(calls) => {
+                    calls.event(&UNORDERED);
+                    sessions.each(nothing, |end, steps| calls.transaction(end, steps));
+                }
+                None => sessions.hand_on(nothing, sink),
+            }
         }
         Ok(used)
     }
@@ -296,6 +349,10 @@ pub(super) fn is_dbcop(text: &str) -> bool {
 pub(super) struct Whole;
 
 impl Parse for Whole {
+    fn reads_whole(&self) -> bool {
+        true
+    }
+
     fn parse(&mut self, text: &str, last: bool, sink: &mut impl Sink) -> Result<usize, ReadError> {
         if !last {
             return Ok(0);

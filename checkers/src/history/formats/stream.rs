@@ -8,6 +8,8 @@ use crate::history::read::{Ending, ReadError};
 /// How much text a scanner sees at once, unless one entry takes more: what fits a processor's
 /// cache.
 const WINDOW: usize = 1 << 18;
+/// The limit on one event, in bytes.
+const LONGEST: usize = 32 << 20;
 
 /// The same of a stream: next to nothing while it is fuzzed, so that a small file is cut at
 /// many places and must read as it does from memory.
@@ -15,6 +17,11 @@ const STREAMED: usize = if cfg!(fuzzing) { 16 } else { WINDOW };
 
 /// A reader of one text format.
 pub(super) trait Parse {
+    /// Whether it waits for the end of the file, so that [`LONGEST`] does not apply.
+    fn reads_whole(&self) -> bool {
+        false
+    }
+
     /// Reads entries off the front of `text` and hands them on; the number of bytes that are
     /// dealt with. What follows them is seen again, with more text after it, unless this is
     /// the `last` of it.
@@ -102,7 +109,7 @@ pub(super) fn lines(
     Ok(at)
 }
 
-fn ended(parser: impl Parse, cut: bool) -> Ending {
+pub(super) fn ended(parser: impl Parse, cut: bool) -> Ending {
     let mut ending = parser.end();
     ending.truncated |= cut;
     ending
@@ -110,7 +117,7 @@ fn ended(parser: impl Parse, cut: bool) -> Ending {
 
 /// Hands on what of `bytes` is text: how many are dealt with, and whether they end within a
 /// character.
-fn piece(
+pub(super) fn piece(
     parser: &mut impl Parse,
     bytes: &[u8],
     last: bool,
@@ -130,6 +137,16 @@ fn piece(
         return Err(ReadError::Line {
             line: parser.line() + between,
             reason: format!("the byte {byte:#04x} is no text in UTF-8"),
+        });
+    }
+    if bytes.len() - used >= LONGEST && !parser.reads_whole() {
+        let reason = format!(
+            "the event is longer than {} MiB, which is the limit; look for a bracket or quote that is not closed",
+            LONGEST >> 20
+        );
+        return Err(ReadError::Line {
+            line: parser.line(),
+            reason,
         });
     }
     Ok((used, text.len() < bytes.len()))

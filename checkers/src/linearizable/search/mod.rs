@@ -230,6 +230,18 @@ impl Component {
     }
 }
 
+/// Checks linearizability with a model that is configured at run time.
+pub(crate) fn decoded_by<M: Model>(
+    initial: M,
+    decode: space::Decode<M>,
+    calls: &Calls,
+    budget: &Budget,
+) -> Report {
+    let mut model = Numbered::new(initial);
+    model.decoder = Some(decode);
+    judge("linearizable", &model, calls, budget)
+}
+
 impl<M: Model> Checker for Search<M> {
     fn name(&self) -> &str {
         &self.name

@@ -45,7 +45,23 @@ pub(super) fn anomaly(
         // What takes far longer than the refutation did is not worth the wait.
         each: CONFIGURATIONS_EACH.min(decided.configurations * 2 + 512),
     };
-    let core = shrinker.shrink(cut(component, refuting), refuting);
+    let mut core = shrinker.shrink(cut(component, refuting), refuting);
+    // Without any write, the proof would say that the object still had its initial state.
+    let changes = |item: &Item| !job.shape.observes[item.call as usize];
+    if !core
+        .items
+        .iter()
+        .any(|(at, item)| *at != refuting && item.is_required() && changes(item))
+    {
+        let is_over = |at: usize| component.items[at].ends < component.items[refuting].begins;
+        let earlier = core
+            .items
+            .iter_mut()
+            .filter(|(at, item)| is_over(*at) && changes(item));
+        if let Some((at, item)) = earlier.max_by_key(|(at, _)| component.items[*at].ends) {
+            *item = component.items[*at];
+        }
+    }
     *effort = shrinker.left;
     describe(job, calls, component, &core, refuting, budget)
 }
@@ -169,14 +185,18 @@ fn describe(
     for &item in &required[required.len().saturating_sub(LISTED)..] {
         because.push(explain::describe(&calls.call(&pair(place(item)))));
     }
-    if let Some(&first) = optional.first() {
+    let (acknowledged, unknown): (Vec<usize>, Vec<usize>) = optional
+        .iter()
+        .partition(|&&item| component.items[place(item)].is_required());
+    for (some, what) in [
+        (acknowledged, "completed too, but cannot explain it"),
+        (unknown, "may or may not have taken effect"),
+    ] {
+        let Some(&first) = some.first() else { continue };
         let name = explain::name(&calls.call(&pair(place(first))));
-        because.push(match optional.len() {
-            1 => format!("{name} may or may not have taken effect."),
-            more => format!(
-                "{name} and {} more may or may not have taken effect.",
-                more - 1
-            ),
+        because.push(match some.len() {
+            1 => format!("{name} {what}."),
+            more => format!("{name} and {} more {what}.", more - 1),
         });
     }
     let last: (Op, Option<Op>) = pair(refuting);
@@ -192,7 +212,7 @@ fn describe(
     (end, anomaly)
 }
 
-/// In which states every legal order of the others ends.
+/// In which states every legal order of the others shown ends.
 fn conclusion(job: &Job, refuting: &Call<'_>, budget: &Budget) -> String {
     let name = explain::name(refuting);
     let bytes = budget.max_bytes().min(BYTES);
@@ -200,9 +220,11 @@ fn conclusion(job: &Job, refuting: &Call<'_>, budget: &Budget) -> String {
     let states = job.last_states(&mut limit);
     match states.as_slice() {
         [] => format!("no order of these calls explains {name}."),
-        [one] => format!("every legal order of the others ends in {one}, where {name} cannot be."),
+        [one] => {
+            format!("every legal order of the others shown ends in {one}, where {name} cannot be.")
+        }
         some => format!(
-            "every legal order of the others ends in one of {}{}; {name} cannot be in any.",
+            "every legal order of the others shown ends in one of {}{}; {name} cannot be in any.",
             some[..some.len().min(6)].join(", "),
             if some.len() > 6 { " …" } else { "" }
         ),

@@ -59,12 +59,21 @@ pub(in crate::linearizable) trait AnyModel: Send + Sync {
 pub(in crate::linearizable) struct Numbered<M: Model> {
     initial: M,
     pub(super) calls: Vec<M::Call>,
+    /// Replaces the decoding of `M`, for a model that is configured at run time.
+    pub(super) decoder: Option<Decode<M>>,
 }
+
+/// The object of an operation, and what it asks of the model.
+pub(crate) type Decode<M> =
+    std::sync::Arc<dyn Fn(&Call<'_>) -> (Object, Option<<M as Model>::Call>) + Send + Sync>;
 
 impl<M: Model> Numbered<M> {
     pub(in crate::linearizable) fn new(initial: M) -> Self {
-        let calls = Vec::new();
-        Self { initial, calls }
+        Self {
+            initial,
+            calls: Vec::new(),
+            decoder: None,
+        }
     }
 }
 
@@ -78,6 +87,10 @@ impl<M: Model> AnyModel for Numbered<M> {
             self.calls.push(decoded);
             narrow(self.calls.len() - 1)
         };
+        if let Some(decode) = &self.decoder {
+            let (object, decoded) = decode(call);
+            return (vec![object], Ok(decoded.map(number)));
+        }
         let decoded = M::decode(call).map(|decoded| decoded.map(number));
         (M::objects(call), decoded)
     }
@@ -93,7 +106,11 @@ impl<M: Model> AnyModel for Numbered<M> {
             });
         }
         let initial = self.initial.clone();
-        Box::new(Self { initial, calls })
+        Box::new(Self {
+            initial,
+            calls,
+            decoder: self.decoder.clone(),
+        })
     }
 
     fn holding(&self, value: &Value) -> Box<dyn AnyModel> {

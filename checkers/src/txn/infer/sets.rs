@@ -82,7 +82,8 @@ impl Reader<'_> {
                 self.found("internal", key, &[txn], || {
                     "It did not read what it had itself added before.".into()
                 });
-            } else if is_sound {
+            }
+            if is_sound {
                 self.reads.push(Read {
                     txn,
                     value: step.value(),

@@ -1,0 +1,94 @@
+//! The limits of `docs/limits.md`, with 3 GB of address space.
+
+use std::process::Command;
+
+use super::{HEADER, Place, has, output};
+
+fn capped(place: &Place, code: i32, arguments: &str) -> String {
+    let mut shell = Command::new("sh");
+    shell.args([
+        "-c",
+        &format!("ulimit -v 3000000; exec \"$0\" {arguments}"),
+        env!("CARGO_BIN_EXE_schism"),
+    ]);
+    output(
+        code,
+        shell.current_dir(&place.0).env("MALLOC_ARENA_MAX", "2"),
+    )
+}
+
+#[test]
+fn huge_trials_are_streamed_or_refused() {
+    let place = Place::new("limit-trials");
+    place.file("t.toml", "name = 't'\nsystem = 'raft'\nload.time = '1s'\n");
+    capped(
+        &place,
+        0,
+        "sim t.toml --seeds 1..1000000 --into c --partition 1/1000000",
+    );
+    capped(
+        &place,
+        64,
+        "run t.toml --plan --seeds 1..18446744073709551615",
+    );
+    capped(&place, 64, "run t.toml --plan --seeds 1..1000000");
+    place.file("t.toml", "name = 't'\nload.timeout = '1000years'\n");
+    has(&capped(&place, 64, "sim t.toml"), &["at most 1h"]);
+}
+
+#[test]
+fn checkers_end_at_their_memory() {
+    let place = Place::new("limit-memory");
+    let rows = (0..30_000).map(|n| {
+        let (client, key, time) = (n % 15_000, n % 20, 4 * n);
+        format!(
+            "{client},write,{key},{n},{time},{time}.5,ok\n{},read,{key},{n},{}.1,{1}.5,ok\n",
+            (7 * n + 1) % 15_000,
+            time + 1
+        )
+    });
+    place.file("h", &(HEADER.to_owned() + &rows.collect::<String>()));
+    for claim in [
+        "causal",
+        "causal-convergence",
+        "causal-memory",
+        "sequential",
+        "writes-follow-reads",
+    ] {
+        has(
+            &capped(&place, 2, &format!("check h --claim {claim} --memory 20M")),
+            &["budget"],
+        );
+    }
+    place.file(
+        "h",
+        &(1..50_000)
+            .map(|n| format!("r(1,{},0,{n})\nw(1,{n},0,{n})\n", n - 1))
+            .collect::<String>(),
+    );
+    has(
+        &capped(&place, 2, "check h --claim serializable --memory 1M"),
+        &["budget"],
+    );
+    capped(&place, 0, "check h --claim serializable");
+    capped(
+        &place,
+        3,
+        "check h --claim serializable --format json >/dev/full",
+    );
+}
+
+#[test]
+fn an_event_has_a_limit() {
+    let place = Place::new("limit-event");
+    let text = format!(
+        "{{:process 0, :type :invoke, :f :write, :value [{}]}}",
+        "0 ".repeat(50_000_000)
+    );
+    std::fs::write(
+        place.0.join("h"),
+        zstd::bulk::compress(text.as_bytes(), 1).unwrap(),
+    )
+    .unwrap();
+    has(&capped(&place, 3, "check h"), &["line 1", "32 MiB"]);
+}
