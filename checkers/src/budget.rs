@@ -18,7 +18,7 @@ pub struct Budget {
 pub(crate) const SPENT: &str = "the budget was spent: it needs more time or memory";
 
 impl Budget {
-    /// Whether there is time left, and room for so many bytes.
+    /// Whether there is time left, and `bytes` fit the memory limit.
     pub(crate) fn allows(&self, bytes: usize) -> bool {
         bytes <= self.max_bytes() && !self.is_spent()
     }

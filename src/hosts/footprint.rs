@@ -67,7 +67,7 @@ children() {
 }
 "#;
 
-/// Shell text for hosts without nftables: `remove_chains PATTERN` removes chains of schism.
+/// A shell script for hosts without nftables: `remove_chains PATTERN` removes chains of schism.
 pub(crate) const REMOVE_CHAINS: &str = r#"
 remove_chains() {
     for tool in iptables ip6tables; do for table in raw mangle; do

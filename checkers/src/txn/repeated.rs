@@ -22,7 +22,7 @@ use crate::history::dictionary::NIL;
 /// A key's position in the table, and a value.
 type Version = (u32, u32);
 
-/// So many transactions are searched in all to shrink a counterexample.
+/// The budget for shrinking a counterexample, in transactions searched.
 const SHRINKING: usize = 1_000_000;
 
 pub(super) struct Registers<'t> {

@@ -114,7 +114,7 @@ struct History<'h> {
     ambiguous: HashSet<&'h Value>,
 }
 
-/// The search for a causal path ends after so many transactions.
+/// The most transactions that the search for a causal path visits.
 const MOST_PASSED: usize = 2_000;
 
 /// Keys that are written with nil, or used as more than one of register, list and set.

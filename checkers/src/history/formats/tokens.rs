@@ -15,7 +15,7 @@ pub(crate) enum Token {
     Str(u32, u32),
     /// The keyword of a transaction's step.
     Act(Act),
-    /// So many values follow.
+    /// The length of a list, whose values follow.
     List(u32),
 }
 

@@ -14,7 +14,7 @@ use crate::hosts::agent::Delay;
 
 /// The delay is drawn anew this often. If each frame had its own, all would wait for the longest.
 const REDRAW: Duration = Duration::from_millis(20);
-/// When so many frames wait, further ones are dropped, as a router would.
+/// The queue limit. Further frames are dropped, as a router would.
 const QUEUE: usize = 10_000;
 
 pub(super) fn run(job: &Delay, running: &Running) -> io::Result<()> {

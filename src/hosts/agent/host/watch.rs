@@ -17,7 +17,7 @@ use crate::hosts::procfs;
 const POLL: Duration = Duration::from_millis(1);
 /// A longer line is matched in pieces.
 const LONGEST: u64 = 1 << 16;
-/// So many characters of the line are reported.
+/// The maximum length of a reported line, in characters.
 const SHOWN: usize = 200;
 
 pub(super) fn run(job: &Watch, running: &Running) -> io::Result<()> {

@@ -5,7 +5,7 @@ use crate::history::event::Tape;
 use crate::history::formats::json::Json;
 use crate::history::{ReadError, Value};
 
-/// The header row is among so many lines. What is above it is a title.
+/// The number of lines searched for the header row. What is above it is a title.
 const TITLE: usize = 10;
 
 struct Header {

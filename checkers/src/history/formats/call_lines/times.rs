@@ -3,7 +3,7 @@
 use jiff::civil::{DateTime, Time};
 use jiff::{Timestamp, tz::Offset};
 
-/// A number is kept with so many decimal places.
+/// The precision of a number, in decimal places.
 const PLACES: i32 = 18;
 const ONE: i128 = 10_i128.pow(PLACES.unsigned_abs());
 const NANOSECOND: i128 = ONE / 1_000_000_000;
