@@ -245,7 +245,13 @@ impl Check {
             warnings,
         } = loaded;
         let is_built_in = self.model_program.is_none();
-        let doubts = is_built_in.then(|| doubts::Doubts::of(&calls, &warnings));
+        let (doubts, nil_reads) = std::thread::scope(|scope| {
+            let nil_reads = scope.spawn(|| self.nil_reads(&calls));
+            (
+                is_built_in.then(|| doubts::Doubts::of(&calls, &warnings)),
+                nil_reads.join().expect("it only counts"),
+            )
+        });
         let mut notes = self.settle(&mut calls);
         notes.extend(
             self.ignored
@@ -306,7 +312,9 @@ impl Check {
             verdict.claims.clear();
             verdict.why = Some(why.to_owned());
         }
-        notes.extend(self.nil_reads(&calls, verdict.status));
+        notes.extend(
+            nil_reads.filter(|_| matches!(verdict.status, Status::Held | Status::Violated)),
+        );
         notes.extend(self.weaker(&calls, &reports));
         verdict.notes.extend(notes);
         let warnings = warnings
@@ -362,13 +370,8 @@ impl Check {
     }
 
     /// How reads of nil were understood, if that can change the verdict and no flag says it.
-    fn nil_reads(&self, calls: &Calls, status: Status) -> Option<String> {
-        let matters = matches!(status, Status::Held | Status::Violated);
-        if self.request.nil_is_unknown
-            || self.model_program.is_some()
-            || calls.has_phases()
-            || !matters
-        {
+    fn nil_reads(&self, calls: &Calls) -> Option<String> {
+        if self.request.nil_is_unknown || self.model_program.is_some() || calls.has_phases() {
             return None;
         }
         let count = Some(calls.nil_reads()).filter(|count| *count > 0)?;

@@ -119,7 +119,16 @@ impl<'c> Table<'c> {
         // Two places further than the key, until each is where its own steps begin.
         let mut starts = vec![0_u32; 2];
         let mut unreadable: Option<(usize, u32)> = None;
+        // Of each part: its first transaction, and how many keys are new in it.
+        let mut firsts = Vec::new();
         for mut part in parts {
+            firsts.push((
+                txns.len(),
+                part.keys
+                    .iter()
+                    .filter(|key| place[**key as usize] == NONE)
+                    .count(),
+            ));
             txns.append(&mut part.txns);
             if let Some((count, first)) = part.unreadable {
                 unreadable.get_or_insert((0, first)).0 += count;
@@ -153,13 +162,37 @@ impl<'c> Table<'c> {
             starts[at] += starts[at - 1];
         }
         let mut steps = vec![Step::new(Act::Read, 0, NIL); starts[keys.len() + 1] as usize];
-        for (txn, &call) in (0..).zip(&txns) {
-            each(calls, call, |does, key, value| {
-                let next = &mut starts[place[key as usize] as usize + 1];
-                steps[*next as usize] = Step::new(does, txn, value);
-                *next += 1;
-            });
+        // Each core fills the steps of its own keys, and skips the transactions that precede them.
+        let (mut room, mut nexts, mut first_key) = (&mut steps[..], &mut starts[1..], 0);
+        let mut parts = Vec::new();
+        for (first_txn, count) in firsts {
+            let length = (nexts[count] - nexts[0]) as usize;
+            let own = room
+                .split_off_mut(..length)
+                .zip(nexts.split_off_mut(..count));
+            parts.extend(
+                own.filter(|_| length > 0)
+                    .map(|own| (first_txn, first_key, own)),
+            );
+            first_key += count;
         }
+        on_cores(parts, |(first_txn, first_key, (steps, nexts))| {
+            let (offset, mut left) = (nexts[0], steps.len());
+            for (txn, &call) in (narrow(first_txn)..).zip(&txns[first_txn..]) {
+                each(calls, call, |does, key, value| {
+                    if let Some(next) =
+                        nexts.get_mut((place[key as usize] as usize).wrapping_sub(first_key))
+                    {
+                        steps[(*next - offset) as usize] = Step::new(does, txn, value);
+                        *next += 1;
+                        left -= 1;
+                    }
+                });
+                if left == 0 {
+                    break;
+                }
+            }
+        });
         starts.pop();
         let has_misses = shown.iter().any(|shown| shown >> Act::Scan as u8 & 1 == 1);
         let mut table = Self {

@@ -190,6 +190,26 @@ impl<'a> Cursor<'a> {
         (count == 1 || (2..=18).contains(&count) && rest[0] != b'0').then_some(number)
     }
 
+    /// Reads the numbers of one or two digits that a space follows, as most elements of lists are, and counts
+    /// them. It stops before the last such space.
+    #[inline]
+    pub(super) fn short_numbers(&mut self, mut each: impl FnMut(u8)) -> u32 {
+        let (mut at, mut count) = (self.at, 0);
+        while let Some(&[first, second, third]) = self.bytes.get(at..).and_then(<[u8]>::first_chunk)
+        {
+            let (high, low) = (first.wrapping_sub(b'0'), second.wrapping_sub(b'0'));
+            let is_long = (low < 10) & (third == b' ');
+            if !((1..10).contains(&high) & (is_long | (second == b' '))) {
+                break;
+            }
+            each(if is_long { high * 10 + low } else { high });
+            at += 2 + usize::from(is_long);
+            count += 1;
+        }
+        self.at = at - usize::from(count > 0);
+        count
+    }
+
     #[inline]
     fn int(&mut self) -> Option<Node<'a>> {
         let negative = self.exactly(b"-").is_some();

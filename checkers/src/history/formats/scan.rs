@@ -43,7 +43,7 @@ pub(super) fn seen(text: &str, at: usize) -> String {
 
 /// Reads the digits at `at`, after a sign if there is one: the number, if it is one that we
 /// hold, and where it ends.
-#[inline]
+#[inline(always)]
 pub(super) fn integer(bytes: &[u8], at: usize) -> (Option<i64>, usize) {
     let negative = bytes[at] == b'-';
     let start = at + usize::from(negative || bytes[at] == b'+');

@@ -56,6 +56,7 @@ fn list(at: &mut Cursor<'_>, tokens: &mut Vec<Token>, depth: usize) -> Option<()
     let (head, mut count) = (tokens.len(), 0);
     tokens.push(Token::Nil);
     at.at += 1;
+    count += at.short_numbers(|number| tokens.push(Token::Int(number.into())));
     while at.exactly(b"]").is_none() {
         if count > 0 {
             at.exactly(b" ")?;

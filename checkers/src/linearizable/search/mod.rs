@@ -34,7 +34,7 @@ use super::Judgement;
 use super::grouping::pack;
 use super::tally::{Doubt, Tallies, Tally};
 use crate::calls::Calls;
-use crate::cores::{cores, on_threads};
+use crate::cores::{cores, on_cores, on_threads};
 use crate::history::{Kind, Value};
 use crate::model::{Model, Object};
 use crate::sorting::sort_by_number;
@@ -189,15 +189,6 @@ impl Component {
         }
     }
 
-    fn push(&mut self, calls: &Calls, call: u32, decoded: u32) {
-        self.calls.push(call);
-        self.items.push(Item {
-            call: decoded,
-            begins: calls.begins[call as usize],
-            ends: calls.ends[call as usize],
-        });
-    }
-
     /// It has power if some call certainly took effect that could have contradicted another, and
     /// some call may have changed something.
     fn linearizable(&self, job: &Job) -> Judgement {
@@ -287,7 +278,7 @@ impl Unfinished {
         calls: &Calls,
         decided: &Decided,
         budget: &Budget,
-        effort: &mut u64,
+        effort: u64,
     ) -> Judgement {
         let Self { component, job, .. } = self;
         match &decided.outcome {
@@ -373,17 +364,15 @@ pub(super) fn finish(
     let first = open.iter().map(|(_, open)| open.first.clone()).collect();
     let decided = portfolio::decide(&jobs, first, refuted, budget);
     let is_refuted = |one: &Decided| matches!(one.outcome, Outcome::Refuted { .. });
-    // What is left for describing refutations is shared by those that are still to come.
-    let mut refuted = decided.iter().filter(|one| is_refuted(one)).count() as u64;
-    let mut left = shrink::CONFIGURATIONS;
-    for ((place, open), decided) in open.iter().zip(decided) {
+    let refuted = decided.iter().filter(|one| is_refuted(one)).count() as u64;
+    let effort = shrink::CONFIGURATIONS / refuted.max(1);
+    let both = Vec::from_iter(open.iter().zip(&decided));
+    let judgements = on_cores(both.clone(), |((_, open), decided)| {
+        open.judgement(calls, decided, budget, effort)
+    });
+    for (((place, open), decided), judgement) in both.into_iter().zip(judgements) {
         let tally = &mut tallies[*place].1;
-        searched(tally, &decided);
-        let share = left / refuted.max(1);
-        let mut effort = share;
-        let judgement = open.judgement(calls, &decided, budget, &mut effort);
-        left -= share - effort;
-        refuted -= u64::from(is_refuted(&decided));
+        searched(tally, decided);
         tally.take(&open.component.key, judgement);
     }
 }
@@ -472,14 +461,10 @@ impl Decoder {
         }
     }
 
-    fn decode(&mut self, calls: &Calls, call: u32) -> u32 {
+    fn print(calls: &Calls, call: u32, is_impersonal: bool) -> Print {
         let at = call as usize;
-        let who = if self.model.is_impersonal() {
-            NONE
-        } else {
-            call
-        };
-        let print = (
+        let who = if is_impersonal { NONE } else { call };
+        (
             calls.key[at],
             calls.f[at],
             calls.argument[at],
@@ -488,7 +473,11 @@ impl Decoder {
             calls.outcome[at],
             calls.error(call).unwrap_or(NONE),
             who,
-        );
+        )
+    }
+
+    /// Its place among those that were decoded.
+    fn decode(&mut self, calls: &Calls, call: u32, print: Print) -> u32 {
         if let Some(&place) = self.known.get(&print) {
             return place;
         }
@@ -507,7 +496,25 @@ fn split(calls: &Calls, of: &[u32], decoder: &mut Decoder) -> Vec<Component> {
         // Nothing is ever found again.
         *decoder = Decoder::new(&*decoder.model);
     }
-    let kinds: Vec<u32> = of.iter().map(|&call| decoder.decode(calls, call)).collect();
+    // No other group has these keys.
+    decoder.known.clear();
+    let (is_impersonal, mut kinds) = (decoder.model.is_impersonal(), Vec::with_capacity(of.len()));
+    // The operations of a key are far apart. In a loop that only loads, their cache misses overlap.
+    for some in of.chunks(256) {
+        let prints = Vec::from_iter(
+            some.iter()
+                .map(|&call| Decoder::print(calls, call, is_impersonal)),
+        );
+        kinds.extend(
+            some.iter()
+                .zip(prints)
+                .map(|(&call, print)| decoder.decode(calls, call, print)),
+        );
+    }
+    let times = Vec::from_iter(
+        of.iter()
+            .map(|&call| (calls.begins[call as usize], calls.ends[call as usize])),
+    );
     let decoded = &decoder.decoded;
     let mut present = kinds.clone();
     present.sort_unstable();
@@ -539,7 +546,7 @@ fn split(calls: &Calls, of: &[u32], decoder: &mut Decoder) -> Vec<Component> {
     }
     let mut components: Vec<Component> = Vec::new();
     let mut at: HashMap<usize, usize, BuildHasherDefault<Fx>> = HashMap::default();
-    for (&call, kind) in of.iter().zip(&kinds) {
+    for ((&call, kind), (begins, ends)) in of.iter().zip(&kinds).zip(times) {
         let Some((home, object)) = homes.get(kind) else {
             continue;
         };
@@ -554,7 +561,14 @@ fn split(calls: &Calls, of: &[u32], decoder: &mut Decoder) -> Vec<Component> {
         let component = &mut components[place];
         match &decoded[*kind as usize].1 {
             Ok(None) => {}
-            Ok(Some(decoded)) => component.push(calls, call, *decoded),
+            Ok(Some(decoded)) => {
+                component.calls.push(call);
+                component.items.push(Item {
+                    call: *decoded,
+                    begins,
+                    ends,
+                });
+            }
             Err(reason) => {
                 component
                     .unreadable

@@ -35,13 +35,13 @@ pub(super) fn anomaly(
     component: &Component,
     decided: &Decided,
     budget: &Budget,
-    effort: &mut u64,
+    effort: u64,
 ) -> (u64, Anomaly) {
     let refuting = decided.proven_until.expect("a return refutes it");
     let mut shrinker = Shrinker {
         job,
         budget,
-        left: *effort,
+        left: effort,
         // What takes far longer than the refutation did is not worth the wait.
         each: CONFIGURATIONS_EACH.min(decided.configurations * 2 + 512),
     };
@@ -62,7 +62,7 @@ pub(super) fn anomaly(
             *item = component.items[*at];
         }
     }
-    *effort = shrinker.left;
+
     describe(job, calls, component, &core, refuting, budget)
 }
 
@@ -119,6 +119,9 @@ impl Shrinker<'_> {
         while size > 0 && self.left > 0 && !self.budget.is_spent() {
             let mut progress = false;
             for part in required(&core).chunks(size) {
+                if self.left == 0 {
+                    break;
+                }
                 let relaxed = self.relax(&core, part);
                 if self.is_impossible(&relaxed.items) {
                     core = relaxed;
