@@ -37,31 +37,21 @@ test-the-rest:
 		-- $(WITH_HISTORIES)
 	nice -n 19 cargo test --workspace --doc
 
-# A drill for each scheme that `test` leaves out.
+# Every shipped database, and a drill for each scheme that `test` leaves out.
 test-databases:
 	@scripts/setup tests
 	test -x $(SCHISM_TOOLS)/moto/bin/moto_server || { python3 -m venv $(SCHISM_TOOLS)/moto && \
 		$(SCHISM_TOOLS)/moto/bin/pip install --quiet 'moto[dynamodb]' flask flask-cors; }
 	SCHISM_DRILLS='mariadb mongodb etcd cassandra kafka dynamodb' cargo test --workspace --test drills
+	scripts/test-databases --schism target/debug/schism
 
-# What databases keep and lose, counted over seeds. Most of a run is waiting, so two labs share a core, if each has
-# 2 GB of memory.
-FINDINGS_SEEDS ?= 1..10
-FINDINGS ?= trials/findings/*.toml
-FINDINGS_RUNS ?= runs/findings
-FINDINGS_LABS ?= $(shell awk -v cores=$$(nproc) '/MemAvailable/ { labs = int($$2 / 2e6); \
-	print labs < 1 ? 1 : labs < 2 * cores ? labs : 2 * cores }' /proc/meminfo)
+# The tables of docs/databases.md. It continues with the runs in runs/databases; delete those to measure anew.
 findings: setup
 	cargo build --release --workspace
-	rm -rf $(FINDINGS_RUNS)
-	labs=$(FINDINGS_LABS); for part in $$(seq $$labs); do \
-		target/release/schism run $(FINDINGS) --seeds $(FINDINGS_SEEDS) --partition $$part/$$labs \
-			--progress none --runs $(FINDINGS_RUNS)/$$part >/dev/null & \
-	done; wait
-	target/release/schism merge $(FINDINGS_RUNS)/*/latest --runs $(FINDINGS_RUNS) --tally
+	scripts/measure-databases
 
 # Figures, side by side with a simple baseline where there is one.
-# HISTORIES names a folder of histories of known difficulty; see benches/named.rs.
+HISTORIES ?= $(CURDIR)/target/histories
 OPS ?= 10000000
 # How the cost grows shows at several sizes.
 GROWTH ?= 10000 100000 1000000 $(OPS)
@@ -102,7 +92,7 @@ soak-harness:
 
 # Every reader, and the way from bytes to a verdict, against nonsense; needs a nightly compiler.
 FUZZ_SECONDS ?= 600
-FUZZ_TARGETS = jsonl call_lines jepsen_edn jepsen_json jepsen_log porcupine binary detect_and_judge roundtrip
+FUZZ_TARGETS = jsonl call_lines jepsen_edn jepsen_json jepsen_log porcupine binary sessions detect_and_judge roundtrip
 fuzz: setup
 	cargo fuzz --version || cargo install --locked cargo-fuzz
 	set -e; for target in $(FUZZ_TARGETS); do \

@@ -2,13 +2,10 @@
 //! file to the verdict.
 //!
 //! ```text
-//! make_lin_data.sh DIR big && cargo bench --bench named -- DIR
+//! cargo bench --bench named -- DIR
 //! ```
 //!
-//! The histories come from a generator that is not part of this project: one register of five
-//! values (`reg`), of unique values (`uniq`), many keys (`kv1000`), one impossible read (`bad`),
-//! one stale read (`staleuniq`), a share of calls whose outcome is unknown (`crash`); then how
-//! many operations, and how many clients (`c10`).
+//! `scripts/bench-history` generates those that are missing, and explains their names.
 
 #![expect(clippy::print_stdout, reason = "its table is all it is for")]
 
@@ -17,7 +14,8 @@ use std::process::Command;
 use std::time::Instant;
 
 /// A history, and the most seconds and megabytes that it may take.
-const NAMES: [(&str, f64, u64); 16] = [
+const NAMES: [(&str, f64, u64); 17] = [
+    ("append-1000000-c10", 2.0, 350),
     ("kv1000-1000000-c50", 1.0, 230),
     ("uniq-1000000-c10", 2.0, 300),
     ("reg-100000-c5", 0.2, 70),
@@ -46,10 +44,11 @@ fn main() {
     println!("| --- | --- | ---: | ---: | ---: | ---: |");
     for (name, seconds, megabytes) in NAMES {
         let file = Path::new(&directory).join(format!("{name}.edn"));
-        if !file.exists() {
-            println!("| {name} | missing | | {seconds} | | {megabytes} |");
-            continue;
-        }
+        let made = Command::new("scripts/bench-history").arg(&file).status();
+        assert!(
+            made.is_ok_and(|status| status.success()),
+            "{name} cannot be generated"
+        );
         let mut best = f64::INFINITY;
         let (mut verdict, mut peak) = (String::new(), String::new());
         for _ in 0..3 {

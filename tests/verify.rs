@@ -243,6 +243,50 @@ fn every_verdict_is_proven_to_other_code() {
     }
 }
 
+/// Real certificates of other histories, with random operations of this one in place of theirs.
+#[test]
+fn no_forged_certificate_proves_the_opposite() {
+    for known in Known::ALL
+        .into_iter()
+        .filter(|known| *known != Known::MultiRegister)
+    {
+        let (rng, mut forms, mut accepted) = (&mut ChaCha8Rng::seed_from_u64(7), [None, None], 0);
+        for _ in 0..300 {
+            let history = made(rng, known);
+            let (verdict, Some((text, _))) = proven(&history, Linearizable::of(known)) else {
+                continue;
+            };
+            let is_held = verdict == Verdict::Held;
+            forms[usize::from(is_held)] = Some(text);
+            for form in forms.iter().flatten().cycle().take(20) {
+                let forge = |line: &str| {
+                    let mut line: serde_json::Value = serde_json::from_str(line).unwrap();
+                    for list in line
+                        .as_object_mut()
+                        .unwrap()
+                        .values_mut()
+                        .filter(|value| value.is_array())
+                    {
+                        let share = rng.random_range(0.2..1.0);
+                        let starts = history
+                            .ops()
+                            .iter()
+                            .filter(|op| op.kind == Kind::Invoke && rng.random_bool(share));
+                        *list = starts.map(|op| op.index).collect();
+                    }
+                    format!("{line}\n")
+                };
+                let forged: String = form.lines().map(forge).collect();
+                if let Verified::Proven { held, .. } = verify(&history, &forged) {
+                    assert_eq!(held, is_held, "{known}: {forged}{:#?}", history.ops());
+                    accepted += 1;
+                }
+            }
+        }
+        assert!(accepted > 10, "{known}: the forgeries have the wrong form");
+    }
+}
+
 #[test]
 fn what_was_tampered_with_is_not_proven() {
     let mut caught = 0;

@@ -20,7 +20,11 @@ const MERGE: &str = "system = \"multi-leader\"\n[multi-leader]\nconflict = \"mer
 #[test]
 fn raft_keeps_every_claim_of_every_workload() {
     let mut all = Vec::new();
-    for about in workloads::WORKLOADS {
+    // The reference nodes have no change streams.
+    for about in workloads::WORKLOADS
+        .iter()
+        .filter(|about| about.name != "watch")
+    {
         for (name, faults) in [
             ("no-fault", String::new()),
             ("leader-killed", fault("kill", "leader")),

@@ -1,10 +1,10 @@
 //! How long the judges of linearizability need for histories of known difficulty.
 //!
 //! ```text
-//! make_lin_data.sh DIR && cargo bench -p checkers --bench search -- DIR [NAME…]
+//! cargo bench -p checkers --bench search -- DIR [NAME…]
 //! ```
 //!
-//! Each line of DIR/NAME.tsv is an event: process, type, f, key, first and second argument.
+//! `scripts/bench-history` generates the histories that are missing.
 //! Printed for each file: what the dispatcher needs, and what the general search alone needs,
 //! which knows no special cases.
 
@@ -17,7 +17,7 @@
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::{Duration, Instant};
 
-use checkers::history::{F, History, Kind, Op, Process, Value};
+use checkers::history::{Format, History};
 use checkers::model::Register;
 use checkers::{Budget, Checker, Linearizable, Report, Search};
 
@@ -65,11 +65,7 @@ fn main() {
     );
     println!("| --- | --- | --- | --- | --- | --- | --- | --- |");
     for name in names {
-        let Ok(text) = std::fs::read_to_string(format!("{directory}/{name}.tsv")) else {
-            println!("| {name} | missing |");
-            continue;
-        };
-        let history = parse(&text);
+        let history = history(&format!("{directory}/{name}.edn"));
         let (whole, dispatched) = timed(&Linearizable::default(), &history);
         let alone = Search::new("search", Register::default());
         let (time, searched) = timed(&alone, &history);
@@ -115,33 +111,19 @@ fn timed(checker: &dyn Checker, history: &History) -> (Duration, Report) {
     }
 }
 
-fn parse(text: &str) -> History {
-    let mut ops = Vec::new();
-    for (index, line) in text.lines().enumerate() {
-        let fields: Vec<&str> = line.split('\t').collect();
-        let [process, kind, f, key, a, b] = fields[..] else {
-            continue;
-        };
-        let number = |text: &str| text.parse().map_or(Value::Nil, Value::Int);
-        ops.push(Op {
-            index,
-            time: 1_000 * index as u64,
-            process: Process::Client(process.parse().expect("a process is a number")),
-            kind: match kind {
-                "invoke" => Kind::Invoke,
-                "ok" => Kind::Ok,
-                "fail" => Kind::Fail,
-                _ => Kind::Info,
-            },
-            f: F::owned(f.to_owned()),
-            key: Some(number(key)),
-            value: match f {
-                "cas" => Value::List(vec![number(a), number(b)]),
-                _ => number(a),
-            },
-            node: None,
-            error: None,
-        });
-    }
-    History::new(ops).expect("the generator makes lawful histories")
+fn history(file: &str) -> History {
+    let made = std::process::Command::new("../scripts/bench-history")
+        .arg(file)
+        .status();
+    assert!(
+        made.is_ok_and(|status| status.success()),
+        "{file} cannot be generated"
+    );
+    let text = std::fs::read(file).expect("it was just written");
+    let read = Format::JepsenEdn
+        .read(&text[..], Default::default())
+        .expect("it is EDN");
+    read.history()
+        .expect("the generator makes lawful histories")
+        .0
 }

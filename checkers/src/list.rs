@@ -37,6 +37,7 @@ checkers! {
     "pn-counter" => PnCounter,
     "queue" => Queue::default(),
     "log" => Log,
+    "watch" => crate::watch::Watch,
     "stale" => Stale::default(),
     "convergence" => Convergence,
     "resolver" => Resolver,

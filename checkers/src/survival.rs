@@ -80,7 +80,9 @@ impl Checker for Recovers {
         let (attempts, after_ms) = (number(writes, "attempts"), number(writes, "after-ms"));
         let error = text(writes, "error").unwrap_or_default();
         let wrote = |(call, outcome): (u32, &Kind)| {
-            *outcome == Kind::Ok && !calls.name(call).contains("read") && calls.name(call) != "poll"
+            *outcome == Kind::Ok
+                && !calls.name(call).contains("read")
+                && !matches!(calls.name(call), "poll" | "watch")
         };
         let mut report = if writes.get("succeeded") == Some(&Value::Bool(true)) {
             Report::new(self.name(), Verdict::Held)

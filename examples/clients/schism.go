@@ -39,6 +39,7 @@ type Op struct {
 	Value     json.RawMessage `json:"value"`
 	Node      string          `json:"node"`
 	Final     bool            `json:"final"`
+	MustLead  bool            `json:"must_lead"`
 	TimeoutMS int             `json:"timeout_ms"`
 }
 

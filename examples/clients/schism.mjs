@@ -14,7 +14,7 @@
 import { createInterface } from "node:readline";
 
 /** @typedef {{ name: string, address: string, port: number, vars: Record<string, string> }} Node */
-/** @typedef {{ f: string, key: string | null, value: any, node: string, final?: boolean, timeout_ms: number }} Op */
+/** @typedef {{ f: string, key: string | null, value: any, node: string, final?: boolean, must_lead?: boolean, timeout_ms: number }} Op */
 
 /** The operation certainly did not happen, and never will. */
 export class Fail extends Error {}

@@ -12,6 +12,7 @@
 Every operation of a workload is a method; `schism list workloads` names them, with `-` in place of `_`.
 What a client does not have is never asked for. With `delete(key)` a run removes its keys in the end.
 `final_read(key)` and the like return what the node itself holds, if `read` also asks others.
+With `leads()`, a read that is meant for the leader is refused at any other node.
 
 An exception says what became of an operation. An error of __init__ and Fail mean that it did not happen
 and never will. NotLeader means the same, because another node leads. After any other exception nobody
@@ -24,7 +25,7 @@ import sys
 import threading
 
 OPERATIONS = (
-    "read write cas create add remove read-set increment decrement enqueue dequeue drain send poll "
+    "read write cas create add remove read-set increment decrement enqueue dequeue drain send poll publish watch "
     "generate txn scan insert acquire release guarded-write guarded-read transfer delete describe prepare finish"
 ).split()
 
@@ -105,7 +106,12 @@ def serve(client, fails=(), not_leader=(), clients=5):
         method = f.replace("-", "_")
         if ask.get("final") and hasattr(client, "final_" + method):
             method = "final_" + method
+        must_lead = ask.get("must_lead") and hasattr(client, "leads")
+        if must_lead and not links[name].leads():
+            raise NotLeader()
         result = getattr(links[name], method)(*arguments)
+        if must_lead and not links[name].leads():  # it was demoted meanwhile
+            raise NotLeader()
         if f in ("cas", "create"):
             if result is False:
                 raise Fail("mismatch")

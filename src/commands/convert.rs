@@ -37,6 +37,12 @@ pub(crate) fn run(args: &ConvertArgs, warn: impl Fn(&str)) -> Result<(), Refused
         ))
     })?;
     let (history, warnings) = judge::read_lawful(&args.from)?;
+    if warnings.iter().any(|warning| warning.is_of_counts()) {
+        return Err(Refused::not_valid(format!(
+            "{}: its increments have results, which {format} cannot tell from arguments; check the file as it is, or remove them",
+            args.from.display()
+        )));
+    }
     for warning in warnings {
         warn(&format!("{}: {warning}", args.from.display()));
     }

@@ -160,7 +160,7 @@ fn of_url(
         .iter()
         .filter(|(file, _)| !file.ends_with(".toml"));
     let files = [
-        ("system.toml", settings::write(&own)),
+        ("system.toml", settings::write(&own.written())),
         ("trial.toml", include_str!("init/drill.toml").to_owned()),
     ];
     Ok(client

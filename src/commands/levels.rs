@@ -29,25 +29,14 @@ pub(crate) struct LevelsArgs {
     /// Send read-only transactions to any node, such as a standby.
     #[arg(long)]
     read_anywhere: bool,
-    /// A setting of the system, such as version=16.
-    #[arg(long = "option", value_name = "NAME=VALUE", value_parser = option)]
-    options: Vec<(String, own::Word)>,
+    #[command(flatten)]
+    options: super::options::OptionsArgs,
     /// Do not ask for confirmation before testing an attached system.
     #[arg(long)]
     pub(crate) yes: bool,
     /// Where runs are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     pub(crate) runs: PathBuf,
-}
-
-fn option(text: &str) -> Result<(String, own::Word), String> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
-    let word = match (value.parse(), value.parse()) {
-        (Ok(truth), _) => own::Word::Truth(truth),
-        (_, Ok(number)) => own::Word::Number(number),
-        _ => own::Word::Text(value.to_owned()),
-    };
-    Ok((name.to_owned(), word))
 }
 
 impl LevelsArgs {
@@ -74,15 +63,7 @@ impl LevelsArgs {
             None => Plan::of_system_file(Path::new(&self.system))
                 .map_err(|error| Refused::usage(error.to_string()))?,
         };
-        if !self.options.is_empty() && plan.system != SystemName::Own {
-            let system = plan.system_name();
-            return Err(Refused::usage(format!(
-                "--option is for databases that a file describes; the settings of {system} are those of \
-                 a trial"
-            )));
-        }
-        let options = self.options.iter().cloned().collect();
-        plan.own.choose(options).map_err(Refused::usage)?;
+        self.options.apply(&mut plan)?;
         plan.lab.nodes = 3;
         plan.load.rate.take_if(|_| plan.own.is_by_url());
         // A program of the user's own says only when it runs whether it can read ranges.

@@ -23,7 +23,7 @@ use crate::run::simulate::record;
 use crate::settings;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
 use crate::suites::matrix::{self, Cell, document, grid, notes};
-use crate::suites::{STORM, modes, select, simulate_all, with_seeds};
+use crate::suites::{STORM, modes, select, simulate_all};
 use crate::trial::Plan;
 use crate::trial::claim::Expected;
 use crate::trial::family::Trial;
@@ -91,7 +91,7 @@ pub(crate) fn run(args: &MatrixArgs, console: &Console) -> Result<(String, u8), 
     let (mut cells, mut runs, mut resumed) = (Vec::new(), 0, 0);
     let is_watched = std::io::stderr().is_terminal();
     for trial in &trials {
-        let plans = with_seeds(std::slice::from_ref(&trial.plan), &args.seeds.0);
+        let plans = args.seeds.plans(std::slice::from_ref(&trial.plan))?;
         let place = directory.join(&trial.plan.name);
         let cell = match recorded_cell(&place, &plans) {
             Some(cell) => {

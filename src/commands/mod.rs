@@ -17,6 +17,7 @@ pub(crate) mod levels;
 pub(crate) mod list;
 pub(crate) mod matrix;
 pub(crate) mod merge;
+mod options;
 pub(crate) mod pack;
 pub(crate) mod plan;
 pub(crate) mod probe;

@@ -1,4 +1,4 @@
-//! `schism probe`: tries a system file once.
+//! `schism probe`: the conformance test of a system file and its client.
 
 use std::path::PathBuf;
 
@@ -9,18 +9,26 @@ use super::run::on_hosts_of;
 use super::{Console, Refused};
 use crate::hosts::connect;
 use crate::systems::own::url::Url;
-use crate::systems::own::{Mark, probe};
+use crate::systems::own::{Depth, Mark, probe};
 use crate::trial::Plan;
 
 /// Flags of `schism probe`.
 #[derive(Debug, Args)]
 pub(crate) struct ProbeArgs {
-    /// The file that describes the system, or a connection URL.
+    /// A system file, a shipped database, or a connection URL.
     system: PathBuf,
     /// Let the client connect to the nodes themselves, for nodes that check their own names. Then it
     /// is not tested which node the client asks.
     #[arg(long)]
     direct: bool,
+    /// Try only the steps, and each operation once.
+    #[arg(long, conflicts_with = "strict")]
+    quick: bool,
+    /// Fail if a check cannot be tried, unless the system file says why.
+    #[arg(long)]
+    strict: bool,
+    #[command(flatten)]
+    options: super::options::OptionsArgs,
     #[command(flatten)]
     images: ImagesArgs,
 }
@@ -34,25 +42,31 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             Plan::of_system_file(&args.system).map_err(|error| Refused::usage(error.to_string()))?
         }
     }];
+    args.options.apply(&mut plans[0])?;
+    let depth = match (args.quick, args.strict) {
+        (true, _) => Depth::Quick,
+        (_, true) => Depth::Strict,
+        _ => Depth::Full,
+    };
     image::equip(&mut plans, &args.images, console.stderr)?;
     on_hosts_of(&plans, &args.images, console, async |lab| {
         let [plan] = &plans;
         let hosts = if plan.uses_lab() { &lab } else { &plan.hosts };
         let nodes = connect::nodes(hosts).map_err(Refused::not_valid)?;
-        let checked = probe(&plan.own, &nodes, args.direct).await;
-        let checked = checked.map_err(Refused::failed)?;
-        for check in &checked {
-            let mark = match check.mark {
+        let wrong = std::cell::Cell::new(0);
+        let report = |mark, text: &str| {
+            wrong.set(wrong.get() + usize::from(mark == Mark::Wrong));
+            let mark = match mark {
                 Mark::Fine => "ok  ",
                 Mark::Wrong => "FAIL",
                 Mark::Open => "    ",
             };
-            console.print(&format!("{mark}  {}", check.text));
-        }
-        let wrong = checked
-            .iter()
-            .filter(|check| check.mark == Mark::Wrong)
-            .count();
+            console.print(&format!("{mark}  {text}"));
+        };
+        probe(&plan.own, &nodes, args.direct, depth, &report)
+            .await
+            .map_err(Refused::failed)?;
+        let wrong = wrong.get();
         console.print(&match wrong {
             0 if url.is_some() => "Nothing is wrong with this connection.".to_owned(),
             0 => format!("Nothing is wrong with {}.", args.system.display()),

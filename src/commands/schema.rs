@@ -41,6 +41,7 @@ pub(crate) fn run(args: &SchemaArgs) -> String {
 /// The schema of a system file.
 pub(crate) fn system() -> Value {
     let mut schema = schema_for!(own::Options).to_value();
+    own::newer::complete_schema(&mut schema, "");
     schema["title"] = "System file".into();
     schema["required"] = json!(["name", "port", "client"]);
     schema
@@ -51,6 +52,7 @@ pub(crate) fn system() -> Value {
 pub(crate) fn trial() -> Value {
     let mut schema = schema_for!(Plan).to_value();
     crate::nemesis::written::complete_schema(&mut schema["$defs"]["FaultPlan"]);
+    own::newer::complete_schema(&mut schema, "/$defs/Options");
     let databases: Vec<&str> = own::shipped().map(|(name, _)| name).collect();
     schema["properties"]["system"] = json!({
         "description": "The system under test: a reference mode, a shipped database, or the path \

@@ -21,10 +21,10 @@ use crate::trial::family::Trial;
 #[derive(Debug, Args)]
 pub(crate) struct SelftestArgs {
     /// The seeds of the trials of bugs, each with the bug and without.
-    #[arg(long, default_value = "1..100", value_parser = seed_range)]
+    #[arg(long, default_value = "1..100", value_parser = few_seeds)]
     seeds: SeedRange,
     /// The seeds of the modes, under every fault.
-    #[arg(long, default_value = "1..10", value_parser = seed_range)]
+    #[arg(long, default_value = "1..10", value_parser = few_seeds)]
     mode_seeds: SeedRange,
     /// Only the bugs and modes whose name begins with this.
     #[arg(long)]
@@ -335,4 +335,11 @@ pub(crate) fn summary(
         verdicts.len()
     );
     (plain(&text, console.charset), u8::from(right < rows.len()))
+}
+
+/// All runs of a mode are in memory at once.
+fn few_seeds(text: &str) -> Result<SeedRange, String> {
+    Some(seed_range(text)?)
+        .filter(|seeds| seeds.0.end() - seeds.0.start() < 20_000)
+        .ok_or_else(|| "give at most 20,000 seeds, or use `sim`".to_owned())
 }

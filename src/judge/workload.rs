@@ -35,6 +35,8 @@ impl Workload {
             Some(Self::Nothing(why))
         } else if used.has("broadcast") && used.only(&["broadcast", "read"]) {
             judged(&["set-full"])
+        } else if used.only(&["publish", "watch"]) {
+            judged(&["watch"])
         } else if used.only(&LOG) && (used.has("send") || used.has("poll") || sends(calls)) {
             judged(&["log"])
         } else if !calls.has_order() && used.only(&["read", "write", "cas"]) {

@@ -107,7 +107,12 @@ pub struct Environment {
 impl Environment {
     fn of(plan: &Plan) -> Self {
         let word = |definite| if definite { "fail" } else { "info" };
-        let errors = plan.system.errors().into_iter();
+        let declared = plan.own.newer().refusal.into_iter().flatten();
+        let errors = plan
+            .system
+            .errors()
+            .into_iter()
+            .chain(declared.map(|refusal| (refusal.error, true)));
         Self {
             system: plan.system_name().into(),
             promise: plan.promise(),
@@ -435,6 +440,10 @@ impl RunVerdict {
         for (claim, report) in claims {
             verdict.add_claim(plan, claim, report);
         }
+        verdict
+            .findings
+            .iter_mut()
+            .for_each(|finding| name_refusals(finding, calls));
         verdict.standing = Standing::of(reports);
         for report in reports {
             let figures = serde_json::to_value(&report.figures);
@@ -760,6 +769,26 @@ impl RunVerdict {
             why: report.why.clone(),
             findings: ids,
         });
+    }
+}
+
+/// A proof that rests on a *fail* is only as true as the client's reading of the error.
+fn name_refusals(finding: &mut Finding, calls: &Calls) {
+    let failed = calls
+        .by_indices(&finding.ops)
+        .into_iter()
+        .filter(|call| calls.outcome[*call as usize] == Kind::Fail);
+    let errors: std::collections::BTreeSet<(&str, String)> = failed
+        .filter_map(|call| Some((calls.name(call), calls.ops(call).1?.error?)))
+        .collect();
+    for (f, error) in errors.into_iter().take(3) {
+        let before_conclusion = finding.argument.len().saturating_sub(1);
+        finding.argument.insert(
+            before_conclusion,
+            format!(
+                "The client classed the error {error:?} of a {f} as fail; the proof relies on that."
+            ),
+        );
     }
 }
 

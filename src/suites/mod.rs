@@ -70,6 +70,7 @@ pub fn named(word: &str) -> Result<Vec<Plan>, String> {
         })?;
     }
     let plans: Vec<Plan> = trials.into_iter().map(|trial| trial.plan).collect();
+    plans.iter().try_for_each(Plan::is_bounded)?;
     let only_on_hosts = |plan: &Plan| {
         let name =
             plan.typed_faults()

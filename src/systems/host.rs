@@ -24,12 +24,21 @@ where
 {
     let begun = Instant::now();
     loop {
+        let asked = Instant::now();
         match ask().await {
             Ok(answer) => return Ok(answer),
             Err(why) if begun.elapsed() > limit => {
                 return Err(format!("not within {:.0} s: {why}", limit.as_secs_f64()));
             }
-            Err(_) => tokio::time::sleep(POLL).await,
+            // An expensive question must leave the processor to the system under test.
+            Err(_) => {
+                tokio::time::sleep(
+                    (asked.elapsed() * 2)
+                        .max(begun.elapsed() / 10)
+                        .clamp(POLL, POLL * 10),
+                )
+                .await
+            }
         }
     }
 }
@@ -45,6 +54,6 @@ where
         if equal.reached || begun.elapsed() > limit {
             return equal;
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep((begun.elapsed() / 3).clamp(POLL, POLL * 40)).await;
     }
 }

@@ -41,6 +41,8 @@ pub(super) struct Routing {
     directory: Arc<Directory>,
     /// The node that the client in each slot believes to lead; kept when a process is replaced.
     beliefs: Vec<Arc<AtomicUsize>>,
+    /// For each node a token, of which every client that waits there holds a clone.
+    waiting: Arc<[Arc<()>]>,
 }
 
 impl Routing {
@@ -50,10 +52,12 @@ impl Routing {
         clientele: Clientele,
         directory: Arc<Directory>,
     ) -> Self {
+        let names: Arc<[Arc<str>]> = names.into_iter().collect();
         Self {
             equals: false,
             has_leader: true,
-            names: names.into_iter().collect(),
+            waiting: names.iter().map(|_| Arc::default()).collect(),
+            names,
             clientele,
             directory,
             beliefs: (0..clientele.slots).map(|_| Arc::default()).collect(),
@@ -85,6 +89,8 @@ impl Routing {
             // find out when the old one fails them, as clients with an old address do.
             directory: slot.is_multiple_of(2).then(|| Arc::clone(&self.directory)),
             announcement: 0,
+            waiting: Arc::clone(&self.waiting),
+            share: (self.beliefs.len() / self.names.len()).max(1),
         }
     }
 }
@@ -109,9 +115,27 @@ pub(super) struct Router {
     belief: Arc<AtomicUsize>,
     directory: Option<Arc<Directory>>,
     announcement: u64,
+    waiting: Arc<[Arc<()>]>,
+    /// So many clients may wait at one node, if they choose at random.
+    share: usize,
 }
 
 impl Router {
+    /// Counts this client as waiting at the node, until the result is dropped.
+    pub(super) fn waits_at(&self, position: usize) -> Arc<()> {
+        Arc::clone(&self.waiting[position])
+    }
+
+    /// A silent node must not collect all clients, or nobody would ask the others.
+    fn at_random(&mut self) -> usize {
+        let count = self.names.len();
+        let drawn = self.rng.random_range(0..count);
+        let from_there = (drawn..count).chain(0..drawn);
+        from_there
+            .min_by_key(|at| Arc::strong_count(&self.waiting[*at]).max(self.share))
+            .unwrap_or(drawn)
+    }
+
     /// The name of the node at a position.
     pub(super) fn name(&self, position: usize) -> Arc<str> {
         Arc::clone(&self.names[position])
@@ -135,7 +159,7 @@ impl Router {
         match self.route {
             Route::Leader if !self.has_leader => self.slot % self.names.len(),
             Route::Pinned if anywhere => self.slot % self.names.len(),
-            Route::Random if anywhere => self.rng.random_range(0..self.names.len()),
+            Route::Random if anywhere => self.at_random(),
             Route::Leader | Route::Pinned | Route::Random => self.belief.load(Ordering::Relaxed),
         }
     }

@@ -173,7 +173,8 @@ impl Claim {
 }
 
 /// What a checker had to judge: its name, a figure of its, and what that counts.
-const MEASURES: [(&str, &str, &str); 25] = [
+const MEASURES: [(&str, &str, &str); 26] = [
+    ("watch", "events", "delivered event"),
     ("no-crash", "nodes", "node"),
     ("recovers", "attempts", "write"),
     ("linearizable", "ops_checked", "operation"),

@@ -162,7 +162,7 @@ fn trial(settings: &Table, mode: &Part, mut case: Part, path: &Path) -> Result<T
         reason: format!("{name}: {reason}"),
     };
     let file = super::system_file::take_from(&mut settings).map_err(|reason| named(&reason))?;
-    let plan = settings::read_with::<Plan>(&settings.to_string(), written::pack);
+    let plan = settings::read_with::<Plan>(&settings.to_string(), super::pack);
     let mut plan = plan.map_err(|wrong| named(&written::complete(&wrong.reason)))?;
     if let Some(file) = file {
         plan.load_system(&file, path)?;

@@ -307,6 +307,9 @@ impl Plan {
     pub fn to_toml(&self) -> String {
         let mut table = settings::table(self);
         written::unpack(&mut table);
+        if let Some(toml::Value::Table(system)) = table.get_mut("own") {
+            own::newer::unpack(system);
+        }
         settings::write(&table)
     }
 
@@ -392,6 +395,7 @@ impl Plan {
 
     /// Checks that hosts can do what the plan asks for, and not simulated nodes alone.
     pub(crate) fn on_hosts(&self) -> Result<(), String> {
+        self.is_bounded()?;
         let has_clocks = self.replication().is_some() || self.own.moves_clocks;
         let impossible = |fault: &&FaultPlan| match fault.kind {
             FaultKind::Clock => !has_clocks,
@@ -418,6 +422,14 @@ impl Plan {
                 fault.kind.as_str()
             )),
             None => Ok(()),
+        }
+    }
+
+    /// Refuses a trial that would never end. A stored one still opens.
+    pub(crate) fn is_bounded(&self) -> Result<(), String> {
+        match self.load.timeout > Duration::from_secs(3600) {
+            true => Err(format!("{}: load.timeout must be at most 1h", self.name)),
+            false => Ok(()),
         }
     }
 
@@ -627,9 +639,6 @@ impl Load {
                 return Err(format!("load.{name} is {number}: at most {most}"));
             }
         }
-        if self.timeout > Duration::from_secs(3600) {
-            return Err("load.timeout must be at most 1h".into());
-        }
         if self.time.is_zero() || self.timeout.is_zero() {
             return Err("load.time and load.timeout must be longer than 0s".into());
         }
@@ -652,9 +661,22 @@ impl Load {
     }
 }
 
+/// Prepares a trial or a system file for the public types, which cannot hold its newer keys.
+pub(crate) fn pack(file: &mut serde_json::Value) {
+    written::pack(file);
+    let system = if file.get("client").is_some() {
+        Some(file)
+    } else {
+        file.get_mut("own")
+    };
+    if let Some(system) = system {
+        own::newer::pack(system);
+    }
+}
+
 /// Reads a file of ours; an error names the line, and what was probably meant.
 fn read_toml<T: serde::de::DeserializeOwned>(text: &str, path: &Path) -> Result<T, PlanError> {
-    settings::read_with(text, written::pack).map_err(|wrong| PlanError::Syntax {
+    settings::read_with(text, pack).map_err(|wrong| PlanError::Syntax {
         path: path.to_owned(),
         line: wrong.line,
         reason: suggest::with_suggestion(&written::complete(&wrong.reason)) + &right_form(&wrong),

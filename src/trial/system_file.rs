@@ -8,7 +8,6 @@ use serde::Deserialize;
 use super::evidence::WAIVERS;
 use super::{Plan, PlanError, read_text, read_toml};
 use crate::hosts::inventory::{self, Via};
-use crate::nemesis::written;
 use crate::suggest;
 use crate::systems::{SystemName, own};
 use crate::{secrets, settings};
@@ -245,7 +244,7 @@ impl Plan {
             );
         }
         if data != original {
-            written::pack(&mut data);
+            super::pack(&mut data);
             let environment = std::mem::take(&mut self.own.client.environment);
             *self = settings::of_data(data).expect("only free texts have secrets");
             self.own.client.environment = environment;

@@ -32,8 +32,12 @@ fn huge_trials_are_streamed_or_refused() {
         "run t.toml --plan --seeds 1..18446744073709551615",
     );
     capped(&place, 64, "run t.toml --plan --seeds 1..1000000");
+    capped(&place, 64, "matrix --seeds 1..1000000");
+    capped(&place, 64, "selftest --seeds 1..1000000");
     place.file("t.toml", "name = 't'\nload.timeout = '1000years'\n");
     has(&capped(&place, 64, "sim t.toml"), &["at most 1h"]);
+    has(&capped(&place, 64, "run t.toml"), &["at most 1h"]);
+    capped(&place, 0, "plan t.toml");
 }
 
 #[test]

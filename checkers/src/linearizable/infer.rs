@@ -184,11 +184,16 @@ impl Kinds {
             doubtful: Vec::new(),
             foreign: BTreeMap::new(),
         };
+        // The clients of a run say "mismatch" only if they found another value.
+        let (is_run, cas) = (calls.has_phases(), bit("cas").unwrap_or(0));
         for &key in &survey.order {
             let Seen { mask, calls } = survey.seen[key as usize];
             kinds.objects.push((key, calls));
             let kind = match asked {
                 Some(known) => Ok(Some(known)),
+                None if is_run && mask & cas != 0 && infer(mask) == Ok(Some(Known::Register)) => {
+                    Ok(Some(Known::CasRegister))
+                }
                 None => infer(mask),
             };
             match kind {

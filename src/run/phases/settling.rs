@@ -14,6 +14,7 @@ use workloads::generator::{self, Invocation};
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::{Interpreter, World, nanos};
+use crate::systems::own::ANY_NODE;
 use crate::trial::evidence::Settling;
 use crate::trial::evidence::replicas::Replicas;
 
@@ -33,7 +34,11 @@ impl<T: Observable> Phases<'_, T> {
         interpreter: &mut Interpreter,
         limit: Duration,
     ) -> Result<Settling, RunError> {
-        let all = finals::final_ops(self.recorder.finals().keys(), &self.testbed.names());
+        let nodes = match self.plan.own.newer().forwards {
+            true => vec![ANY_NODE.into()],
+            false => self.testbed.names(),
+        };
+        let all = finals::final_ops(self.recorder.finals().keys(), &nodes);
         let (reads, drains): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|read| read.node.is_some());
         let deadline = self.now().saturating_add(nanos(limit));
@@ -212,7 +217,9 @@ impl<T: Observable> Phases<'_, T> {
                 self.pause(PAUSE / 10).await;
             }
             let mut operations = generator::list(drains.clone());
-            self.interpret(interpreter, &mut operations, TIMEOUT, None)
+            // It may take the elements one by one, and those of a drain that times out are unknown.
+            let timeout = Duration::from_nanos(deadline.saturating_sub(self.now())).max(TIMEOUT);
+            self.interpret(interpreter, &mut operations, timeout, None)
                 .await?;
         }
         Ok(())

@@ -49,9 +49,12 @@ impl Options {
             .as_object_mut()
             .filter(|system| system.contains_key("deploy"))
         {
-            system.retain(|key, _| ["name", "port", "equals", "client"].contains(&key.as_str()));
+            system.retain(|key, _| {
+                ["name", "port", "equals", "client", "refusal"].contains(&key.as_str())
+            });
         }
         merge(&mut data, read(ATTACH)?);
+        super::newer::pack(&mut data);
         let mut own: Self = settings::of_data(data).map_err(|error| error.to_string())?;
         let mut url = url.clone();
         for (name, value) in url.parameters.clone() {
@@ -76,8 +79,8 @@ impl Options {
             unknown.filter(|_| !matches!(url.system, "postgresql" | "mongodb" | "kafka"))
         {
             let tls = ["sslmode", "sslrootcert", "sslcert", "sslkey"];
-            let names = own
-                .options
+            let options = own.chosen();
+            let names = options
                 .keys()
                 .map(String::as_str)
                 .chain(known.iter().copied())

@@ -10,7 +10,9 @@ use workloads::generator::Invocation;
 
 use super::file::Options;
 use super::left::Left;
+use super::newer::Newer;
 use super::program::{Programs, Seat};
+use super::refusals::{Refusals, UNDECLARED};
 use super::request::{Names, Request};
 use super::template::Target;
 use super::{redis, sql};
@@ -19,6 +21,9 @@ use crate::secrets::scrub;
 use crate::systems::client::{Client, Connect, NoAnswer, Outcome, Reply};
 use crate::systems::http::https;
 use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
+
+/// Stands for the node of a final read that any node may have served.
+pub(crate) const ANY_NODE: &str = "cluster";
 
 /// What came of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +60,8 @@ impl Answer {
 /// What all clients of a run share.
 pub(super) struct Shared {
     pub(super) options: Options,
+    pub(super) newer: Newer,
+    pub(super) refusals: Refusals,
     pub(super) targets: Vec<Target>,
     pub(super) names: Names,
     /// The options that are others on some nodes, by their names.
@@ -149,7 +156,16 @@ impl Link {
         if let Answer::Fail(why) | Answer::Unknown(why) | Answer::Nonsense(why) = &mut answer {
             *why = scrub(why);
         }
-        answer
+        match answer {
+            Answer::Fail(why)
+                if !(request.only_reads()
+                    || request.is_step()
+                    || self.shared.refusals.allow(request.f, &why)) =>
+            {
+                Answer::Unknown(format!("{UNDECLARED}: {why}"))
+            }
+            answer => answer,
+        }
     }
 
     fn note(&mut self, request: &Request) -> std::io::Result<()> {
@@ -226,7 +242,9 @@ impl Client for OwnClient {
         let of_lock = matches!(request.f, "acquire" | "release" | "guarded-write");
         let anywhere = only_reads || of_lock && self.link.shared.options.equals;
         let node = self.router.choose(op.node.as_ref(), anywhere);
+        let waiting = self.router.waits_at(node);
         let answer = self.link.ask(node, &request, timeout).await;
+        drop(waiting);
         let shared = &self.link.shared;
         // Only a leader compares; after any other error another node may be the one that leads.
         let served = match &answer {
@@ -280,7 +298,10 @@ impl Client for OwnClient {
         let is_chosen_here = !shared.options.client.chooses || request.is_final;
         Reply {
             outcome,
-            node: is_chosen_here.then(|| self.router.name(node)),
+            node: match shared.newer.forwards {
+                true => op.node.clone(),
+                false => is_chosen_here.then(|| self.router.name(node)),
+            },
         }
     }
 }

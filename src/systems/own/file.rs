@@ -10,6 +10,7 @@ use serde::de::{self, value::MapAccessDeserializer};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::http::Http;
+use super::newer::RESERVED;
 use super::redis::Redis;
 use super::sql::Sql;
 use super::template::PLACES;
@@ -334,12 +335,13 @@ impl Options {
     /// Chooses what a trial asks for.
     pub(crate) fn choose(&mut self, options: BTreeMap<String, Word>) -> Result<(), String> {
         for (name, wanted) in options {
-            let Some(option) = self.options.get_mut(&name) else {
-                if self.options.is_empty() {
+            let Some(option) = self.options.get_mut(&name).filter(|_| name != RESERVED) else {
+                let options = self.chosen();
+                if options.is_empty() {
                     return Err(format!("{} has no options; remove {name}", self.name));
                 }
                 let what = format!("option of {}", self.name);
-                let names = self.options.keys().map(String::as_str);
+                let names = options.keys().map(String::as_str);
                 return Err(suggest::unknown(&what, &name, names));
             };
             let text = wanted.to_string();
@@ -363,7 +365,7 @@ impl Options {
 
     /// The options with what is chosen.
     pub(crate) fn chosen(&self) -> BTreeMap<String, String> {
-        let options = self.options.iter();
+        let options = self.options.iter().filter(|(name, _)| *name != RESERVED);
         options
             .map(|(name, choice)| (name.clone(), choice.chosen()))
             .collect()
@@ -395,10 +397,18 @@ impl Options {
         }
     }
 
+    /// As a system file has it.
+    pub(crate) fn written(&self) -> toml::Table {
+        let mut table = settings::table(self);
+        super::newer::unpack(&mut table);
+        table
+    }
+
     /// With its secrets, for clients and steps.
     pub(super) fn revealed(&self) -> Self {
-        let mut data = settings::to_data(self);
+        let mut data = settings::to_data(&self.written());
         secrets::map_texts(&mut data, &secrets::reveal);
+        super::newer::pack(&mut data);
         let mut revealed: Self = settings::of_data(data).expect("texts stay texts");
         revealed.moves_clocks = self.moves_clocks;
         revealed
@@ -432,6 +442,7 @@ impl Options {
         }
         self.check_client()?;
         self.check_steps()?;
+        self.check_newer()?;
         let is_unknown = |word: &&String| !ALLOWED.contains(&word.as_str());
         match self.allow.iter().find(is_unknown) {
             Some(word) => Err(suggest::unknown("word of allow", word, ALLOWED)),

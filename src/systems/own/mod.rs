@@ -12,11 +12,12 @@ mod description;
 mod file;
 mod http;
 mod left;
+pub(crate) mod newer;
 mod operator;
 mod probe;
 mod program;
 mod redis;
-mod relay;
+mod refusals;
 mod request;
 mod resp;
 mod shipped;
@@ -28,9 +29,10 @@ pub(crate) mod url;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+pub(crate) use clients::ANY_NODE;
 pub use file::{Choice, Client, Options, Process, Quote, Step, Steps, Word};
 pub(crate) use left::{LEFT, UNFINISHED};
-pub(crate) use probe::{Mark, probe};
+pub(crate) use probe::{Depth, Mark, probe};
 pub(crate) use shipped::{files as shipped_files, shipped};
 pub(crate) use statements::Statements;
 
@@ -65,6 +67,8 @@ pub(super) const ABOUT: About = About {
 /// What is the same for all of them; the client says for every other error what it means.
 const ERRORS: &[(&str, bool)] = &[
     ("could not connect", true),
+    ("not sent", true),
+    ("not committed", true),
     ("not the leader", true),
     ("mismatch", true),
     ("held by another", true),
@@ -81,7 +85,7 @@ impl SystemOptions for Options {
     }
 
     fn recipe(&self) -> Recipe {
-        self.fill_in(&self.image)
+        self.chosen_image()
     }
 
     fn operations(&self) -> Option<Vec<&'static str>> {
@@ -238,10 +242,36 @@ impl Options {
             targets,
             names,
             changed: Default::default(),
+            refusals: refusals::Refusals::new(self.newer().refusal),
+            newer: self.newer(),
             programs,
             left: Default::default(),
             trouble,
         }))
+    }
+
+    /// The operations of its client. A program is started to ask it.
+    pub(crate) async fn speaks(&self, nodes: &[Node]) -> Result<Vec<&'static str>, DbError> {
+        let shared = self.share(
+            nodes.iter().map(|node| self.target(node)).collect(),
+            Clientele {
+                slots: 0,
+                ..ONE_CLIENT
+            },
+            &nonce(),
+        )?;
+        let Some(programs) = &shared.programs else {
+            return Ok(self.client.described().unwrap_or_default());
+        };
+        let speaks = programs.begin().await;
+        programs.end().await;
+        let speaks =
+            speaks.map_err(|why| wrong("begin", "this machine", format!("failed to {why}")))?;
+        Ok(OPERATIONS
+            .iter()
+            .copied()
+            .filter(|f| speaks.iter().any(|word| word == f))
+            .collect())
     }
 
     fn described_access(&self, client: &Client, target: &Target) -> Result<Access, String> {

@@ -3,6 +3,7 @@
 mod attached;
 mod pace;
 mod processes;
+mod settings;
 mod stage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,7 +61,9 @@ pub(super) struct Operator {
     /// Where a deployed system takes clients.
     ports: Vec<u16>,
     /// The node that was promoted last, which the others must follow in the end.
-    promoted: Mutex<Option<usize>>,
+    promoted: Arc<Mutex<Option<usize>>>,
+    /// What the step `settings` has printed.
+    settings: Mutex<String>,
 }
 
 impl Drop for Operator {
@@ -92,7 +95,8 @@ impl Operator {
             pace: Arc::default(),
             begun: Mutex::default(),
             watches: Mutex::default(),
-            promoted: Mutex::default(),
+            promoted: Arc::default(),
+            settings: Mutex::default(),
         }
     }
 
@@ -218,9 +222,12 @@ impl Operator {
             };
             let (stage, node) = (stage.clone(), node.clone());
             let roles = Arc::clone(&self.roles);
-            // An operator who promotes knows who leads; else the nodes choose.
-            let directory = Some(Arc::clone(&self.directory));
-            let directory = directory.filter(|_| options.steps.promote.is_none());
+            let (directory, promoted) = (Arc::clone(&self.directory), Arc::clone(&self.promoted));
+            let every = if leads.is_by_client() && !options.deploy {
+                EVERY / 5
+            } else {
+                EVERY
+            };
             watches.push(tokio::spawn(async move {
                 let mut led = false;
                 loop {
@@ -237,16 +244,13 @@ impl Operator {
                     };
                     let said = said.map(|epoch| epoch.is_some());
                     // An old leader that was silent still says that it leads: that is no news.
-                    if said == Some(true) && !led {
-                        directory.iter().for_each(|clients| clients.announce(at));
+                    // An operator who has promoted a node knows better.
+                    if said == Some(true) && !led && held(&promoted).is_none() {
+                        directory.announce(at);
                     }
                     led = said.unwrap_or(led);
                     // A slow step must leave the processor to the system under test.
-                    let every = if leads.is_by_client() {
-                        EVERY / 5
-                    } else {
-                        EVERY
-                    };
+
                     let took = said.map_or(every, |_| asked.elapsed());
                     tokio::time::sleep(every.max(took)).await;
                 }
@@ -411,6 +415,7 @@ impl Db for Operator {
                 )
             })?;
             self.prepare(nodes, leader).await?;
+            self.prove_settings(&nodes[leader]).await?;
             self.watch(nodes);
             Ok(())
         })
@@ -441,6 +446,15 @@ impl Db for Operator {
                 None => stage.answers(node).await,
             };
             let states = ask_all(nodes, async |node| until(limit, || settled(node)).await).await;
+            if let Some(step) = &self.shared.newer.before_final_reads {
+                self.step(
+                    "before-final-reads",
+                    Some(step),
+                    &nodes[self.some_leader(nodes).await],
+                    None,
+                )
+                .await?;
+            }
             let word = |state: &Result<(), String>| match state {
                 Ok(()) if steps.settled.is_some() => Value::str("has settled"),
                 Ok(()) => Value::str("answers"),
@@ -511,7 +525,10 @@ impl Db for Operator {
                 watch.abort();
             }
             let options = &self.shared.options;
-            let mut kept: Vec<Kept> = Vec::new();
+            let reported = Some(held(&self.settings).clone()).filter(|text| !text.is_empty());
+            let mut kept = Vec::from_iter(
+                reported.map(|text| (settings::SETTINGS.to_owned(), text.into_bytes())),
+            );
             for logs in ask_all(nodes, async |node| self.logs(node).await).await {
                 kept.extend(logs);
             }
@@ -606,12 +623,10 @@ impl Leaders for Operator {
                 let cause = "the system file has no step promote";
                 return Err(wrong("promote a node", "the cluster", cause));
             };
-            let old = held(&self.roles)
-                .iter()
-                .find(|(_, led)| led.is_some())
-                .map(|(name, _)| name.clone());
-            let can = |at: &&usize| Some(&*nodes[**at].name) != old.as_deref();
-            let chosen = reachable.iter().find(can).copied();
+            // Deposed leaders may still say that they lead.
+            let roles = held(&self.roles).clone();
+            let leads = |at: &&usize| roles.get(&*nodes[**at].name).is_some_and(Option::is_some);
+            let chosen = reachable.iter().min_by_key(leads).copied();
             let Some(chosen) = chosen else {
                 let cause = "no other node can be reached";
                 return Err(wrong("promote a node", "the cluster", cause));
@@ -643,6 +658,7 @@ impl Leaders for Operator {
             })?;
             *held(&self.promoted) = Some(chosen);
             self.directory.announce(chosen);
+            self.prove_settings(node).await?;
             Ok(Value::map([("node", Value::str(&targets[chosen].name))]))
         })
     }

@@ -75,6 +75,8 @@ struct Invoke<'r> {
     timeout_ms: u64,
     #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
     is_final: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    must_lead: bool,
 }
 
 /// A line from a program.
@@ -145,7 +147,6 @@ pub(super) struct Programs {
     is_over: AtomicBool,
     /// See [`Line::local`].
     local: OnceLock<Vec<String>>,
-    speaks: OnceLock<Vec<String>>,
     trouble: Arc<OnceLock<String>>,
     /// The end of what each process wrote to standard error.
     logs: Mutex<Vec<Arc<Mutex<Vec<u8>>>>>,
@@ -153,6 +154,7 @@ pub(super) struct Programs {
 
 /// A process of the program that is ready.
 struct Process {
+    id: Option<u32>,
     input: Input,
     waiting: Mutex<Waiting>,
     /// How many clients it serves at once, how many it has, and how many of these hang. A late
@@ -207,7 +209,7 @@ impl Programs {
             crashes: AtomicU32::new(0),
             is_over: AtomicBool::new(false),
             local: OnceLock::new(),
-            speaks: OnceLock::new(),
+
             trouble,
             logs: Mutex::default(),
         }
@@ -220,7 +222,7 @@ impl Programs {
     /// Why it does not start, in words.
     pub(super) async fn begin(self: &Arc<Self>) -> Result<Vec<String>, String> {
         let (speaks, clients) = self.start().await?;
-        self.speaks.get_or_init(|| speaks.clone());
+
         let missing = self.slots.div_ceil(clients.max(1));
         let start = |_| {
             let programs = Arc::clone(self);
@@ -233,10 +235,21 @@ impl Programs {
         Ok(speaks)
     }
 
-    pub(super) fn speaks(&self, f: &str) -> bool {
-        self.speaks
-            .get()
-            .is_some_and(|all| all.iter().any(|word| word == f))
+    /// The CPU time that its processes have used, on Linux.
+    pub(super) fn cpu_time(&self) -> Option<Duration> {
+        let ticks = |process: &Arc<Process>| {
+            let stat = std::fs::read_to_string(format!("/proc/{}/stat", process.id?)).ok()?;
+            stat.rsplit(") ")
+                .next()?
+                .split(' ')
+                .skip(11)
+                .take(2)
+                .map(|ticks| ticks.parse::<u64>().ok())
+                .sum::<Option<u64>>()
+        };
+        Some(Duration::from_millis(
+            10 * lock(&self.running).iter().map(ticks).sum::<Option<u64>>()?,
+        ))
     }
 
     /// Whether `final` makes this read local, as the protocol asks unless the program denies it.
@@ -288,6 +301,7 @@ impl Programs {
         }
         let clients = ready.clients.unwrap_or(1).max(1);
         let process = Arc::new(Process {
+            id: child.id(),
             input: Input::new(stdin).map_err(|error| format!("write to `{name}`: {error}"))?,
             waiting: Mutex::default(),
             clients,
@@ -508,12 +522,20 @@ impl Seat {
         timeout: Duration,
     ) -> Answer {
         let deadline = Instant::now() + timeout;
+        if self.hangs {
+            // After a read that timed out the process goes on, but it must not queue behind that read.
+            static SUCCESSOR: AtomicU32 = AtomicU32::new(1 << 30);
+            *self = Self::new(
+                Arc::clone(&self.programs),
+                SUCCESSOR.fetch_add(1, Ordering::Relaxed),
+            );
+        }
         let has_ended = |process: &Arc<Process>| lock(&process.waiting).ended.is_some();
         if self.process.as_ref().is_none_or(has_ended) {
             self.process = self.programs.room(deadline).await;
         }
         let Some(process) = &self.process else {
-            let reason = "no process of the client program was ready".to_owned();
+            let reason = "not sent: no process of the client program was ready".to_owned();
             return Answer::none(NoAnswer::NotSent(reason));
         };
         let id = self.programs.ids.fetch_add(1, Ordering::Relaxed);
@@ -527,12 +549,13 @@ impl Seat {
             node,
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
             is_final: request.is_final,
+            must_lead: request.must_lead && request.only_reads() && node.is_some(),
         });
         let (answer, mut answered) = oneshot::channel();
         {
             let mut waiting = lock(&process.waiting);
             if let Some(why) = &waiting.ended {
-                return Answer::none(NoAnswer::NotSent(why.clone()));
+                return Answer::none(NoAnswer::NotSent(format!("not sent: {why}")));
             }
             waiting.answers.insert(id, answer);
         }

@@ -39,6 +39,9 @@ const REFUSALS: [&str; 15] = [
     "CLUSTERDOWN",
 ];
 
+/// Of these, the ones that a script can meet after it has written.
+const WITHIN_SCRIPTS: [&str; 5] = ["WRONGTYPE", "NOPERM", "OOM", "MISCONF", "NOREPLICAS"];
+
 described! {
     /// Commands, one for each operation, as lists of words.
     Redis of Vec<String> {
@@ -185,21 +188,25 @@ impl Redis {
                 commands.insert(0, vec!["ASKING".to_owned()]);
             }
             let reply = open.ask_all(&commands).await?;
-            let answer = answer(request, reply);
-            let wanted = self.replicas_awaited();
-            if wanted <= 0
-                || request.only_reads()
-                || request.f == "delete"
-                || !matches!(answer, Answer::Ok(_))
+            let answer = unless_scripted(&commands, answer(request, reply));
+            // REPLICAOF ends no connection.
+            let has_read = request.only_reads() || matches!(answer, Answer::Fail(_));
+            if request.must_lead
+                && has_read
+                && redirection(&answer, &address.0).is_none()
+                && is_replica(&mut open).await?
             {
+                return Ok(Answer::NotLeader(None));
+            }
+            if request.only_reads() || request.f == "delete" || !matches!(answer, Answer::Ok(_)) {
                 return Ok(answer);
             }
-            Ok::<_, std::io::Error>(match open.ask(&self.wait).await? {
-                RedisReply::Number(have) if have >= wanted => answer,
-                RedisReply::Number(have) => {
-                    Answer::Unknown(format!("too few replicas: {have} of {wanted} have it"))
-                }
-                other => Answer::Unknown(format!("too few replicas: {other:?}")),
+            Ok::<_, std::io::Error>(match self.awaited() {
+                None => Answer::Nonsense(
+                    "client.redis.wait is neither WAIT N MS nor WAITAOF N N MS; correct it".into(),
+                ),
+                Some(wanted) if wanted.iter().all(|count| *count <= 0) => answer,
+                Some(wanted) => too_few(&wanted, &open.ask(&self.wait).await?).unwrap_or(answer),
             })
         };
         match tokio::time::timeout_at(deadline, talk).await {
@@ -217,10 +224,22 @@ impl Redis {
     }
 
     fn replicas_awaited(&self) -> i64 {
-        self.wait
-            .get(1)
-            .and_then(|count| count.parse().ok())
+        self.awaited()
+            .and_then(|mut counts| counts.pop())
             .unwrap_or(0)
+    }
+
+    /// The counts that the reply to `wait` must reach; none if the command is unknown.
+    fn awaited(&self) -> Option<Vec<i64>> {
+        let [command, counts @ .., _timeout] = &self.wait[..] else {
+            return self.wait.is_empty().then(Vec::new);
+        };
+        matches!(
+            (&*command.to_uppercase(), counts.len()),
+            ("WAIT", 1) | ("WAITAOF", 2)
+        )
+        .then_some(())?;
+        counts.iter().map(|count| count.parse().ok()).collect()
     }
 
     /// A new connection. A server that becomes a replica ends its connections, so what it says of
@@ -250,18 +269,51 @@ impl Redis {
                 Err(error) => return Err(none(error.to_string())),
             }
         }
-        if request.must_lead {
-            let role = open.ask(&["ROLE"]).await;
-            let role = role.map_err(|error| none(error.to_string()))?;
-            if value(&role)
-                .as_list()
-                .and_then(|role| role.first()?.as_str())
-                == Some("slave")
-            {
-                return Err(Answer::NotLeader(None));
-            }
+        if request.must_lead
+            && is_replica(&mut open)
+                .await
+                .map_err(|error| none(error.to_string()))?
+        {
+            return Err(Answer::NotLeader(None));
         }
         Ok(open)
+    }
+}
+
+async fn is_replica(open: &mut Connection) -> std::io::Result<bool> {
+    let role = value(&open.ask(&["ROLE"]).await?);
+    Ok(role.as_list().and_then(|role| role.first()?.as_str()) == Some("slave"))
+}
+
+fn too_few(wanted: &[i64], reply: &RedisReply) -> Option<Answer> {
+    let counts = value(reply);
+    let counts = counts.as_list().unwrap_or(std::slice::from_ref(&counts));
+    wanted
+        .iter()
+        .enumerate()
+        .find_map(
+            |(at, wanted)| match counts.get(at).and_then(Value::as_int) {
+                Some(have) => (have < *wanted).then(|| format!("{have} of {wanted} have it")),
+                None => Some(format!("{reply:?}")),
+            },
+        )
+        .map(|why| Answer::Unknown(format!("too few replicas: {why}")))
+}
+
+/// A script is not rolled back.
+fn unless_scripted(commands: &[Words], answer: Answer) -> Answer {
+    let is_script = |name: &String| matches!(&*name.to_uppercase(), "EVAL" | "EVALSHA" | "FCALL");
+    match answer {
+        Answer::Fail(error)
+            if commands
+                .iter()
+                .filter_map(|words| words.first())
+                .any(is_script)
+                && WITHIN_SCRIPTS.iter().any(|word| error.starts_with(word)) =>
+        {
+            Answer::Unknown(error)
+        }
+        answer => answer,
     }
 }
 
@@ -356,5 +408,47 @@ mod tests {
             said("write", error("UNBLOCKED")),
             Answer::Unknown(_)
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_within_a_script_is_no_refusal() {
+        for (command, error, is_fail) in [
+            ("SET", "WRONGTYPE x", true),
+            ("eval", "WRONGTYPE x", false),
+            ("EVAL", "LOADING x", true),
+            ("SET", "ERR x", false),
+        ] {
+            let answer = answer(&Request::default(), RedisReply::Error(error.into()));
+            let answer = unless_scripted(&[vec![command.into()]], answer);
+            assert_eq!(
+                matches!(answer, Answer::Fail(_)),
+                is_fail,
+                "{command} {error}"
+            );
+        }
+    }
+
+    #[test]
+    fn every_count_of_a_wait_must_be_reached() {
+        let awaited = |text: &str| {
+            Redis {
+                wait: text.split(' ').map(Into::into).collect(),
+                ..Redis::default()
+            }
+            .awaited()
+        };
+        assert_eq!(awaited("WAITAOF 0 1 100"), Some(vec![0, 1]));
+        assert_eq!(awaited("PING 1 100"), None);
+        let reply = |counts: [i64; 2]| RedisReply::List(counts.map(RedisReply::Number).into());
+        assert!(
+            too_few(&[0, 1], &reply([1, 0])).is_some()
+                && too_few(&[0, 1], &reply([0, 1])).is_none()
+        );
+        assert!(too_few(&[1], &RedisReply::Error("ERR".into())).is_some());
     }
 }

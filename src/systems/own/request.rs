@@ -27,6 +27,8 @@ pub(super) const OPERATIONS: &[&str] = &[
     "drain",
     "send",
     "poll",
+    "publish",
+    "watch",
     "generate",
     "txn",
     "scan",
@@ -172,14 +174,18 @@ impl Names {
                 let fits = matches!(value, Value::Nil | Value::Int(_));
                 only(fits, value, "an integer or null")
             }
+            ("publish", _) => only(value.as_int().is_some(), value, "a revision, an integer"),
             ("send", _) => only(value.as_int().is_some(), value, "an offset, an integer"),
             ("read-set" | "drain", _) => only(is_numbers(&value), value, "a list of integers"),
-            ("poll", _) => {
+            ("poll" | "watch", _) => {
                 let is_message =
                     |item: &Value| is_numbers(item) && item.as_list().map(<[_]>::len) == Some(2);
                 let fits = value
                     .as_list()
                     .is_some_and(|items| items.iter().all(is_message));
+                if request.f == "watch" {
+                    return only(fits, value, "a list of [revision, value]");
+                }
                 let messages = only(fits, value, "a list of [offset, value]")?;
                 let log = op.key.as_ref().and_then(Value::as_str).unwrap_or_default();
                 Ok(Value::map([(log, messages)]))
@@ -297,7 +303,7 @@ impl Request {
     /// Whether it changes nothing.
     pub(super) fn only_reads(&self) -> bool {
         match self.f {
-            "read" | "read-set" | "poll" | "guarded-read" | "describe" => true,
+            "read" | "read-set" | "poll" | "watch" | "guarded-read" | "describe" => true,
             "txn" => {
                 let steps = self.value.as_list().unwrap_or_default().iter();
                 let mut fs = steps.filter_map(|step| step.as_list()?.first()?.as_str());

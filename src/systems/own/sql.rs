@@ -14,6 +14,7 @@ use postgres_native_tls::MakeTlsConnector;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tokio_postgres::config::TargetSessionAttrs;
+use tokio_postgres::error::Severity;
 use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
 use tokio_postgres::{AsyncMessage, Config, Row, Statement};
 
@@ -156,7 +157,13 @@ async fn connect(
     tokio::spawn(async move {
         while let Some(message) = poll_fn(|context| connection.poll_message(context)).await {
             match message {
-                Ok(AsyncMessage::Notice(notice)) => {
+                Ok(AsyncMessage::Notice(notice))
+                    if notice
+                        .parsed_severity()
+                        .map_or(notice.severity() == "WARNING", |severity| {
+                            severity == Severity::Warning
+                        }) =>
+                {
                     if let Ok(mut warning) = last.lock() {
                         *warning = Some(notice.message().to_owned());
                     }
@@ -357,7 +364,7 @@ impl Sql {
         };
         let calls: Vec<Call> = match calls {
             Ok(calls) => calls,
-            Err(reason) => return Answer::Fail(reason),
+            Err(reason) => return Answer::Fail(format!("not sent: {reason}")),
         };
         let held = link.take();
         let opening = async {
@@ -366,7 +373,8 @@ impl Sql {
             for call in &calls {
                 let statement = link.prepare(&call.text).await;
                 statements.push(statement.map_err(|error| match error.as_db_error() {
-                    Some(_) => Answer::Fail(in_words(&error)),
+                    Some(_) if request.is_step() => Answer::Fail(in_words(&error)),
+                    Some(_) => Answer::Fail(format!("not sent: {}", in_words(&error))),
                     None => Answer::none(NoAnswer::not_connected()),
                 })?);
             }

@@ -261,7 +261,11 @@ mod tests {
 
     #[test]
     fn every_operation_of_every_workload_is_understood() {
-        for about in workloads::WORKLOADS {
+        // The reference nodes have no change streams.
+        for about in workloads::WORKLOADS
+            .iter()
+            .filter(|about| about.name != "watch")
+        {
             let options = workloads::Options {
                 cas_percent: 20,
                 decrement_percent: 20,

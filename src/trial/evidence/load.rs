@@ -32,7 +32,7 @@ pub(crate) fn only_reads(f: &str, argument: &Value) -> bool {
         "txn" => argument
             .as_list()
             .is_some_and(|steps| steps.iter().all(reads)),
-        f => f.contains("read") || f == "poll",
+        f => f.contains("read") || matches!(f, "poll" | "watch"),
     }
 }
 

@@ -28,7 +28,7 @@ struct Core {
 }
 
 /// The contradiction in a refuted component, with the time at which it was complete. Finding a
-/// small one may visit as many configurations as `effort` says, from which they are taken.
+/// small one may visit as many configurations as `effort` says.
 pub(super) fn anomaly(
     job: &Job,
     calls: &Calls,

@@ -53,7 +53,7 @@ impl Operator {
             return Err(error);
         }
         held(&self.known).is_prepared = true;
-        if !options.describes_itself() {
+        if options.deploy || !options.describes_itself() {
             held(&self.known).epochs.insert(node.name.to_string());
             return Ok(());
         }
