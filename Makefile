@@ -1,5 +1,5 @@
 # The two commands are `make demo` and `make test`; the rest is longer.
-.PHONY: demo test test-on-hosts test-the-rest test-databases findings setup bench soak soak-harness fuzz dist cross compat lint clean
+.PHONY: demo test test-on-hosts test-the-rest test-databases findings bugs setup bench soak soak-harness fuzz dist cross compat lint clean
 
 # Where the tools of `lint`, `cross` and `compat` are installed.
 export SCHISM_TOOLS ?= $(HOME)/.cache/schism-tools
@@ -25,7 +25,7 @@ lint:
 	scripts/lint
 
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
-ON_HOSTS = databases drills end_to_end faults installed lab operators oracle own_system page power remote sentinel slurm
+ON_HOSTS = conformance databases drills end_to_end faults installed lab operators oracle own_system page power remote sentinel slurm
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 # Tests that need root, or the published histories, are reported as ignored without them.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)
@@ -49,6 +49,11 @@ test-databases:
 findings: setup
 	cargo build --release --workspace
 	scripts/measure-databases
+
+# The table of docs/explore.md: published bugs, searched without a hint. It takes hours, and continues as `findings` does.
+bugs: setup
+	cargo build --release --workspace
+	scripts/bench-bugs
 
 # Figures, side by side with a simple baseline where there is one.
 HISTORIES ?= $(CURDIR)/target/histories

@@ -52,7 +52,7 @@ enum Command {
     Sim(commands::sim::SimArgs),
     /// Check that schism finds each deliberate bug, and nothing else.
     Selftest(commands::selftest::SelftestArgs),
-    /// Search for a fault schedule that violates a claim.
+    /// Search for bugs with random faults and workloads.
     Explore(commands::explore::ExploreArgs),
     /// Minimise a trial that violates a claim.
     Shrink(commands::shrink::ShrinkArgs),
@@ -176,8 +176,8 @@ pub fn main() -> u8 {
         Command::Quorum(args) => coded(commands::quorum::run(&args, &console)),
         Command::Drill(args) => commands::run::drill(&args, &console),
         Command::Levels(args) => commands::run::levels(&args, &console),
-        Command::Explore(args) => coded(commands::explore::run(&args, &console)),
-        Command::Shrink(args) => printed(commands::shrink::run(&args, charset)),
+        Command::Explore(args) => commands::explore::run(&args, &console),
+        Command::Shrink(args) => commands::shrink::run(&args, &console),
         Command::Check(args) => commands::check::run(&args, &console),
         Command::Ledger(args) => args.run(&mut escaped()).map(|()| 0),
         Command::Verify(args) => coded(commands::verify::run(&args)),

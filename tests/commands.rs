@@ -576,7 +576,7 @@ fn events_are_lines_of_json() {
 fn the_smallest_schedule_of_a_run_still_shows_the_violation() {
     let place = with_run("shrink");
     let text = place.run(0, &format!("shrink {ID} --claim linearizable --tries 20"));
-    has(&text, &["linearizable was refuted with seed"]);
+    has(&text, &["linearizable was violated with seed"]);
     let clients = |file: &str| {
         let plan: toml::Table = read(&place, &format!("runs/{ID}/{file}"))
             .parse()
@@ -605,11 +605,6 @@ fn the_smallest_schedule_of_a_run_still_shows_the_violation() {
         &["runs/campaign/async-leader-killed"],
     );
     has(&place.run(64, "shrink raft"), &["raft-leader-killed"]);
-    place.file(
-        "r.toml",
-        "name = \"r\"\nsystem = \"redis\"\n[load]\nworkload = \"register\"\n",
-    );
-    has(&place.run(64, "shrink r.toml"), &["on hosts alone"]);
 }
 
 #[test]

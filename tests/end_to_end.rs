@@ -165,7 +165,7 @@ impl Ended {
         assert_eq!(self.code(), Some(3), "{}", self.words());
         let verdict = self.verdict();
         assert_eq!(verdict.status, Status::NotValid);
-        assert!(verdict.claims.is_empty(), "no claim is judged");
+        assert!(verdict.claims.is_empty(), "no claim is checked");
         let why = verdict.why.expect("it says why");
         for part in parts {
             assert!(why.contains(part), "{part:?} is not in {why:?}");
@@ -356,7 +356,7 @@ fn truncated_histories_are_judged_as_far_as_they_go(stage: &Stage<'_>, run: &Pat
         .output()
         .expect("it starts");
     let words = String::from_utf8_lossy(&output.stdout);
-    assert!(words.contains("the file is cut off: the"), "{words}");
+    assert!(words.contains("the file is truncated: the"), "{words}");
     // Without final reads lost writes cannot be found.
     assert_eq!(output.status.code(), Some(2), "{words}");
 }
@@ -640,7 +640,7 @@ fn hosts_end_faults_themselves(stage: &Stage<'_>) {
         .output()
         .expect("the program starts");
     let said = String::from_utf8_lossy(&checked.stdout).into_owned();
-    assert!(said.contains("linearizable"), "it is judged: {said}");
+    assert!(said.contains("linearizable"), "it is checked: {said}");
 
     for _ in 0..2 {
         heal(&trial);

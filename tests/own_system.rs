@@ -190,7 +190,7 @@ fn nothing_happens_to_an_attached_system_without_its_owner_s_word() {
         &place.run(0, "run trial.toml --plan"),
         &[
             "200 operations a second",
-            "leader: cut off from the others for 1s",
+            "leader: partitioned from the others for 1s",
             "never",
         ],
     );

@@ -19,7 +19,7 @@ pub(crate) fn ms(time: Nanos) -> String {
 /// A time of a call, or the entry at that place where there are no times.
 pub(crate) fn time(time: Nanos, untimed: bool) -> String {
     if untimed {
-        format!("entry {time}")
+        format!("event {time}")
     } else {
         ms(time)
     }
@@ -101,7 +101,9 @@ pub(crate) fn anomaly(
     if because.len() > SENTENCES {
         let more = because.len() - SENTENCES + 1;
         because.truncate(SENTENCES - 1);
-        because.push(format!("And {more} more calls, all among the evidence."));
+        because.push(format!(
+            "And {more} more operations, all among the evidence."
+        ));
     }
     because.push(conclusion.into());
     let end = |call: &&Call<'_>| call.complete.map_or(call.invoke.time, |op| op.time);

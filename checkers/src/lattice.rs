@@ -67,7 +67,7 @@ pub const LEVELS: &[Level] = &[
         also: &["sequentially-consistent", "SC"],
         about: "There is one order of all operations that explains every answer and keeps the \
                 order in which each session asked. Sessions may lag behind real time, but no two \
-                of them disagree about the order. It cannot be judged object by object.",
+                of them disagree about the order. It cannot be checked object by object.",
         implies: &["causal-convergence", "causal-memory"],
         refuted_by: &[],
     },

@@ -88,10 +88,10 @@ impl Checker for Resolver {
         }
         let tests = tested.determinism + tested.commutativity + tested.idempotence;
         let why = if all.is_empty() {
-            Some("needs entries of resolve: no resolution was recorded".to_owned())
+            Some("needs events of resolve: no resolution was recorded".to_owned())
         } else if unreadable > 0 {
             Some(format!(
-                "{unreadable} entries of resolve could not be read: their argument is no list"
+                "{unreadable} events of resolve could not be read: their argument is no list"
             ))
         } else if tested.is_cut {
             Some("there are too many ways to put the conflicts together".to_owned())

@@ -142,7 +142,7 @@ fn bounds_agree_with_their_definition_and_one_step_with_linearizability() {
         assert!(power || report.verdict != Verdict::Held, "{}", context());
         verdicts[report.verdict as usize] += 1;
     }
-    println!("{wrong} reads outside, {exact} judged exactly; {verdicts:?}");
+    println!("{wrong} reads outside, {exact} checked exactly; {verdicts:?}");
     let few = i64::try_from(seeds() / 100).expect("few");
     assert!(wrong > few && exact > few && verdicts.iter().all(|count| *count > few));
 }

@@ -52,7 +52,7 @@ fn golden(tally: &mut Tally, folder: &Path, fields: &[&str]) {
         .read(&bytes[..], Options::default())
         .unwrap_or_else(|error| panic!("{file}: {error}"));
     assert!(!read.truncated, "{file} is whole");
-    assert!(!read.ops.is_empty(), "{file} holds entries");
+    assert!(!read.ops.is_empty(), "{file} holds events");
     assert!(
         read.ops
             .iter()
@@ -124,7 +124,7 @@ fn recorded_histories_get_their_known_verdicts() {
     );
     assert!(
         tally.judged > 100,
-        "the collection has more that can be judged"
+        "the collection has more that can be checked"
     );
     assert!(tally.wrong.is_empty(), "wrong verdicts: {:#?}", tally.wrong);
 }

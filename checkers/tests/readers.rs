@@ -267,7 +267,7 @@ fn every_cut_of_a_file_yields_what_is_whole() {
     assert_eq!(history.ops().len(), 1);
     assert_eq!(
         warnings[0].to_string(),
-        "line 2: the file is cut off: the 1 entries above stand"
+        "line 2: the file is truncated: the 1 events above stand"
     );
 }
 
@@ -400,7 +400,7 @@ fn what_a_format_cannot_hold_is_said() {
     };
     assert_eq!(
         reason(Format::JepsenLog, "0:w1@k"),
-        "log cannot hold the entry of index 0: it has a key"
+        "log cannot hold the event of index 0: it has a key"
     );
     assert!(reason(Format::Porcupine, "0:w1").contains("none of get, put and append"));
     let mut entries = ops("0:w1 0:ok & 1:r");

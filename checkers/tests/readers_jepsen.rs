@@ -72,11 +72,11 @@ fn what_a_file_leaves_out_is_made_up_and_said() {
     let said: Vec<String> = read.warnings.iter().map(ToString::to_string).collect();
     assert!(said[0].contains("bear no times"), "{said:?}");
     assert!(
-        said[1].starts_with("line 1: an entry without a process"),
+        said[1].starts_with("line 1: an event without a process"),
         "{said:?}"
     );
     assert!(
-        said[2].starts_with("line 1: an entry without a function"),
+        said[2].starts_with("line 1: an event without a function"),
         "{said:?}"
     );
     let read = edn("{:type :ok :f :read :process 0 :time -1 :index -1}");
@@ -169,7 +169,7 @@ fn logs_hold_more_than_entries() {
     assert_eq!(read.ops[4].error.as_deref(), Some("no such thing"));
     let said: Vec<String> = read.warnings.iter().map(ToString::to_string).collect();
     assert!(said[0].contains("bear no times"), "{said:?}");
-    assert_eq!(said[1], "1 lines of the log hold no entry");
+    assert_eq!(said[1], "1 lines of the log hold no event");
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn wrong_entries_are_named_by_line_and_reason() {
         ),
         (
             "{:process 0 :type :ok :f :read :f :read}",
-            "the field f stands twice",
+            "the field f appears twice",
         ),
         (
             "{:process 0 :type :ok :f :read :value}",
@@ -409,7 +409,7 @@ fn broken_laws_are_named_by_line() {
     let many: String = (0..50).map(|time| entry(time, time, ok)).collect();
     let warnings = law(&(many + &entry(50, 50, w))).unwrap();
     assert_eq!(warnings.len(), 21);
-    assert_eq!(warnings[20], "30 more entries were repaired like these");
+    assert_eq!(warnings[20], "30 more events were repaired like these");
 }
 
 /// Entries of one process each: its number, a time, and what the entry says.
@@ -446,8 +446,8 @@ fn where_times_go_back_the_order_of_the_entries_counts() {
     assert_eq!(
         said,
         [
-            "line 3: its time 48 is before 50 of an entry above (3 entries of the file go back in \
-             time); the order of the entries counts"
+            "line 3: its time 48 is before 50 of an event above (3 events of the file go back in \
+             time); the order of the events counts"
         ]
     );
 }
@@ -464,7 +464,8 @@ fn files_of_several_clients_one_behind_the_other_are_refused() {
     ]));
     let error = error.unwrap_err();
     assert!(
-        error.starts_with("line 6: by its time 15 it was over before the call of line 3 began")
+        error
+            .starts_with("line 6: by its time 15 it was over before the operation of line 3 began")
     );
     assert!(error.ends_with("sort them by time"), "{error}");
 }
@@ -487,7 +488,7 @@ fn an_info_that_no_client_began_is_a_remark() {
     assert_eq!(remarks[3], "log-packet-data");
     assert_eq!(
         warnings[0].to_string(),
-        "line 1: setup-packet-logging ends but never began; 4 such entries of clients are kept as \
+        "line 1: setup-packet-logging ends but never began; 4 such events of clients are kept as \
          remarks"
     );
     // What may have changed something is no remark.
@@ -544,7 +545,7 @@ fn the_report_at_the_end_of_a_console_repeats_the_history() {
     assert!(
         said.iter()
             .any(|said| said.starts_with("line 14: Jepsen's report")
-                && said.contains("its 6 entries repeat the history")),
+                && said.contains("its 6 events repeat the history")),
         "{said:?}"
     );
     // Nothing but the report: the part that it repeats is the history.

@@ -6,8 +6,8 @@ use clap::Command;
 #[rustfmt::skip]
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
     ("Start here", &["demo", "drill", "run", "check", "levels", "show", "explain"]),
-    ("Test your own system", &["init", "probe", "plan", "heal", "clean"]),
-    ("Simulate replication", &["sim", "explore", "shrink", "matrix", "quorum", "selftest"]),
+    ("Test your own system", &["init", "probe", "explore", "shrink", "plan", "heal", "clean"]),
+    ("Simulate replication", &["sim", "matrix", "quorum", "selftest"]),
     ("Read results", &["runs", "report", "serve", "ledger", "diff", "trend"]),
     ("Share and manage results", &["ci", "pack", "verify", "export", "convert", "merge", "prune"]),
     ("Set up and look up", &["doctor", "lab", "image", "list", "schema", "completions"]),
@@ -35,7 +35,7 @@ const EXAMPLES: &[&str] = &[
     "heal trial.toml",
     "clean runs/latest",
     "sim raft-leader-killed --seeds 1..100",
-    "explore raft --time 30s",
+    "explore nats --options version=2.10.22 --time 10m",
     "shrink async-leader-killed --claim no-lost-writes",
     "matrix --only raft",
     "quorum --n 3",

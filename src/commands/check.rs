@@ -79,8 +79,8 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "FILE")]
     pub page: Option<PathBuf>,
     /// A claim that must hold, or an anomaly that must be found, in every history; with it nothing
-    /// else decides the exit code. The claims that decide it are judged besides those of --claim;
-    /// of a run all its claims are judged.
+    /// else decides the exit code. The claims that decide it are checked besides those of --claim;
+    /// of a run all its claims are checked.
     #[arg(long, value_name = "CLAIM|ANOMALY")]
     pub expect: Vec<Wanted>,
     /// What is printed on standard output.
@@ -315,7 +315,7 @@ fn check(args: &CheckArgs, what: &Path, console: &Console) -> Result<CheckResult
     }
     .run(what)?;
     tracing::info!(
-        "{}: read and judged in {:.3} s, {} MB of memory at the peak",
+        "{}: read and checked in {:.3} s, {} MB of memory at the peak",
         what.display(),
         result.took.as_secs_f64(),
         judge::peak_megabytes()
@@ -355,8 +355,7 @@ fn write_certificate(result: &CheckResult, file: &Path, console: &Console) -> Re
         Some(Ok(text)) => store::write_file(file, text.as_bytes()).map_err(Refused::failed)?,
         Some(Err(why)) => console.warn(&format!("no certificate was written: {why}")),
         None => console.warn(
-            "no certificate was written: only verdicts on linearizability have one, and levels of \
-             isolation that are refuted",
+            "no certificate was written: only verdicts on linearizability have one, and isolation levels that are violated",
         ),
     }
     Ok(())

@@ -47,6 +47,6 @@ pub(crate) fn run(args: &ConvertArgs, warn: impl Fn(&str)) -> Result<(), Refused
         warn(&format!("{}: {warning}", args.from.display()));
     }
     store::write_history(&args.to, format, history.ops()).map_err(Refused::failed)?;
-    warn(&format!("{} entries, as {format}", history.ops().len()));
+    warn(&format!("{} events, as {format}", history.ops().len()));
     Ok(())
 }

@@ -1,4 +1,7 @@
-//! `schism explore`: looks for trials that refute what a mode promises, in memory.
+//! `schism explore`: searches for trials that violate what a system promises, in simulation or on hosts.
+
+mod search;
+mod summary;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -7,12 +10,17 @@ use std::time::{Duration, Instant};
 use checkers::Verdict;
 use clap::Args;
 
+use super::image::{self, ImagesArgs};
+use super::options::{OptionsArgs, option};
+use super::ranges::partition;
 use super::shrink::Shown;
 use super::{Console, Refused};
+use crate::report::campaign::Part;
 use crate::report::table::plain;
 use crate::report::words::many;
 use crate::suites::explore::Explorer;
 use crate::suites::named;
+use crate::systems::own::Word;
 use crate::trial::Plan;
 use crate::trial::claim::{Claim, Expected};
 
@@ -22,7 +30,7 @@ const TRIES: usize = 400;
 /// Flags of `schism explore`.
 #[derive(Debug, Args)]
 pub(crate) struct ExploreArgs {
-    /// A mode, such as raft, or a trial file; its faults are replaced.
+    /// A system file, a shipped database, a mode such as raft, or a trial file, whose faults are replaced.
     what: String,
     /// For how long; what was found by then is made smaller.
     #[arg(long, default_value = "1m", value_parser = humantime_serde::re::humantime::parse_duration)]
@@ -30,30 +38,95 @@ pub(crate) struct ExploreArgs {
     /// The trials that are drawn come from this number.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Where the smallest trials are written.
+    /// In simulation: where the smallest trials are written.
     #[arg(long, value_name = "DIR", default_value = ".")]
     out: PathBuf,
+    /// Search only for violations of this claim. Can be repeated.
+    #[arg(long = "claim", value_name = "CLAIM")]
+    claims: Vec<Claim>,
+    /// Stop at the first confirmed finding.
+    #[arg(long)]
+    stop_on_first: bool,
+    #[command(flatten)]
+    options: OptionsArgs,
+    /// Run each finding with this option, too, and compare the rates.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = option)]
+    against: Vec<(String, Word)>,
+    /// The size of the cluster in the lab.
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
+    nodes: Option<u8>,
+    /// On hosts: how long each finding is shrunk, and how long it is compared.
+    #[arg(long, value_name = "TIME", default_value = "3m", value_parser = humantime_serde::re::humantime::parse_duration)]
+    follow_up: Duration,
+    /// Be shard I of N, with a seed of its own.
+    #[arg(long, value_name = "I/N", value_parser = partition)]
+    partition: Option<Part>,
+    /// Write into this directory, which shards can share.
+    #[arg(long, value_name = "DIR")]
+    into: Option<PathBuf>,
+    /// Where searches on hosts are recorded.
+    #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
+    runs: PathBuf,
+    /// Do not ask for confirmation before testing an attached system.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    images: ImagesArgs,
 }
 
-/// Explores; returns what was found, and the exit code: 1 if a promise was refuted.
-pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<(String, u8), Refused> {
-    let plans = named(&args.what).map_err(Refused::usage)?;
-    let base = plans.into_iter().next().expect("a name has a trial");
-    if !base.system.is_simulated() {
-        let system = base.system.as_str();
-        return Err(Refused::usage(format!(
-            "{system} runs on hosts alone, and trials are explored in memory; see schism list modes"
-        )));
+impl ExploreArgs {
+    fn shard_seed(&self) -> u64 {
+        self.seed
+            .wrapping_add(self.partition.map_or(0, |part| part.number as u64 - 1))
     }
+}
+
+/// Explores. The exit code is 1 if a promise was violated.
+pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> {
+    let plans = named(&args.what).or_else(|unknown| {
+        image::plans_of(&args.what).map_err(|error| {
+            if args.what.ends_with(".toml") {
+                error.to_string()
+            } else {
+                unknown
+            }
+        })
+    });
+    let mut base = plans
+        .map_err(Refused::usage)?
+        .into_iter()
+        .next()
+        .expect("a name has a trial");
+    args.options.apply(&mut base)?;
+    super::options::choose(&args.against, &mut base.clone())?;
+    base.faults.clear();
+    base.lab.nodes = args.nodes.unwrap_or(base.lab.nodes);
+    base.validate()
+        .and_then(|()| base.is_bounded())
+        .map_err(Refused::usage)?;
+    match base.system.is_simulated() {
+        true => simulated(args, &base, console),
+        false => search::on_hosts(args, base, console),
+    }
+}
+
+fn simulated(args: &ExploreArgs, base: &Plan, console: &Console) -> Result<u8, Refused> {
+    let out = args.into.as_ref().map_or_else(
+        || args.out.clone(),
+        |into| into.join(format!("seed-{}", args.shard_seed())),
+    );
+    crate::store::make(&out).map_err(Refused::failed)?;
     let begun = Instant::now();
-    let mut explorer = Explorer::new(&base, args.seed, true);
+    let mut explorer = Explorer::new(base, args.shard_seed(), true);
     let mut refuted: BTreeSet<Claim> = BTreeSet::new();
     let mut text = String::new();
-    while begun.elapsed() < args.time {
+    while begun.elapsed() < args.time && (refuted.is_empty() || !args.stop_on_first) {
         for (plan, verdict) in explorer.step() {
             let violated = (verdict.claims.iter()).filter(|of| of.verdict == Verdict::Violated);
             let claims = violated.filter_map(|of| of.claim.parse::<Claim>().ok());
-            for claim in claims.filter(|claim| promises(&base, *claim)) {
+            for claim in claims.filter(|claim| {
+                args.claims.contains(claim) || args.claims.is_empty() && promises(base, *claim)
+            }) {
                 if refuted.insert(claim) {
                     let operations = verdict.operations();
                     let shown = Shown {
@@ -61,7 +134,7 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<(String, u8),
                         claim,
                         operations,
                     };
-                    let place = args.out.join(format!("{}-{claim}.toml", base.name));
+                    let place = out.join(format!("{}-{claim}.toml", base.name));
                     text += "\n";
                     text += &shown.write_smallest(TRIES, &place)?;
                     text += "\n";
@@ -75,9 +148,10 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<(String, u8),
         many(explorer.operations, "operation"),
         many(explorer.states(), "state"),
     );
-    let nothing = format!("  nothing that {} promises was refuted\n", args.what);
+    let nothing = format!("  nothing that {} promises was violated\n", args.what);
     text = summary + if refuted.is_empty() { &nothing } else { &text };
-    Ok((plain(&text, console.charset), u8::from(!refuted.is_empty())))
+    console.print(&plain(&text, console.charset));
+    Ok(u8::from(!refuted.is_empty()))
 }
 
 /// Whether a claim is to hold: all are where nothing is said.

@@ -188,7 +188,7 @@ pub(crate) fn run(
 }
 
 /// The trials of a system or trial, by its name or file.
-fn plans_of(word: &str) -> Result<Vec<Plan>, PlanError> {
+pub(super) fn plans_of(word: &str) -> Result<Vec<Plan>, PlanError> {
     if let Some(plan) = Plan::of_named(word) {
         return Ok(vec![plan]);
     }

@@ -24,7 +24,7 @@ pub(crate) struct MergeArgs {
     /// Where the new campaign is put.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     pub runs: PathBuf,
-    /// Count over the seeds how often each claim of each trial was refuted.
+    /// Count over the seeds how often each claim of each trial was violated.
     #[arg(long)]
     pub tally: bool,
 }

@@ -10,7 +10,7 @@ use crate::trial::Plan;
 pub(super) struct OptionsArgs {
     /// An option of the system, such as version=16. Can be repeated.
     #[arg(long = "option", visible_alias = "options", value_name = "NAME=VALUE", value_parser = option)]
-    options: Vec<(String, own::Word)>,
+    pub options: Vec<(String, own::Word)>,
 }
 
 pub(super) fn option(text: &str) -> Result<(String, own::Word), String> {

@@ -187,7 +187,7 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
     if !portable.files.is_empty() {
         files.push((SYSTEM, "the client, and the files for the hosts"));
     }
-    let mut commands = vec![("schism check .".to_owned(), "judges the history again")];
+    let mut commands = vec![("schism check .".to_owned(), "checks the history again")];
     if has_certificate {
         files.push((CERTIFICATE, "the proof of the verdict on linearizability"));
         let command = format!("schism verify . {CERTIFICATE}");

@@ -61,7 +61,8 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
                 Mark::Wrong => "FAIL",
                 Mark::Open => "    ",
             };
-            console.print(&format!("{mark}  {text}"));
+            let lines = crate::report::terminal::fold(&format!("      {text}"), console.width);
+            console.print(&format!("{mark}{}", lines[mark.len()..].trim_end()));
         };
         probe(&plan.own, &nodes, args.direct, depth, &report)
             .await

@@ -39,7 +39,7 @@ use crate::trial::family::{built_in, load};
 use crate::trial::{Plan, digest};
 
 /// The exit code after Ctrl-C.
-const INTERRUPTED: u8 = 130;
+pub(super) const INTERRUPTED: u8 = 130;
 
 /// A bug of schism, or a machine that refuses the simplest things.
 fn internal(sentence: &str) -> Refused {
@@ -72,7 +72,7 @@ pub(crate) struct Common {
     format: Format,
     /// End each load with the first operation on a register that certainly contradicts
     /// linearizability, while the cluster still runs. The rest of the run follows as usual; claims
-    /// about operations that were not reached are not refuted.
+    /// about operations that were not reached are not violated.
     #[arg(long)]
     stop_on_first: bool,
     /// A claim that must hold, or an anomaly that must be found, in every run; with it nothing
@@ -101,7 +101,7 @@ pub(crate) struct RunArgs {
     /// Every trial with each of these seeds, as 1..20.
     #[arg(long, value_parser = seed_range)]
     seeds: Option<SeedRange>,
-    /// Count over the seeds how often each claim of each trial was refuted.
+    /// Count over the seeds how often each claim of each trial was violated.
     #[arg(long)]
     tally: bool,
     /// Print what would happen to systems that are attached, and end.
@@ -267,7 +267,7 @@ fn seeds(range: Option<&SeedRange>, seed: Option<u64>) -> String {
 }
 
 /// Asks whether attached systems may be tested.
-fn ask(intents: &[String], console: &Console) -> Result<(), Refused> {
+pub(super) fn ask(intents: &[String], console: &Console) -> Result<(), Refused> {
     use std::io::IsTerminal;
     intents.iter().for_each(|intent| console.warn(intent));
     if !std::io::stdin().is_terminal() {
@@ -566,7 +566,7 @@ const ONE_SIGNAL: Duration = Duration::from_secs(1);
 
 /// The first signal ends the load; the second one ends the program, and with it the lab. `heal` is
 /// the command for hosts that continue to run.
-async fn stop_on_signal(
+pub(super) async fn stop_on_signal(
     stop: Arc<AtomicBool>,
     progress: Mode,
     heal: Option<String>,
@@ -617,7 +617,7 @@ async fn stop_on_signal(
         // The live screen shows it as a phase.
         if progress != Mode::Live {
             console.warn(
-                "stopping: faults are healed and what was recorded is judged; again to end at once",
+                "stopping: faults are healed and what was recorded is checked; again to end at once",
             );
         }
     }

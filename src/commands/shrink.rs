@@ -1,15 +1,18 @@
-//! `schism shrink`: the smallest trial that still refutes a claim, found in memory.
+//! `schism shrink`: the smallest trial that still violates a claim.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use checkers::Verdict;
 use clap::Args;
 
-use super::{Refused, run_directory, runs_in};
+use super::image::{self, ImagesArgs};
+use super::{Console, Refused, repeat, run_directory, runs_in, verdict_in};
 use crate::commands::ranges::{SeedRange, seed_range};
-use crate::report::table::{Charset, plain};
+use crate::report::table::plain;
 use crate::report::words::many;
 use crate::store::{self, PLAN};
+use crate::suites::explore::finding::{Rate, Signature};
 use crate::suites::shrink::smallest;
 use crate::suites::{named, simulate_all};
 use crate::trial::Plan;
@@ -27,15 +30,21 @@ pub(crate) struct ShrinkArgs {
     /// A trial file, a mode under a fault as raft-leader-killed, or a run: its directory, or its
     /// name below --runs.
     what: PathBuf,
-    /// What must still be refuted; if left out, the first claim that is.
+    /// What must still be violated; if left out, the first claim that is.
     #[arg(long)]
     claim: Option<Claim>,
-    /// Where to look for a run that refutes it.
+    /// Where to look for a run that violates it.
     #[arg(long, default_value = "1..100", value_parser = seed_range)]
     seeds: SeedRange,
     /// The maximum number of smaller trials to try.
     #[arg(long, default_value_t = 400)]
     tries: usize,
+    /// On hosts: no run starts after so long.
+    #[arg(long, default_value = "5m", value_parser = humantime_serde::re::humantime::parse_duration)]
+    time: Duration,
+    /// Do not ask for confirmation before testing an attached system.
+    #[arg(long)]
+    yes: bool,
     /// The file to write; if left out, min-schedule.toml in the run's directory or here.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -51,36 +60,115 @@ pub(crate) fn of_run(run_directory: &Path) -> Result<String, Refused> {
         claim: None,
         seeds: SeedRange(1..=100),
         tries: 400,
+        time: Duration::ZERO,
+        yes: false,
         out: None,
         runs: PathBuf::new(),
     };
-    run(&args, Charset::Unicode)
+    let (trial, place) = trial(&args)?;
+    simulated(&args, &trial, &place)
 }
 
 /// A run that refuted a claim.
+#[derive(Clone)]
 pub(crate) struct Shown {
     pub(crate) plan: Plan,
     pub(crate) claim: Claim,
     pub(crate) operations: i64,
 }
 
-/// Writes the smallest trial; returns a text that says how small it is.
-pub(crate) fn run(args: &ShrinkArgs, charset: Charset) -> Result<String, Refused> {
+/// Writes the smallest trial, and says how small it is.
+pub(crate) fn run(args: &ShrinkArgs, console: &Console) -> Result<u8, Refused> {
     let (trial, place) = trial(args)?;
     if !trial.system.is_simulated() {
-        let (name, system) = (&trial.name, trial.system.as_str());
-        return Err(Refused::usage(format!(
-            "{name}: {system} runs on hosts alone, and smaller schedules are sought in memory; \
-             take faults out of a copy of its trial file"
-        )));
+        return on_hosts(args, trial, &place, console);
     }
+    console.print(&plain(&simulated(args, &trial, &place)?, console.charset));
+    Ok(0)
+}
+
+fn on_hosts(
+    args: &ShrinkArgs,
+    trial: Plan,
+    place: &Path,
+    console: &Console,
+) -> Result<u8, Refused> {
+    trial.on_hosts().map_err(Refused::usage)?;
+    if let Some(intent) = trial.intent().filter(|_| !args.yes) {
+        super::run::ask(
+            &[
+                intent,
+                format!("  runs     this and smaller trials, for {:?}", args.time),
+            ],
+            console,
+        )?;
+    }
+    let (images, mut plans) = (ImagesArgs::of_environment(), [trial]);
+    image::equip(&mut plans, &images, console.stderr)?;
+    let [trial] = &plans;
+    let directory =
+        store::new_run(&args.runs, &format!("{}-smallest", trial.name)).map_err(Refused::failed)?;
+    repeat::with_hosts(&plans, &images, &args.runs, console, |repeater| {
+        let (deadline, mut rate) = (Instant::now() + args.time, Rate::default());
+        let is_named = |claim| {
+            args.claim.map_or(
+                trial.expect.is_empty()
+                    || trial.expect.contains_key(&claim)
+                    || Claim::OF_EVERY_RUN.contains(&claim),
+                |asked| asked == claim,
+            )
+        };
+        let (finding, operations) = loop {
+            let verdict = repeater.anew(trial)?;
+            repeat::move_run(&repeater.last, &directory)?;
+            if let Some(finding) = Signature::all(&verdict)
+                .into_iter()
+                .find(|finding| is_named(finding.claim))
+            {
+                break (finding, verdict.operations());
+            }
+            rate.add(Some(false));
+            repeater.say(&format!(
+                "  run {}: {}",
+                rate.runs,
+                verdict.why.as_deref().unwrap_or("no violation")
+            ));
+            if repeater.is_stopped() || Instant::now() >= deadline {
+                return Err(Refused {
+                    code: 1,
+                    sentence: format!(
+                        "{}: no violation in {}; give it more --time",
+                        trial.name,
+                        many(rate.runs, "run")
+                    ),
+                });
+            }
+        };
+        repeater.say(&format!(
+            "  {finding}, in 1 of {}",
+            many(rate.runs + 1, "run")
+        ));
+        let first = Shown {
+            plan: trial.clone(),
+            claim: finding.claim,
+            operations,
+        };
+        let least = first.smallest(args.tries, |plan| {
+            repeater.still_shows(plan, (&finding, rate), deadline, &directory)
+        })?;
+        console.print(&first.write(&least, place)?);
+        Ok(0)
+    })
+}
+
+fn simulated(args: &ShrinkArgs, trial: &Plan, place: &Path) -> Result<String, Refused> {
     let seeds = args.seeds.0.clone();
     // The seed of the run first: it showed something once.
     let seeds = std::iter::once(trial.seed).chain(seeds.filter(|seed| *seed != trial.seed));
     let seeds: Vec<u64> = seeds.collect();
     let first = seeds
         .chunks(16)
-        .find_map(|seeds| shows(&trial, seeds, args.claim));
+        .find_map(|seeds| shows(trial, seeds, args.claim));
     let first = first.ok_or_else(|| {
         let what = args
             .claim
@@ -89,51 +177,59 @@ pub(crate) fn run(args: &ShrinkArgs, charset: Charset) -> Result<String, Refused
         Refused {
             code: 1,
             sentence: format!(
-                "{name}: {what} refuted in memory with any of {count} seeds; try more with --seeds"
+                "{name}: {what} violated in memory with any of {count} seeds; try more with --seeds"
             ),
         }
     })?;
-    Ok(plain(&first.write_smallest(args.tries, &place)?, charset))
+    first.write_smallest(args.tries, place)
 }
 
 impl Shown {
     /// Writes the smallest trial that still refutes the claim to `place`, after at most so many tries; returns a text
     /// that says how small it is.
     pub(crate) fn write_smallest(&self, tries: usize, place: &Path) -> Result<String, Refused> {
-        let claim = self.claim;
-        let (mut tried, mut last) = (0, None);
-        let least = smallest(&self.plan, |plan| {
-            if tried >= tries || plan.validate().is_err() {
-                return None;
-            }
-            tried += 1;
-            let seeds: Vec<u64> = (plan.seed..plan.seed + SEEDS).collect();
-            let shown = shows(plan, &seeds, Some(claim))?;
-            let seed = shown.plan.seed;
-            last = Some(shown);
-            Some(seed)
+        let least = self.smallest(tries, |plan| {
+            Ok(shows(
+                plan,
+                &Vec::from_iter(plan.seed..plan.seed + SEEDS),
+                Some(self.claim),
+            ))
+        })?;
+        self.write(&least, place)
+    }
+
+    /// The smallest of at most so many candidates that `shows` accepts.
+    pub(super) fn smallest(
+        &self,
+        tries: usize,
+        mut shows: impl FnMut(&Plan) -> Result<Option<Self>, Refused>,
+    ) -> Result<Self, Refused> {
+        let (mut tries, mut least) = (0..tries, Ok(self.clone()));
+        smallest(&self.plan, |plan| {
+            tries.next().filter(|_| least.is_ok())?;
+            least = shows(plan).transpose()?;
+            Some(least.as_ref().ok()?.plan.seed)
         });
-        let left = last
-            .as_ref()
-            .map_or(self.operations, |shown| shown.operations);
-        let mut least = least;
+        least
+    }
+
+    /// Writes the smaller trial; returns a text that compares the two.
+    pub(super) fn write(&self, smaller: &Self, place: &Path) -> Result<String, Refused> {
+        let (claim, mut least) = (self.claim, smaller.plan.clone());
         if !least.name.ends_with("-smallest") {
             least.name += "-smallest";
         }
         least.label = None;
         least.expect = [(claim, Expected::Violated)].into();
         store::write_file(place, least.to_toml().as_bytes()).map_err(Refused::failed)?;
-        let again = format!(
-            "schism sim {} --seeds {1}..{1}",
-            place.display(),
-            least.seed
-        );
+        let place = place.display();
+        let again = match least.system.is_simulated() {
+            true => format!("schism sim {place} --seeds {0}..{0}", least.seed),
+            false => format!("schism run {place}"),
+        };
+        let (before, after) = (self.size(), smaller.size());
         let text = format!(
-            "  {claim} was refuted with {}\n  and still is with    {}\n  after {tried} smaller trials, \
-         in memory and in virtual time\n\n  wrote  {}\n  again  {again}",
-            size(&self.plan, self.operations),
-            size(&least, left),
-            place.display(),
+            "  {claim} was violated with {before}\n  and still is with {after}\n\n  wrote  {place}\n  again  {again}"
         );
         Ok(text)
     }
@@ -141,7 +237,18 @@ impl Shown {
 
 fn trial(args: &ShrinkArgs) -> Result<(Plan, PathBuf), Refused> {
     let here = || args.out.clone().unwrap_or_else(|| PathBuf::from(SMALLEST));
-    if let Ok(directory) = run_directory(&args.what, &args.runs) {
+    if let Ok(mut directory) = run_directory(&args.what, &args.runs) {
+        // Of a search, its only finding.
+        let failed = runs_in(&directory).into_iter().filter(|run| {
+            verdict_in(run).is_ok_and(|verdict| verdict.refutes() && !verdict.as_expected())
+        });
+        if let [only] = &Vec::from_iter(failed)[..] {
+            directory.clone_from(only);
+        }
+        // A run on hosts moves the link `latest`.
+        if directory.ancestors().any(Path::is_symlink) {
+            directory = directory.canonicalize().unwrap_or(directory);
+        }
         if directory.join(PLAN).exists() {
             let plan = Plan::load(&directory.join(PLAN))
                 .map_err(|error| Refused::usage(error.to_string()))?;
@@ -194,16 +301,18 @@ fn shows(plan: &Plan, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> {
         })
 }
 
-/// How large a trial is, in words.
-fn size(plan: &Plan, operations: i64) -> String {
-    format!(
-        "seed {}: {}, {}, {}, {}, {} in {:.2} s",
-        plan.seed,
-        many(plan.faults.len(), "fault"),
-        many(plan.lab.nodes, "node"),
-        many(plan.load.clients, "client"),
-        many(plan.load.keys, "key"),
-        many(operations, "operation"),
-        plan.load.time.as_secs_f64(),
-    )
+impl Shown {
+    pub(super) fn size(&self) -> String {
+        let (plan, operations) = (&self.plan, self.operations);
+        format!(
+            "seed {}: {}, {}, {}, {}, {} in {:.2} s",
+            plan.seed,
+            many(plan.faults.len(), "fault"),
+            many(plan.node_count(), "node"),
+            many(plan.load.clients, "client"),
+            many(plan.load.keys, "key"),
+            many(operations, "operation"),
+            plan.load.time.as_secs_f64(),
+        )
+    }
 }

@@ -32,7 +32,7 @@ pub(crate) struct SimArgs {
     #[arg(long, default_value = "1..20", value_parser = seed_range)]
     seeds: SeedRange,
     /// Keep one run of each trial below this directory, for schism show, check and report: the
-    /// first that refutes a claim, or the first.
+    /// first that violates a claim, or the first.
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
     /// Only a part of the runs, such as 2/3 for the second of three machines.
@@ -245,7 +245,7 @@ const HEAD: [&str; 6] = [
     "trial",
     "claim",
     "expected",
-    "refuted",
+    "violated",
     "first seed",
     "as expected",
 ];

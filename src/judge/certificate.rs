@@ -136,9 +136,9 @@ pub(super) fn of_cycle(calls: &Calls, report: &Report) -> Result<String, String>
 pub fn of_isolation(report: &Report) -> Result<String, String> {
     let circles = report.anomalies.iter().map(|anomaly| &anomaly.cycle);
     let circles = circles.filter(|circle| !circle.is_empty());
-    let circle = circles.min_by_key(|circle| circle.len()).ok_or(
-        "only a level of isolation that a circle of transactions refutes has a certificate",
-    )?;
+    let circle = circles
+        .min_by_key(|circle| circle.len())
+        .ok_or("only an isolation level that a cycle of transactions violates has a certificate")?;
     let link = |link: &Dependency| Link {
         from: link.from,
         kind: link.kind.clone(),

@@ -149,15 +149,14 @@ pub(super) fn weaker(model: Known) -> Option<&'static str> {
     match model {
         Known::Counter => Some(
             "linearizable is more than a g-counter or a pn-counter promises; \
-             --claim pn-counter judges these",
+             --claim pn-counter checks these",
         ),
         Known::Set | Known::GrowOnlySet => Some(
-            "linearizable is more than a set that converges promises; --claim set-full judges \
+            "linearizable is more than a set that converges promises; --claim set-full checks \
              whether elements are lost",
         ),
         Known::MultiRegister => Some(
-            "of transactions, linearizable means strict serializability, which weaker levels of \
-             isolation do not promise",
+            "of transactions, linearizable means strict serializability, which weaker isolation levels do not promise",
         ),
         _ => None,
     }

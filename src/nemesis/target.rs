@@ -112,7 +112,7 @@ pub(super) fn schema(_: &mut SchemaGenerator) -> Schema {
         { "type": "string", "enum": WORDS.map(|(name, _)| name) },
         { "type": "array", "items": { "type": "string" }, "description": "The names of nodes." },
         { "type": "array", "items": { "type": "array", "items": { "type": "string" } },
-          "description": "Zones, each with the names of its nodes: one of them is hit, by chance." },
+          "description": "Zones, each with the names of its nodes: one of them is hit, at random." },
     ] })
 }
 

@@ -86,6 +86,8 @@ pub(crate) struct Service {
     pub port: u16,
     /// The logs of a node, the main one first.
     pub logs: Vec<String>,
+    /// Log lines that count as a crash, as extended regular expressions.
+    pub fatal: Vec<String>,
     /// Whether the system restarts its own processes by design.
     pub may_restart: bool,
     /// Whether an operator's steps change the leader, which may restart nodes.
@@ -109,6 +111,8 @@ struct Watched {
     healthy: Option<Port>,
     /// Whether a fault has left it in a state that may end it at any later time.
     is_harmed: bool,
+    /// How many fatal lines its logs had before the run.
+    earlier_fatal: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -161,6 +165,8 @@ impl Witness {
         ask_all(&self.all(), async |node| {
             let healthy = self.knock(*node, SILENCE.1).await;
             held(&self.nodes[*node]).healthy = Some(healthy);
+            let fatal = self.fatal_lines(*node).await.len();
+            held(&self.nodes[*node]).earlier_fatal = fatal;
             self.watch(*node).await;
         })
         .await;
@@ -171,6 +177,7 @@ impl Witness {
     pub(crate) async fn conclude(&self) -> Seen {
         ask_all(&self.all(), async |node| {
             self.has_crashed(*node).await;
+            self.note_fatal_line(*node).await;
             let watched = held(&self.nodes[*node]).clone();
             let is_known = !watched.processes.is_empty() && !self.service.may_restart;
             if watched.life != Life::Running || watched.is_harmed || is_known {
@@ -368,6 +375,47 @@ impl Witness {
     /// Records how many of the system's own packets a partition dropped.
     pub(super) fn note_dropped(&self, fault: usize, packets: u64) {
         held(&self.seen).dropped_by_fault.push((fault, packets));
+    }
+
+    async fn fatal_lines(&self, node: usize) -> Vec<String> {
+        if self.service.fatal.is_empty() {
+            return Vec::new();
+        }
+        let logs = Vec::from_iter(self.logs(node).iter().map(|log| quote(log))).join(" ");
+        let script = format!(
+            "grep -ahE -e {} /dev/null {logs} | cut -c 1-300",
+            quote(&self.service.fatal.join("|"))
+        );
+        let lines = self.run(node, script).await.unwrap_or_else(|why| {
+            held(&self.seen).unobserved = Some(why);
+            String::new()
+        });
+        lines.lines().map(crate::secrets::scrub).collect()
+    }
+
+    /// It says more than the end of a stack trace, and shows a crash that a kill has covered.
+    async fn note_fatal_line(&self, node: usize) {
+        let Watched {
+            earlier_fatal,
+            is_harmed,
+            ..
+        } = held(&self.nodes[node]).clone();
+        let Some(line) = self
+            .fatal_lines(node)
+            .await
+            .into_iter()
+            .nth(earlier_fatal)
+            .filter(|_| !is_harmed)
+        else {
+            return;
+        };
+        let (mut seen, node) = (held(&self.seen), self.name(node).to_owned());
+        seen.crashes.retain(|crash| crash.node != node);
+        seen.crashes.push(Crash {
+            node,
+            how: "its log has a fatal line".to_owned(),
+            log: vec![line],
+        });
     }
 
     async fn note_crash(&self, node: usize, how: String) {

@@ -64,12 +64,12 @@ fn result(verdict: &RunVerdict) -> String {
         Status::Undecided => {
             let open = verdict.count(Verdict::Undecided).max(1);
             format!(
-                "Nothing is refuted, but {} stayed open.",
+                "No violation, but {} could not be decided.",
                 many(open, "claim")
             )
         }
         Status::NotValid => "This run proves nothing.".into(),
-        Status::NothingToCheck => "There was nothing to judge.".into(),
+        Status::NothingToCheck => "There was nothing to check.".into(),
         Status::Violated | Status::Unknown => "This run has no verdict.".into(),
     }
 }
@@ -244,7 +244,7 @@ fn circumstance(verdict: &RunVerdict) -> String {
             "failover" => return Some(" in a failover".to_owned()),
             "kill" => "was killed",
             "pause" => "was paused",
-            "partition" => "was cut off",
+            "partition" => "was partitioned",
             _ => return None,
         };
         let target = fault.done.get("target").and_then(|target| target.as_str());

@@ -173,7 +173,7 @@ fn verdict_of(directory: &Path, missing: &mut Vec<String>) -> Option<RunVerdict>
         Err(error) => {
             missing.push(format!(
                 "{VERDICT} cannot be read: {error}. Nothing here is a verdict; \
-                 `schism check {}` judges what was recorded",
+                 `schism check {}` checks what was recorded",
                 directory.display()
             ));
             None

@@ -266,8 +266,8 @@ pub const COLUMNS: [&str; 10] = [
     "faults",
     "claim",
     "expected",
-    "refuted",
-    "entries until",
+    "violated",
+    "events until",
     "as expected",
 ];
 

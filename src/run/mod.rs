@@ -5,6 +5,7 @@
 //! gets a verdict, if only that the run proves nothing.
 
 pub(crate) mod campaign;
+pub(crate) mod episodes;
 pub mod interpreter;
 pub(crate) mod live;
 mod offsets;
@@ -20,7 +21,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use checkers::calls::Calls;
 use checkers::faults::FaultKind;
@@ -47,7 +48,7 @@ use crate::run::real_time::RealTime;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
 use crate::systems::System;
 use crate::systems::client::{AnyConnect, Connect};
-use crate::systems::own::{LEFT, UNFINISHED};
+use crate::systems::own::{LEFT, Tenure, UNFINISHED};
 use crate::trial::Plan;
 
 /// What a run needs besides its plan.
@@ -69,20 +70,56 @@ pub(crate) async fn run(
     directory: &Path,
     context: &RunContext,
 ) -> Result<RunVerdict, StoreError> {
+    let record = record(
+        plan,
+        nodes,
+        directory,
+        context,
+        (Run::new(&plan.name), Tenure::Whole),
+    )
+    .await?;
+    let verdict = record.judge(plan, directory, context)?;
+    html::write_or_warn(directory);
+    Ok(verdict)
+}
+
+/// A run whose history is on the disk.
+struct Record {
+    recorded: Recorded,
+    display: Display,
+    began: String,
+    version: Option<String>,
+    hosts: BTreeMap<String, HostFacts>,
+    /// From the start of the load to the end of the final reads.
+    tested: Duration,
+    /// Whether it got the hosts.
+    has_hosts: bool,
+}
+
+async fn record(
+    plan: &Plan,
+    nodes: Vec<Node>,
+    directory: &Path,
+    context: &RunContext,
+    (run, tenure): (Run, Tenure),
+) -> Result<Record, StoreError> {
     store::write_file(&directory.join(PLAN), plan.to_toml().as_bytes())?;
     let mut recorder = Recorder::new(Some(Journal::create(&directory.join(HISTORY))?));
     let mut display = Display::new(context.progress, &plan.name);
     let began = store::utc_time(SystemTime::now());
     let (mut version, mut hosts) = (None, BTreeMap::new());
-    let system = plan
-        .system(&nodes, &context.node_binary)
-        .and_then(|system| {
-            system
-                .db
-                .attached()
-                .map_or(Ok(()), |attached| attached.record_in(directory))?;
-            Ok(system)
-        });
+    let (mut tested, mut has_hosts) = (Duration::ZERO, false);
+    let system = match tenure {
+        Tenure::Whole => plan.system(&nodes, &context.node_binary),
+        _ => plan.own.system(&nodes, plan.clientele(), tenure),
+    };
+    let system = system.and_then(|system| {
+        system
+            .db
+            .attached()
+            .map_or(Ok(()), |attached| attached.record_in(directory))?;
+        Ok(system)
+    });
     let mut recorded = match system {
         Err(error) => Recorded {
             trouble: Some(RunError::from(error).to_string()),
@@ -98,7 +135,9 @@ pub(crate) async fn run(
                 clients,
                 witness,
                 cluster,
-                run: Run::new(&plan.name),
+                run,
+                tenure,
+                ready_at: None,
                 is_in_place: false,
                 facts: BTreeMap::new(),
                 has_partitions: plan.has_fault(FaultKind::Partition),
@@ -112,6 +151,8 @@ pub(crate) async fn run(
             };
             let stop = &context.stop;
             let recorded = phases::run(plan, &mut testbed, &mut recorder, &mut display, stop).await;
+            has_hosts = testbed.is_in_place;
+            tested = testbed.ready_at.map(|at| at.elapsed()).unwrap_or_default();
             display.phase("collect logs");
             testbed.collect(directory).await;
             testbed.tear_down(directory).await;
@@ -124,43 +165,69 @@ pub(crate) async fn run(
     let (_, written) = recorder.finish();
     let unwritten = written.err().map(|error| format!("failed to {error}"));
     recorded.trouble = recorded.trouble.or(unwritten);
-    let unfinished = RunVerdict::unfinished(plan, recorded.recovery.clone());
-    if recorded.trouble.is_none()
-        && let Err(error) = store::write_json(&directory.join(VERDICT), &unfinished)
-    {
-        tracing::warn!("failed to {error}");
-    }
-    // What was recorded is read back from the disk: a long history is in memory once, as columns.
-    let loaded = Recording::File(directory.join(HISTORY)).load();
-    let loaded = loaded.map_err(|error| format!("failed to {error}"));
-    let calls = loaded.as_ref().map(|loaded| &loaded.calls);
-    let mut verdict = phases::judge(plan, recorded, calls.map_err(Clone::clone));
-    if let Ok(calls) = calls {
-        draw(plan, &verdict, calls, directory);
-        if let Err(error) = ledger::write_to(calls, directory) {
+    Ok(Record {
+        recorded,
+        display,
+        began,
+        version,
+        hosts,
+        tested,
+        has_hosts,
+    })
+}
+
+impl Record {
+    fn judge(
+        self,
+        plan: &Plan,
+        directory: &Path,
+        context: &RunContext,
+    ) -> Result<RunVerdict, StoreError> {
+        let Self {
+            recorded,
+            mut display,
+            began,
+            version,
+            hosts,
+            ..
+        } = self;
+        let unfinished = RunVerdict::unfinished(plan, recorded.recovery.clone());
+        if recorded.trouble.is_none()
+            && let Err(error) = store::write_json(&directory.join(VERDICT), &unfinished)
+        {
             tracing::warn!("failed to {error}");
         }
-    }
-    drop(loaded);
-    let (place, program) = (quote(&directory.to_string_lossy()), &context.program);
-    verdict.reproduce = vec![
-        format!("{program} check {place}"),
-        format!("{program} run {place}/{PLAN}"),
-    ];
-    if directory.join(LEFT).exists() || directory.join(UNFINISHED).exists() {
-        verdict.notes.push(format!(
+        // What was recorded is read back from the disk: a long history is in memory once, as columns.
+        let loaded = Recording::File(directory.join(HISTORY)).load();
+        let loaded = loaded.map_err(|error| format!("failed to {error}"));
+        let calls = loaded.as_ref().map(|loaded| &loaded.calls);
+        let mut verdict = phases::judge(plan, recorded, calls.map_err(Clone::clone));
+        if let Ok(calls) = calls {
+            draw(plan, &verdict, calls, directory);
+            if let Err(error) = ledger::write_to(calls, directory) {
+                tracing::warn!("failed to {error}");
+            }
+        }
+        drop(loaded);
+        let (place, program) = (quote(&directory.to_string_lossy()), &context.program);
+        verdict.reproduce = vec![
+            format!("{program} check {place}"),
+            format!("{program} run {place}/{PLAN}"),
+        ];
+        if directory.join(LEFT).exists() || directory.join(UNFINISHED).exists() {
+            verdict.notes.push(format!(
             "its data, such as the keys in {LEFT}, is still on the system; `schism clean` removes it"
         ));
+        }
+        verdict.environment.version = version;
+        verdict.environment.hosts = hosts;
+        verdict.environment.began = Some(began);
+        display.finish();
+        let status = verdict.status.name().replace('-', " ");
+        display.verdict(&status, verdict.findings.len());
+        write_verdict(&verdict, directory)?;
+        Ok(verdict)
     }
-    verdict.environment.version = version;
-    verdict.environment.hosts = hosts;
-    verdict.environment.began = Some(began);
-    display.finish();
-    let status = verdict.status.name().replace('-', " ");
-    display.verdict(&status, verdict.findings.len());
-    write_verdict(&verdict, directory)?;
-    html::write_or_warn(directory);
-    Ok(verdict)
 }
 
 /// The hosts of a run, their clients and their faults.
@@ -170,6 +237,8 @@ struct HostTestbed {
     clients: AnyConnect,
     witness: Arc<Witness>,
     run: Run,
+    tenure: Tenure,
+    ready_at: Option<Instant>,
     /// Whether the hosts belong to this run. Until then they may be those of another one.
     is_in_place: bool,
     /// What the hosts run, by name.
@@ -203,10 +272,18 @@ impl Testbed for HostTestbed {
     async fn set_up(&mut self) -> Result<(), RunError> {
         let Cluster { nodes, db } = &*self.cluster;
         db.begin().await?;
-        let logins = self.run.occupy(nodes, &**db).await?;
+        let is_new = self.tenure != Tenure::Later;
+        let logins = if is_new {
+            self.run.occupy(nodes, &**db).await?
+        } else {
+            Vec::new()
+        };
         self.is_in_place = true;
-        if self.are_taken() {
-            if let Some(gateway) = footprint::gateway(&logins).filter(|_| self.has_partitions) {
+        if is_new && self.are_taken() {
+            // Later episodes may have partitions.
+            if let Some(gateway) = footprint::gateway(&logins)
+                .filter(|_| self.has_partitions || self.tenure == Tenure::First)
+            {
                 return Err(NemesisError::lockout(&nodes[gateway].name).into());
             }
             net::prove_open(&self.cluster).await?;
@@ -243,6 +320,7 @@ impl Testbed for HostTestbed {
         if self.moves_clocks || !self.shares_clock {
             self.offsets = Some(Offsets::watch(Arc::clone(&self.cluster), self.moves_clocks));
         }
+        self.ready_at = Some(Instant::now());
         Ok(())
     }
 
@@ -337,7 +415,8 @@ impl HostTestbed {
             Ok(kept) => kept.into_iter().for_each(|file| keep(directory, file)),
             Err(error) => tracing::warn!("failed to {error}"),
         }
-        if self.are_taken()
+        if self.tenure == Tenure::Whole
+            && self.are_taken()
             && let Err(error) = self.run.leave(nodes).await
         {
             tracing::warn!("failed to {error}");
@@ -392,7 +471,7 @@ fn draw(plan: &Plan, verdict: &RunVerdict, calls: &Calls, directory: &Path) {
     }
 }
 
-fn write_verdict(verdict: &RunVerdict, directory: &Path) -> Result<(), StoreError> {
+pub(crate) fn write_verdict(verdict: &RunVerdict, directory: &Path) -> Result<(), StoreError> {
     store::write_json(&directory.join(VERDICT), verdict)?;
     let page = directory.join(html::REPORT);
     let text = Summary::of_run(verdict, Some(&page)).render(120, Charset::Unicode) + "\n";

@@ -123,14 +123,14 @@ impl Watch {
     /// The first contradiction, if there was one.
     pub(crate) fn contradiction(&self) -> Option<String> {
         let Seen { index, what, .. } = self.first.as_ref()?;
-        Some(format!("at entry {index}: {what}"))
+        Some(format!("at event {index}: {what}"))
     }
 
     /// Why the load ended early, if it did.
     pub(crate) fn why(&self) -> Option<String> {
         let Seen { index, time, what } = self.first.as_ref()?;
         Some(format!(
-            "the load was stopped early, {:.3} s into the run, at entry {index}: {what}",
+            "the load was stopped early, {:.3} s into the run, at event {index}: {what}",
             std::time::Duration::from_nanos(*time).as_secs_f64()
         ))
     }
@@ -153,7 +153,7 @@ mod tests {
             watch.take(&op);
         }
         let why = watch.why().expect("there is one");
-        assert!(why.contains("entry 5: stale-read of \"x\": "), "{why}");
+        assert!(why.contains("event 5: stale-read of \"x\": "), "{why}");
     }
 
     #[test]
@@ -165,7 +165,7 @@ mod tests {
             watch.take(&op);
         }
         let why = watch.why().expect("there is one");
-        assert!(why.contains("entry 41: stale-read"), "{why}");
+        assert!(why.contains("event 41: stale-read"), "{why}");
     }
 
     #[test]

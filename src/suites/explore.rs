@@ -1,5 +1,12 @@
-//! Trials that are drawn by chance, in memory. One that reaches a new state of the nodes is kept, and most of the others
-//! are changes of those that were kept.
+//! Trials that are drawn at random.
+//!
+//! A simulation shows the state of its nodes: a trial that reaches a new one is kept, and most others are changes of
+//! those. Hosts do not, so each of their episodes is a new [`swarm`].
+
+pub(crate) mod finding;
+pub(crate) mod promises;
+pub(crate) mod swarm;
+mod templates;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -41,6 +48,8 @@ pub struct Explorer {
     /// Whether trials that reach new states are kept, and most are short.
     learns: bool,
     kept: Vec<Plan>,
+    /// What is known of a system on hosts.
+    pub(crate) swarm: Option<swarm::Swarm>,
     seen: HashSet<u64>,
     /// How many trials were run.
     pub trials: usize,
@@ -61,6 +70,7 @@ impl Explorer {
             rng: ChaCha8Rng::seed_from_u64(seed),
             learns,
             kept: Vec::new(),
+            swarm: None,
             seen: HashSet::new(),
             trials: 0,
             operations: 0,
@@ -99,22 +109,37 @@ impl Explorer {
         verdicts
     }
 
-    fn draw(&mut self) -> Plan {
+    pub(crate) fn draw(&mut self) -> Plan {
         for _ in 0..DRAWS {
-            let is_change = self.rng.random_range(0..10) < CHANGED;
-            // What was kept last reached furthest.
-            let recent = &self.kept[self.kept.len().saturating_sub(64)..];
-            let mut plan = match recent.choose(&mut self.rng).filter(|_| is_change) {
-                Some(kept) => kept.clone(),
-                None => self.fresh(),
+            let mut plan = match &self.swarm {
+                Some(swarm) => swarm.episode(&self.base, &mut self.rng),
+                None => self.simulated(),
             };
-            self.change(&mut plan);
             plan.seed = self.rng.random_range(1..1_000_000);
             if plan.validate().is_ok() {
                 return plan;
             }
         }
         self.base.clone()
+    }
+
+    /// Draws the size and the options of the next cluster on hosts.
+    pub(crate) fn new_cluster(&mut self) {
+        if let Some(swarm) = &self.swarm {
+            swarm.vary(&mut self.base, &mut self.rng);
+        }
+    }
+
+    fn simulated(&mut self) -> Plan {
+        let is_change = self.rng.random_range(0..10) < CHANGED;
+        // What was kept last reached furthest.
+        let recent = &self.kept[self.kept.len().saturating_sub(64)..];
+        let mut plan = match recent.choose(&mut self.rng).filter(|_| is_change) {
+            Some(kept) => kept.clone(),
+            None => self.fresh(),
+        };
+        self.change(&mut plan);
+        plan
     }
 
     fn fresh(&mut self) -> Plan {

@@ -81,7 +81,11 @@ pub fn named(word: &str) -> Result<Vec<Plan>, String> {
                 })?;
         Some((plan.name.clone(), name))
     };
-    match plans.iter().find_map(only_on_hosts) {
+    match plans
+        .iter()
+        .filter(|plan| plan.system.is_simulated())
+        .find_map(only_on_hosts)
+    {
         Some((plan, fault)) => Err(format!(
             "{plan}: only hosts can have {fault}; try schism run"
         )),

@@ -58,10 +58,10 @@ const CHANGES: [Change; 12] = [
     without_fault,
     fault_once,
     fault_without_promotion,
+    shorter,
     fewer_nodes,
     fewer_clients,
     fewer_keys,
-    shorter,
     no_longer_than_faults,
     slower,
     sooner,
@@ -103,7 +103,7 @@ fn fault_without_promotion(plan: &Plan, place: usize) -> Option<Plan> {
 
 fn fewer_nodes(plan: &Plan, place: usize) -> Option<Plan> {
     // Those that switches name may be needed.
-    let nodes = (2..plan.lab.nodes).nth(place)?;
+    let nodes = (2..plan.lab.nodes).nth(place).filter(|_| plan.uses_lab())?;
     Some(changed(plan, |smaller| smaller.lab.nodes = nodes))
 }
 

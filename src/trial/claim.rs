@@ -240,7 +240,7 @@ impl FromStr for Claim {
             .find(|claim| claim.as_str() == word || claim.checker == word)
             .ok_or_else(|| match lattice::find(word).map(lattice::Level::checker) {
                 Some(checker) if Self::of_checker(checker).is_none() => format!(
-                    "no checker judges `{word}` yet; `schism list claims` has what can be claimed"
+                    "no checker checks `{word}` yet; `schism list claims` has what can be claimed"
                 ),
                 _ => {
                     let words: Vec<&str> = Self::all().map(Self::as_str).collect();

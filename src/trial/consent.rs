@@ -64,7 +64,7 @@ impl Plan {
             .faults
             .iter()
             .any(|fault| fault.promote_after.is_some());
-        let steps = &own.steps;
+        let (steps, newer) = (&own.steps, own.newer());
         for (name, step, runs, place) in [
             (
                 "prepare",
@@ -91,7 +91,7 @@ impl Plan {
                 true,
                 "on each node, after the faults",
             ),
-            ("finish", &steps.finish, true, "on the leader, at the end"),
+            ("before-final-reads", &newer.before_final_reads, true, "on the leader, after the faults"),("finish", &steps.finish, true, "on the leader, at the end"),
         ] {
             if let Some(step) = step.as_ref().filter(|step| runs && !step.is_by_client()) {
                 lines.push(format!("  step     {name} runs {place}:"));
@@ -297,7 +297,7 @@ fn described(fault: &Fault, times: usize, has_others: bool) -> Vec<String> {
     let lease = format!("if schism is killed, the host ends that {MARGIN:?} later by itself");
     let mut lines = match &fault.effect {
         Effect::Partition(_) => vec![
-            format!("{target}: cut off from the others for {lasts:?}"),
+            format!("{target}: partitioned from the others for {lasts:?}"),
             lease,
         ],
         Effect::Pause(_) => vec![

@@ -518,7 +518,7 @@ fn values_are_unique_and_keys_retire() {
             };
             let again = op.f == "add" && removed.remove(&value);
             let fresh = values.insert(value);
-            assert!(fresh || again, "{}: a value stands twice", about.name);
+            assert!(fresh || again, "{}: a value appears twice", about.name);
             *writes.entry(op.key.clone().expect("a key")).or_default() += 1;
         }
         // What certainly did not happen wears nothing out.

@@ -278,7 +278,7 @@ impl Sink for Columns {
         let (Ok(place), Some(f)) = (place, self.fs.place(event.f)) else {
             return self.refuse(
                 event.line,
-                "there are too many entries or functions before it",
+                "there are too many events or functions before it",
             );
         };
         let node = match event.node.map(|node| self.nodes.place(node)) {

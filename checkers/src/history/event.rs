@@ -307,7 +307,7 @@ impl<'t> Tape<'t> {
             unreachable!("a map is a map")
         };
         match twice(entries) {
-            Some(name) => Err(format!("the name {name:?} stands twice")),
+            Some(name) => Err(format!("the name {name:?} appears twice")),
             None => Ok(node),
         }
     }

@@ -116,7 +116,7 @@ impl History {
                 }
                 if op.time < before.time {
                     return fail(format!(
-                        "its time {} is before {} of the entry above; time must not go back",
+                        "its time {} is before {} of the event above; time must not go back",
                         op.time, before.time
                     ));
                 }

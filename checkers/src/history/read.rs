@@ -99,7 +99,7 @@ impl Read {
         let mut warnings = self.warnings;
         if self.truncated {
             let text = format!(
-                "the file is cut off: the {} entries above stand",
+                "the file is truncated: the {} events above stand",
                 self.ops.len()
             );
             warnings.push(Warning::new(self.lines.last().map(|line| line + 1), text));
@@ -144,7 +144,7 @@ impl Ops {
 pub(super) const SESSIONS: &str = "it has the order of the transactions in each session, and no times: claims \
     that depend on real time stay open";
 
-pub(super) const UNTIMED: &str = "the entries bear no times: their order stands for time, \
+pub(super) const UNTIMED: &str = "the events bear no times: their order stands for time, \
     and nothing can be said of durations";
 
 /// The index and time that an entry gets, given the one above it.

@@ -91,7 +91,7 @@ pub(super) fn repair(
                 if let Some(other) = open.insert(number, kept.len()) {
                     let reason = format!(
                         "process {number} starts {} while its {} of line {} is still open; a \
-                         process has one open call at a time",
+                         process has one open operation at a time",
                         op.f, kept[other].f, lines_kept[other]
                     );
                     two_open.get_or_insert((kept.len(), reason));
@@ -174,7 +174,7 @@ fn out_of_order(ops: &[Op], line: &impl Fn(usize) -> usize) -> Option<(usize, St
     }
     let (position, before) = found?;
     let reason = format!(
-        "by its time {} it was over before the call of line {} began, at {}: the entries are not \
+        "by its time {} it was over before the operation of line {} began, at {}: the events are not \
          in the order in which they happened; sort them by time",
         ops[position].time,
         line(before),
@@ -216,10 +216,10 @@ impl Clock {
         let (line, time, latest) = self.first?;
         let more = match self.count {
             1 => String::new(),
-            count => format!(" ({count} entries of the file go back in time)"),
+            count => format!(" ({count} events of the file go back in time)"),
         };
         let text = format!(
-            "its time {time} is before {latest} of an entry above{more}; the order of the entries \
+            "its time {time} is before {latest} of an event above{more}; the order of the events \
              counts"
         );
         Some(Warning::new(line, text))
@@ -254,7 +254,7 @@ impl Remarks {
         let text = match self.count {
             1 => format!("{f} ends but never began; it is kept as a remark"),
             count => format!(
-                "{f} ends but never began; {count} such entries of clients are kept as remarks"
+                "{f} ends but never began; {count} such events of clients are kept as remarks"
             ),
         };
         Some(Warning::new(line, text))
@@ -278,7 +278,7 @@ impl Warnings {
 
     fn end(mut self) -> Vec<Warning> {
         if self.more > 0 {
-            let text = format!("{} more entries were repaired like these", self.more);
+            let text = format!("{} more events were repaired like these", self.more);
             self.list.push(Warning::new(None, text));
         }
         self.list

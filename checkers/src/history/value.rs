@@ -235,7 +235,7 @@ impl<'de> Deserialize<'de> for Value {
                 let mut entries = BTreeMap::new();
                 while let Some((name, value)) = map.next_entry::<String, Value>()? {
                     if entries.insert(Arc::from(name.as_str()), value).is_some() {
-                        return Err(A::Error::custom(format!("the name {name:?} stands twice")));
+                        return Err(A::Error::custom(format!("the name {name:?} appears twice")));
                     }
                 }
                 Ok(Value::Map(entries))

@@ -232,7 +232,7 @@ impl Checker for LeaderTerms {
     fn judge(&self, calls: &Calls, _: &Budget) -> Report {
         let statuses = Statuses::of(calls);
         if statuses.list.is_empty() {
-            let why = "needs answered entries of status with node, role and term";
+            let why = "needs answered events of status with node, role and term";
             return Report::undecided(self.name(), why);
         }
         let asked: BTreeSet<u32> = statuses.list.iter().map(|status| status.node).collect();

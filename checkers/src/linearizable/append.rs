@@ -357,14 +357,14 @@ impl<'a> Judge<'a> {
                 name: "dirty-read",
                 calls: vec![failed.call, self.call(get)],
                 conclusion: format!(
-                    "it returned {value}, of which {} is by a call that failed.",
+                    "it returned {value}, of which {} is by an operation that failed.",
                     word(self.calls, failed.a)
                 ),
             },
             None => Contradiction {
                 name: "phantom-read",
                 calls: vec![self.call(get)],
-                conclusion: format!("it returned {value}, which no calls can have made."),
+                conclusion: format!("it returned {value}, which no operations can have made."),
             },
         }
     }
@@ -424,7 +424,7 @@ impl<'a> Judge<'a> {
         Contradiction {
             name: "duplicate-element",
             calls,
-            conclusion: format!("{value} stands in it twice, but was appended once."),
+            conclusion: format!("{value} appears in it twice, but was appended once."),
         }
     }
 
@@ -601,7 +601,7 @@ impl<'a> Judge<'a> {
             },
             calls,
             conclusion: format!(
-                "{} was in effect{} and still when a call on it began{}; {} must have begun to be \
+                "{} was in effect{} and still when an operation on it began{}; {} must have begun to be \
                  in effect{} in between: neither can come wholly before the other.",
                 name(heads[0]),
                 time(around.f),

@@ -167,7 +167,7 @@ impl Exact for Blocks {
         let key = rows.first().map_or(NIL, |row| calls.key[row.call as usize]);
         let found = contradictions(calls, rows, calls.initial(key));
         if found.count == 0 {
-            return Finding::Search("no two of its calls contradict each other".to_owned());
+            return Finding::Search("no two of its operations contradict each other".to_owned());
         }
         Finding::Violated(found)
     }

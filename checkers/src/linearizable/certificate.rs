@@ -152,7 +152,7 @@ impl Group<'_> {
             let model = self.holding(model, key);
             for order in search::orders(&*model, self.calls, &group, self.budget) {
                 let order = order.map_err(|key| {
-                    format!("no order of the calls of {key} was found; give it more time")
+                    format!("no order of the operations of {key} was found; give it more time")
                 })?;
                 orders.push(self.order(known, &order));
             }

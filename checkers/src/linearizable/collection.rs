@@ -361,7 +361,10 @@ impl<'a> Judge<'a> {
             None => Contradiction {
                 name: "phantom-read",
                 calls: vec![self.call(read)],
-                conclusion: format!("it returned {element}, which no call {}ed.", self.add()),
+                conclusion: format!(
+                    "it returned {element}, which no operation {}ed.",
+                    self.add()
+                ),
             },
         }
     }

@@ -212,7 +212,7 @@ fn sorted_out(calls: &Calls, rows: &[Row], of: &mut [u32]) -> Result<Elements, F
             let words = Words { calls, rows };
             let calls = [element.put, element.take];
             let conclusion = format!(
-                "{} was out{}, before any call began to put it in{}.",
+                "{} was out{}, before any operation began to put it in{}.",
                 words.value(element.put),
                 words.by(row.ends),
                 words.at(element.put_begins),
@@ -243,7 +243,7 @@ fn unknown_element(calls: &Calls, rows: &[Row], take: &Row) -> Contradiction {
         None => Contradiction {
             name: "phantom-element",
             calls: vec![take.call],
-            conclusion: format!("{value} was taken out although no call put it in."),
+            conclusion: format!("{value} was taken out although no operation put it in."),
         },
     }
 }
@@ -366,8 +366,8 @@ impl Elements {
         let left = self.list.iter().filter(in_time);
         evidence.extend(left.take(SHOWN).map(|element| element.put));
         format!(
-            ", though only {takes} calls of unknown outcome had begun that may have taken what \
-             no other call took"
+            ", though only {takes} operations of unknown outcome had begun that may have taken what \
+             no other operation took"
         )
     }
 
@@ -457,7 +457,7 @@ impl Words<'_> {
     /// A time, or other words for it where there are none.
     pub(super) fn start(&self, rank: Rank, otherwise: &str) -> String {
         if self.calls.is_untimed() || rank == NEVER {
-            format!("{otherwise} of the call")
+            format!("{otherwise} of the operation")
         } else {
             explain::ms(self.calls.time(rank))
         }

@@ -119,18 +119,18 @@ fn explain_overtaken(elements: &Elements, words: &Words<'_>, before: u32, after:
     let out = second.take_ends;
     let suspected = elements.suspected(words.rows, &[before], out, &mut rows);
     let (name, still) = if first.take == NOWHERE {
-        ("skipped-element", "no call ever took out".to_owned())
+        ("skipped-element", "no operation ever took out".to_owned())
     } else if first.take_ends == NEVER {
-        ("skipped-element", "no other call took out".to_owned())
+        ("skipped-element", "no other operation took out".to_owned())
     } else {
         let at = words.at(first.take_begins);
         (
             "out-of-order",
-            format!("no call began to take out before then, but only{at}"),
+            format!("no operation began to take out before then, but only{at}"),
         )
     };
     let conclusion = format!(
-        "{one} was in{} before any call began to put {two} in{}; {two} was out{}, and yet {one} \
+        "{one} was in{} before any operation began to put {two} in{}; {two} was out{}, and yet {one} \
          was ahead of it, which {still}{suspected}.",
         words.by(first.put_ends),
         words.at(second.put_begins),

@@ -185,13 +185,13 @@ impl Kinds {
             foreign: BTreeMap::new(),
         };
         // The clients of a run say "mismatch" only if they found another value.
-        let (is_run, cas) = (calls.has_phases(), bit("cas").unwrap_or(0));
+        let checks_refusals = calls.has_phases() && calls.function("cas").is_some();
         for &key in &survey.order {
             let Seen { mask, calls } = survey.seen[key as usize];
             kinds.objects.push((key, calls));
             let kind = match asked {
                 Some(known) => Ok(Some(known)),
-                None if is_run && mask & cas != 0 && infer(mask) == Ok(Some(Known::Register)) => {
+                None if checks_refusals && infer(mask) == Ok(Some(Known::Register)) => {
                     Ok(Some(Known::CasRegister))
                 }
                 None => infer(mask),
@@ -235,7 +235,7 @@ impl Kinds {
             if reason.is_empty() && !own && calls.outcome[at] != Kind::Fail {
                 let call = u32::try_from(at).expect("calls are numbered with 32 bits");
                 *reason = format!(
-                    "the call at index {} is {name}, which a {} does not have",
+                    "the operation at index {} is {name}, which a {} does not have",
                     calls.index(call),
                     known.name()
                 );

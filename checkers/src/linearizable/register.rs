@@ -276,7 +276,7 @@ impl<'a> Judge<'a> {
                 found
             }
             None => {
-                let conclusion = format!("{word} was there although no call wrote it.");
+                let conclusion = format!("{word} was there although no operation wrote it.");
                 self.contradiction("phantom-read", &rows, conclusion)
             }
         }

@@ -98,7 +98,7 @@ impl Checker for Log {
         let mut slots = vec![0_u32; calls.values.len()];
         for log in 0..logs.list.len() {
             if budget.is_spent() {
-                let why = "the budget was spent before every log was judged";
+                let why = "the budget was spent before every log was checked";
                 return Report::undecided(self.name(), why);
             }
             findings.count("logs", 1);

@@ -327,7 +327,7 @@ pub fn ledger(calls: &Calls) -> Ledger<'_> {
 fn mixed(object: &Object<'_>) -> Result<(), Unreadable> {
     Err(Unreadable {
         call: object.calls[0],
-        reason: "other calls on its key belong to another kind of object",
+        reason: "other operations on its key belong to another kind of object",
     })
 }
 
@@ -367,7 +367,7 @@ impl<'c> Ledger<'c> {
             if let Err(Unreadable { call, reason }) = judged {
                 let index = calls.index(call);
                 ledger.leave_open(&object, || {
-                    format!("the call at index {index} cannot be read: {reason}")
+                    format!("the operation at index {index} cannot be read: {reason}")
                 });
             }
         }

@@ -144,7 +144,7 @@ fn steps(value: &Value) -> Result<Vec<(bool, Value, Value)>, String> {
 }
 
 fn on_lists(what: &str) -> String {
-    format!("it {what} a list, and only transactions on registers can be judged")
+    format!("it {what} a list, and only transactions on registers can be checked")
 }
 
 /// The keys of a transaction's steps, also if these cannot be read; none if some step has no key.

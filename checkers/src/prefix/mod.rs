@@ -60,7 +60,7 @@ impl ObjectChecker for Prefix {
                 findings.skipped += 1;
                 findings.undecided(|| {
                     let key = object.history.value(object.key);
-                    format!("a value was written to {key} twice, so that it could not be judged")
+                    format!("a value was written to {key} twice, so that it could not be checked")
                 });
             }
         } else if has_versions(object)

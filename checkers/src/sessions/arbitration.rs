@@ -112,7 +112,7 @@ pub(super) fn judge(calls: &Calls, rows: &Rows, swept: &Swept) -> Found {
     found.add(Finding {
         name: "cyclic-cf",
         conclusion: format!(
-            "{} With causality that is a circle: no one order of the writes explains these reads.",
+            "{} With causality that is a cycle: no one order of the writes explains these reads.",
             because.join(" ")
         ),
         rows: proof,

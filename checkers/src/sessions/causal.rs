@@ -629,7 +629,7 @@ impl Sweep<'_> {
                 name,
                 rows: rows.clone(),
                 conclusion: "Each of these writes was read before the next was made, and the \
-                             last before the first: they follow each other in a circle."
+                             last before the first: they follow each other in a cycle."
                     .to_owned(),
             });
         }

@@ -213,7 +213,7 @@ impl Checker for Sessions {
 /// What was found, and why the rest is open if it is.
 type Judged = (Found, Option<String>);
 
-const SPENT: &str = "the budget was spent before every session was judged";
+const SPENT: &str = "the budget was spent before every session was checked";
 
 /// For more sessions than this one order of everything is sought before one for each.
 const MANY: usize = 200;
@@ -445,7 +445,7 @@ impl<'a> Analysis<'a> {
         }
         if let Some(given) = refuted {
             let why = format!(
-                "it is judged given {}, which this history refutes: a reader whose answers go \
+                "it is checked given {}, which this history violates: a reader whose answers go \
                  back shows no order",
                 given.name()
             );
@@ -487,7 +487,7 @@ impl<'a> Analysis<'a> {
         };
         if rows.repeated > 0 {
             Some(format!(
-                "needs unique values: {} written the same value twice and could not be judged",
+                "needs unique values: {} written the same value twice and could not be checked",
                 keys(rows.repeated)
             ))
         } else if rows.unreadable > 0 {

@@ -176,7 +176,7 @@ impl ObjectChecker for Stale {
                 findings.skipped += 1;
                 findings.undecided(|| {
                     let key = history.value(object.key);
-                    format!("a value was written to {key} twice, so that it could not be judged")
+                    format!("a value was written to {key} twice, so that it could not be checked")
                 });
             }
             Judged::Shrinks => {}
@@ -212,7 +212,7 @@ impl ObjectChecker for Stale {
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         let reads = count("reads_judged");
         if reads == 0 {
-            let why = "no read of a register could be judged; nothing was checked";
+            let why = "no read of a register could be checked; nothing was checked";
             return Some(why.to_owned());
         }
         let Some(bound) = self.bound else {

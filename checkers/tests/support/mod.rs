@@ -238,7 +238,7 @@ pub(crate) fn agrees(
             assert!(anomaly.because.len() <= 15);
             let next = anomaly.cycle.iter().cycle().skip(1);
             for (edge, next) in anomaly.cycle.iter().zip(next) {
-                assert_eq!(edge.to, next.from, "a circle closes: {anomaly:#?}");
+                assert_eq!(edge.to, next.from, "a cycle closes: {anomaly:#?}");
                 assert!(edge.from != edge.to && anomaly.ops.contains(&edge.from));
             }
         }

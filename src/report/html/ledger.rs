@@ -33,7 +33,7 @@ const FATES: [(&str, &str, bool); 11] = [
 pub(crate) fn ledger(story: &Story<'_>) -> Markup {
     let Some(loss) = story.recorded.verdict.figures.get("loss") else {
         return Markup::of(
-            "<p>No ledger was kept: the checker <code>loss</code> did not judge this run.</p>",
+            "<p>No ledger was kept: the checker <code>loss</code> did not check this run.</p>",
         );
     };
     let figure = |name: &str| loss.get(name).and_then(Value::as_i64);

@@ -27,7 +27,7 @@ pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
     // The commands of `reproduce`: a history can only be judged again.
     let (command, does) = match story.recorded.is_run() {
         true => (1, "runs it again"),
-        false => (0, "judges it again"),
+        false => (0, "checks it again"),
     };
     page.add(
         r##"<div class="top"><span><code>{}</code> {}{}</span><span
@@ -63,7 +63,7 @@ pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
         page.add(r#"<p class="lede">{}</p>"#, &[&sentence]);
     }
     if story.recorded.calls.is_untimed() {
-        let note = "The history has no times: on this page each entry takes a millisecond.";
+        let note = "The history has no times: on this page each event takes a millisecond.";
         page.add(r#"<p class="note">{}</p>"#, &[&note]);
     }
     for sentence in describe::background(verdict) {
@@ -210,7 +210,7 @@ pub(crate) fn claim_tag(verdict: Verdict) -> Markup {
 pub(crate) fn claims(story: &Story<'_>) -> Markup {
     let verdict = &story.recorded.verdict;
     if verdict.claims.is_empty() {
-        return Markup::of("<p>No claim was judged.</p>");
+        return Markup::of("<p>No claim was checked.</p>");
     }
     let rows = verdict.claims.iter().map(|claim| {
         let mut name = Markup::default();
@@ -246,7 +246,7 @@ pub(crate) fn claims(story: &Story<'_>) -> Markup {
     });
     let mut page = table(
         "Claims",
-        "Claim|Verdict|The plan expects|Judged|Evidence",
+        "Claim|Verdict|The plan expects|Checked|Evidence",
         rows,
     );
     page.add(
@@ -354,7 +354,7 @@ pub(crate) fn reproduce(story: &Story<'_>) -> Markup {
     let place = &story.recorded.place;
     let own = [
         (
-            "Judge the recorded history again, offline. This gives the same verdict:",
+            "Check the recorded history again, offline. This gives the same verdict:",
             format!("schism check {place}"),
         ),
         (

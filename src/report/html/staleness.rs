@@ -16,7 +16,7 @@ pub(crate) fn staleness(story: &Story<'_>) -> Markup {
     let verdict = &story.recorded.verdict;
     let Some(figures) = verdict.figures.get("stale") else {
         return Markup::of(
-            r"<p>Staleness was not measured: the checker <code>stale</code> did not judge this
+            r"<p>Staleness was not measured: the checker <code>stale</code> did not check this
             run.</p>",
         );
     };
@@ -87,7 +87,7 @@ pub(crate) fn staleness(story: &Story<'_>) -> Markup {
         .filter(|claim| claim.contains("monotonic"))
         .collect();
     let session = match session.as_slice() {
-        [] => "not judged in this run.".to_owned(),
+        [] => "not checked in this run.".to_owned(),
         session => format!("{}; see the claims.", session.join(", ")),
     };
     page.add(

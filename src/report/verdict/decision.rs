@@ -188,7 +188,7 @@ impl RunVerdict {
             Wanted::Held(name) if self.claims.iter().any(|claim| claim.claim == *name) => {
                 return None;
             }
-            Wanted::Held(name) => (name, Mark::Failed, "must hold, and was not judged"),
+            Wanted::Held(name) => (name, Mark::Failed, "must hold, and was not checked"),
             Wanted::Found(name) if self.findings.iter().any(|finding| finding.anomaly == *name) => {
                 return None;
             }
@@ -202,7 +202,7 @@ impl RunVerdict {
         let why = || {
             self.why
                 .clone()
-                .unwrap_or_else(|| "no claim was judged".to_owned())
+                .unwrap_or_else(|| "no claim was checked".to_owned())
         };
         let unusable = |why: &str| {
             Some((
@@ -273,7 +273,7 @@ mod tests {
         let all = ["linearizable", "no-lost-writes", "stale-read", "lost-write"].map(wanted);
         let expected = [
             "linearizable must hold, and is undecided",
-            "no-lost-writes must hold, and was not judged",
+            "no-lost-writes must hold, and was not checked",
             "lost-write must be found, and was not",
         ];
         assert_eq!(

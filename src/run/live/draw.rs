@@ -37,7 +37,7 @@ pub(super) fn draw(view: &View, width: usize, height: usize) -> Vec<(Look, Strin
         let said = said.map(|line| (Look::Plain, line)).collect();
         part(&mut lines, "what was done", said);
         lines.resize(height - 1, (Look::Plain, String::new()));
-        let keys = "Ctrl-C ends the load and judges what there is; again: ends everything";
+        let keys = "Ctrl-C ends the load and checks what there is; again: ends everything";
         lines.push((Look::Dim, keys.to_owned()));
     }
     lines.truncate(height);
@@ -118,7 +118,7 @@ fn throughput(view: &View, width: usize) -> (String, String) {
 fn findings(view: &View, width: usize) -> Vec<(Look, String)> {
     let Some(finding) = view.finding() else {
         let nothing =
-            "no contradiction among registers so far; everything else is judged in the end";
+            "no contradiction among registers so far; everything else is checked in the end";
         return vec![(Look::Dim, nothing.to_owned())];
     };
     let lines = fold(&finding, width);

@@ -222,7 +222,7 @@ fn told(f: &str, of: &str, value: &Value) -> String {
         "pause" => format!("{of} was paused"),
         "start" => format!("{of} was started again"),
         "resume" => format!("{of} continues"),
-        "partition" => of.replacen(" from ", " was cut off from ", 1),
+        "partition" => of.replacen(" from ", " was partitioned from ", 1),
         _ => format!("{f} {of}"),
     };
     match part("proof") {

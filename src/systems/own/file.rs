@@ -587,7 +587,7 @@ mod tests {
                 &format!("{CLIENT}steps.leeds = 'x'"),
                 "unknown field `leeds`",
             ),
-            (&format!("{CLIENT}steps.ready = 3"), "a text for the shell"),
+            (&format!("{CLIENT}steps.ready = 3"), "a shell command"),
             (
                 &format!("{CLIENT}steps.promote = 'x'"),
                 "needs the step leads",

@@ -105,6 +105,28 @@ impl SystemOptions for Options {
     }
 
     fn build(&self, nodes: &[Node], clientele: Clientele, _: &Path) -> Result<System, DbError> {
+        self.system(nodes, clientele, Tenure::Whole)
+    }
+}
+
+/// How much of a deployed cluster's life a run covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tenure {
+    /// It starts the cluster, and wipes it.
+    Whole,
+    /// It starts the cluster, and leaves it running.
+    First,
+    /// It finds the cluster running, and leaves it so.
+    Later,
+}
+
+impl Options {
+    pub(crate) fn system(
+        &self,
+        nodes: &[Node],
+        clientele: Clientele,
+        tenure: Tenure,
+    ) -> Result<System, DbError> {
         let directory = Arc::<Directory>::default();
         let targets = nodes.iter().map(|node| self.target(node)).collect();
         let shared = self.share(targets, clientele, &nonce())?;
@@ -119,14 +141,14 @@ impl SystemOptions for Options {
             },
             directory: Arc::clone(&directory),
         };
+        let mut operator = Operator::new(shared, directory, nodes);
+        operator.tenure = tenure;
         Ok(System {
-            db: Arc::new(Operator::new(shared, directory, nodes)),
+            db: Arc::new(operator),
             clients: AnyConnect::new(clients),
         })
     }
-}
 
-impl Options {
     /// Whether the client needs nothing but what is on this machine.
     pub(crate) fn is_equipped(&self) -> bool {
         !self.directory.as_os_str().is_empty() && self.client.drivers.is_empty()

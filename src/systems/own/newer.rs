@@ -45,7 +45,7 @@ pub(crate) struct Newer {
     /// promotion. If a line names an option and has another value, the run is not valid.
     pub(super) settings: Option<Step>,
     /// Runs once, at the leader, between healing and the final reads.
-    pub(super) before_final_reads: Option<Step>,
+    pub before_final_reads: Option<Step>,
     /// Whether another node than the one that is asked may serve a read. Histories then name no node.
     pub forwards: bool,
 }
@@ -97,6 +97,11 @@ pub(crate) struct Exploring {
     pub actions: BTreeMap<String, String>,
     /// Regular expressions for log lines that count as a crash.
     pub fatal: Vec<String>,
+    /// The cluster sizes to draw from, in a lab. Default: 3.
+    pub nodes: Vec<u8>,
+    /// Whether it needs an operator after it has lost its majority. Faults then hit one node at a time.
+    #[serde(rename = "needs-majority")]
+    pub needs_majority: bool,
 }
 
 impl Options {

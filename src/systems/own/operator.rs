@@ -16,6 +16,7 @@ use tokio::task::JoinHandle;
 
 use self::pace::Pace;
 use self::stage::{Said, Stage};
+use super::Tenure;
 use super::clients::Shared;
 use super::file::Step;
 use super::template::Target;
@@ -43,6 +44,7 @@ const GUARD_LIMIT: Duration = Duration::from_secs(5);
 const LOG_LIMIT: usize = 32 << 20;
 
 pub(super) struct Operator {
+    pub(super) tenure: Tenure,
     shared: Arc<Shared>,
     directory: Arc<Directory>,
     version: OnceLock<String>,
@@ -86,6 +88,7 @@ impl Operator {
         Self {
             has_containers: nodes.iter().any(|node| node.docker.is_some()),
             timers: Mutex::default(),
+            tenure: Tenure::Whole,
             ports: ports.into_iter().collect(),
             shared,
             directory,
@@ -358,7 +361,7 @@ impl Db for Operator {
         Box::pin(async move {
             let options = &self.shared.options;
             let steps = &options.steps;
-            if options.deploy {
+            if options.deploy && self.tenure != Tenure::Later {
                 self.upload(node).await?;
                 self.step("install", steps.install.as_ref(), node, None)
                     .await?;
@@ -414,7 +417,9 @@ impl Db for Operator {
                     format!("ended by your guard: failed to {error}"),
                 )
             })?;
-            self.prepare(nodes, leader).await?;
+            if self.tenure != Tenure::Later {
+                self.prepare(nodes, leader).await?;
+            }
             self.prove_settings(&nodes[leader]).await?;
             self.watch(nodes);
             Ok(())
@@ -533,7 +538,9 @@ impl Db for Operator {
                 kept.extend(logs);
             }
             let (mut done, is_prepared) = (Ok(()), held(&self.known).is_prepared);
-            if options.deploy {
+            if self.tenure != Tenure::Whole {
+                // The next episode needs the cluster.
+            } else if options.deploy {
                 if let Some(finish) = options.steps.finish.as_ref().filter(|_| is_prepared) {
                     let leader = &nodes[self.some_leader(nodes).await];
                     done = self

@@ -336,6 +336,7 @@ impl Plan {
         Service {
             port: if is_own { self.own.port } else { CLIENT_PORT },
             logs: self.own.logs.clone(),
+            fatal: self.own.newer().explore.fatal,
             may_restart: self.waives(MAY_RESTART),
             is_promoted_by_steps: is_own
                 && self

@@ -87,7 +87,7 @@ impl<W: Write> Writer<W> {
         if self.columns.len() == before {
             let columns = std::mem::take(&mut self.columns);
             let reason = columns.end(Ending::default()).map(|_| ());
-            let reason = reason.expect_err("an entry that was not taken was refused");
+            let reason = reason.expect_err("an event that was not taken was refused");
             let reason = match reason {
                 ReadError::Line { reason, .. } => reason,
                 ReadError::Io { source, .. } => return Err(source),
@@ -435,7 +435,7 @@ impl<R: BufRead> Frames<R> {
         self.read += HEAD + self.packed.len();
         let most = ENTRIES.max(self.read.saturating_mul(ENTRIES_A_BYTE));
         if self.entries.saturating_add(entries as usize) > most {
-            return Err(self.wrong("it claims more entries than a file of this length holds"));
+            return Err(self.wrong("it claims more events than a file of this length holds"));
         }
         let mut input = Input::new(&self.body);
         let read = take_additions(&mut input, columns, &mut self.extents)

@@ -81,7 +81,7 @@ pub(super) fn stream(mut input: impl BufRead, sink: &mut impl Sink) -> Result<En
     let (sessions, writes_zero) = input.sessions().ok_or_else(|| ReadError::Line {
         line: 1,
         reason: format!(
-            "the bincode is cut off or damaged at byte {}; copy the file again",
+            "the bincode is truncated or damaged at byte {}; copy the file again",
             bytes.len() - input.0.len()
         ),
     })?;

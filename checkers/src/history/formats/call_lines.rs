@@ -254,7 +254,7 @@ fn processes(calls: &[Call]) -> Result<Vec<u32>, ReadError> {
             } else if before.end.is_some_and(|end| end > call.start) {
                 let reason = format!(
                     "client {} starts {} while its {} of line {} is still open; give clients that \
-                     call at the same time names of their own",
+                     operation at the same time names of their own",
                     call.client, call.f, before.f, before.line
                 );
                 return Err(wrong(call.line, &reason));

@@ -103,7 +103,7 @@ impl<'a> Fields<'a> {
         tape: &Tape<'a>,
     ) -> Result<(), String> {
         if self.has(field) {
-            return Err(format!("the field {} stands twice", field.name()));
+            return Err(format!("the field {} appears twice", field.name()));
         }
         self.seen |= 1 << field as u16;
         match field {
@@ -154,7 +154,7 @@ impl<'a> Fields<'a> {
     where
         'a: 'e,
     {
-        let lacks = |field: Field| format!("the entry has no {}", field.name());
+        let lacks = |field: Field| format!("the event has no {}", field.name());
         let process = self.process.ok_or_else(|| match self.name {
             Some(name) => {
                 format!("process {name:?} is neither a number from 0 to 4294967295 nor nemesis")

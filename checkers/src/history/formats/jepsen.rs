@@ -153,11 +153,11 @@ impl Conventions {
             ));
         }
         if let Some(line) = self.without_process {
-            let text = "an entry without a process: all such are taken to be of process 0";
+            let text = "an event without a process: all such are taken to be of process 0";
             warnings.push(Warning::new(line, text));
         }
         if let Some(line) = self.without_f {
-            let text = "an entry without a function: all such are taken to be transactions";
+            let text = "an event without a function: all such are taken to be transactions";
             warnings.push(Warning::new(line, text));
         }
         warnings

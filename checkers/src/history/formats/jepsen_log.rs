@@ -147,7 +147,7 @@ impl Lines {
     /// The file does not end with a line end.
     fn unfinished(&mut self, is_entry: bool) {
         if is_entry {
-            let text = "the last line does not end: its value may be cut off";
+            let text = "the last line does not end: its value may be truncated";
             self.ending.warnings.push(Warning::new(self.line, text));
         } else {
             self.ending.truncated = true;
@@ -171,13 +171,13 @@ impl Parse for Lines {
         }
         if let Report::Ignored { line, repeated } = self.report {
             let text = format!(
-                "Jepsen's report about the history begins here; its {repeated} entries repeat \
+                "Jepsen's report about the history begins here; its {repeated} events repeat \
                  the history and are ignored"
             );
             warnings.push(Warning::new(line, text));
         }
         if self.others > 0 {
-            let text = format!("{} lines of the log hold no entry", self.others);
+            let text = format!("{} lines of the log hold no event", self.others);
             warnings.push(Warning::new(None, text));
         }
         warnings.extend(self.conventions.warnings());

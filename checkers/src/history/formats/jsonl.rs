@@ -25,7 +25,7 @@ use crate::history::{Format, Op, Process, Sink, Value};
 pub(super) fn no_entry(reason: &str) -> String {
     const EXAMPLE: &str =
         r#"{"index":0,"time":1200,"process":3,"type":"invoke","f":"write","key":"x","value":7}"#;
-    format!("{reason}; a right entry is {EXAMPLE}")
+    format!("{reason}; a right event is {EXAMPLE}")
 }
 
 #[derive(Serialize)]
@@ -174,12 +174,12 @@ fn entry<'a>(
     }
     for field in [Field::Index, Field::Time] {
         if !fields.has(field) {
-            let reason = format!("the entry has no {}", field.name());
+            let reason = format!("the event has no {}", field.name());
             return Err(Stop::wrong(no_entry(&reason)));
         }
     }
     if json.line != fields.line {
-        return Err(Stop::wrong("the entry takes more than one line"));
+        return Err(Stop::wrong("the event takes more than one line"));
     }
     match json.peek() {
         Err(Stop::Short) if last || json.line != fields.line => Ok(()),

@@ -61,7 +61,7 @@ pub enum Format {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{seen}; a history is JSON Lines, EDN or JSON of Jepsen, a text log of Jepsen, key-value \
-     lines of Porcupine, text of Plume, JSON or bincode of dbcop, CSV with a header row, logs of Cobra, our own binary form, or JSON Lines with one call a line, such as {}",
+     lines of Porcupine, text of Plume, JSON or bincode of dbcop, CSV with a header row, logs of Cobra, our own binary form, or JSON Lines with one operation a line, such as {}",
     call_lines::EXAMPLE
 )]
 pub struct Unknown {
@@ -73,7 +73,7 @@ pub struct Unknown {
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
     /// The format cannot hold it; another can.
-    #[error("{format} cannot hold the entry of index {index}: {reason}")]
+    #[error("{format} cannot hold the event of index {index}: {reason}")]
     CannotHold {
         /// The format.
         format: Format,

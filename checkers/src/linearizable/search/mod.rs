@@ -207,7 +207,7 @@ impl Component {
                 let (_, complete) = calls.ops(self.calls[item]);
                 let until = complete.map_or(0, |op| op.time);
                 format!(
-                    "the {} calls that began before {} have a legal order",
+                    "the {} operations that began before {} have a legal order",
                     decided.proven_calls,
                     crate::explain::time(until, calls.is_untimed())
                 )
@@ -215,7 +215,7 @@ impl Component {
             None => "nothing was searched".to_owned(),
         };
         Judgement::undecided(Some(format!(
-            "the budget was spent after {} configurations of {total} calls; {so_far}",
+            "the budget was spent after {} configurations of {total} operations; {so_far}",
             decided.configurations
         )))
     }
@@ -597,7 +597,7 @@ fn split(calls: &Calls, of: &[u32], decoder: &mut Decoder) -> Vec<Component> {
 
 fn unreadable(calls: &Calls, call: u32, reason: &str) -> String {
     let index = calls.index(call);
-    format!("the call at index {index} cannot be read: {reason}")
+    format!("the operation at index {index} cannot be read: {reason}")
 }
 
 /// Disjoint sets.

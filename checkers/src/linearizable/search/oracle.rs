@@ -602,7 +602,7 @@ fn wide_windows_agree_with_each_other() {
         held += usize::from(ok);
         refuted += usize::from(bad);
     }
-    println!("wide: {held} held, {refuted} refuted");
+    println!("wide: {held} held, {refuted} violated");
     assert!(
         wide > 100 && held > 20 && refuted > 5,
         "lopsided: {held}, {refuted}"

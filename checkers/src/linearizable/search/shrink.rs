@@ -181,7 +181,7 @@ fn describe(
     let mut because = Vec::new();
     if required.len() > LISTED {
         because.push(format!(
-            "{} earlier calls took effect too.",
+            "{} earlier operations took effect too.",
             required.len() - LISTED
         ));
     }
@@ -222,7 +222,7 @@ fn conclusion(job: &Job, refuting: &Call<'_>, budget: &Budget) -> String {
     let mut limit = Limit::new(budget, CONFIGURATIONS_FOR_STATES, bytes);
     let states = job.last_states(&mut limit);
     match states.as_slice() {
-        [] => format!("no order of these calls explains {name}."),
+        [] => format!("no order of these operations explains {name}."),
         [one] => {
             format!("every legal order of the others shown ends in {one}, where {name} cannot be.")
         }

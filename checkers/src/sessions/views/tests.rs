@@ -159,7 +159,7 @@ fn both(text: &str, causal: bool) -> (usize, usize) {
     let calls = Calls::of(&h(text));
     let rows = Rows::of(&calls);
     let order = walk::order(&calls, &rows);
-    assert!(order.is_some(), "causality has no circle: {text}");
+    assert!(order.is_some(), "causality has no cycle: {text}");
     let budget = Budget::unlimited();
     let found = judge_by(1, &calls, &rows, causal, order.as_deref(), &budget);
     let sessions = 0..narrow(rows.sessions());

@@ -107,7 +107,7 @@ impl Call {
             match field(cell.name) {
                 Some(field) if !fields.contains_key(field) => drop(fields.insert(field, cell)),
                 Some(field) if is_own(cell.name) || !is_own(fields[field].name) => {
-                    return Err(format!("the field {field} stands twice"));
+                    return Err(format!("the field {field} appears twice"));
                 }
                 _ if cell.value == Value::Nil || ignored.contains_key(cell.name) => {}
                 _ => unknown.push(cell.name),

@@ -1,0 +1,196 @@
+//! Runs trials on hosts again and again, for `explore` and `shrink`. Only the last run is on the disk, unless it
+//! is kept.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+
+use checkers::Verdict;
+
+use super::image::ImagesArgs;
+use super::run::{on_hosts_of, stop_on_signal};
+use super::shrink::Shown;
+use super::{Console, Refused, verdict_in};
+use crate::hosts::remote::quote;
+use crate::hosts::{connect, doctor};
+use crate::report::verdict::RunVerdict;
+use crate::report::{html, terminal};
+use crate::run::episodes::Episodes;
+use crate::run::progress::Mode;
+use crate::run::{self, RunContext};
+use crate::store;
+use crate::suites::explore::finding::{Rate, Signature};
+use crate::systems::own::{LEFT, UNFINISHED};
+use crate::trial::Plan;
+
+pub(super) struct Repeater<'c> {
+    pub episodes: Episodes,
+    pub console: &'c Console,
+    /// Where the last run is.
+    pub last: PathBuf,
+}
+
+/// Works on the hosts of the first trial, which has the most nodes. The trials must be equipped.
+pub(super) fn with_hosts(
+    plans: &[Plan],
+    images: &ImagesArgs,
+    directory: &Path,
+    console: &Console,
+    work: impl FnOnce(&mut Repeater<'_>) -> Result<u8, Refused>,
+) -> Result<u8, Refused> {
+    // Two levels down, so that it is no run of a campaign.
+    let scratch = directory.join(format!("running-{}", crate::hosts::footprint::nonce()));
+    on_hosts_of(plans, images, console, async |lab| {
+        let nodes = connect::nodes(if plans[0].uses_lab() {
+            &lab
+        } else {
+            &plans[0].hosts
+        })
+        .map_err(Refused::not_valid)?;
+        let stop = Arc::<AtomicBool>::default();
+        tokio::spawn(stop_on_signal(
+            Arc::clone(&stop),
+            Mode::None,
+            None,
+            console.clone(),
+        ));
+        let context = RunContext {
+            node_binary: doctor::node_program(),
+            program: console.program.clone(),
+            progress: Mode::None,
+            stop,
+        };
+        let mut repeater = Repeater {
+            episodes: Episodes::new(nodes, context),
+            console,
+            last: scratch.join("run"),
+        };
+        tokio::task::block_in_place(|| {
+            let code = work(&mut repeater);
+            repeater.episodes.wipe();
+            repeater.left_nothing()?;
+            remove(&scratch).and(code)
+        })
+    })
+}
+
+fn remove(directory: &Path) -> Result<(), Refused> {
+    match std::fs::remove_dir_all(directory) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Refused::failed(
+            format!("remove {}: {error}", directory.display()),
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Moves a run, in place of what was there, and writes its page.
+pub(super) fn move_run(from: &Path, to: &Path) -> Result<(), Refused> {
+    remove(to)?;
+    store::make(to).map_err(Refused::failed)?;
+    std::fs::rename(from, to)
+        .map_err(|error| Refused::failed(format!("move a run to {}: {error}", to.display())))?;
+    let (mut verdict, [old, new]) = (
+        verdict_in(to)?,
+        [from, to].map(|place| quote(&place.to_string_lossy()).to_string()),
+    );
+    verdict
+        .reproduce
+        .iter_mut()
+        .for_each(|command| *command = command.replace(&old, &new));
+    run::write_verdict(&verdict, to).map_err(Refused::failed)?;
+    html::write_or_warn(to);
+    Ok(())
+}
+
+impl Repeater<'_> {
+    pub(super) fn is_stopped(&self) -> bool {
+        self.episodes.context.stop.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn say(&self, text: &str) {
+        self.console
+            .warn(terminal::fold(text, self.console.width).trim_end());
+    }
+
+    /// Only a run's directory knows what it left on an attached system.
+    fn left_nothing(&self) -> Result<(), Refused> {
+        match [LEFT, UNFINISHED]
+            .iter()
+            .any(|file| self.last.join(file).exists())
+        {
+            true => Err(Refused::not_valid(format!(
+                "an episode left its data on the system, so no other follows; remove it with `schism clean {}`",
+                self.last.display()
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn run(&mut self, plan: &mut Plan) -> Result<RunVerdict, Refused> {
+        self.left_nothing()?;
+        remove(&self.last)?;
+        store::make(&self.last).map_err(Refused::failed)?;
+        let verdict = self
+            .episodes
+            .run(plan, &self.last)
+            .map_err(Refused::failed)?;
+        let has_recovered = verdict
+            .claim(crate::trial::claim::Claim::RECOVERS)
+            .is_some_and(|of| of.verdict != Verdict::Violated);
+        if plan.is_attached() && !has_recovered && !self.is_stopped() {
+            self.say("the attached system may be unhealthy, so it gets no more faults");
+            self.episodes.context.stop.store(true, Ordering::Relaxed);
+        }
+        Ok(verdict)
+    }
+
+    /// Runs the trial on a new cluster.
+    pub(super) fn anew(&mut self, plan: &Plan) -> Result<RunVerdict, Refused> {
+        self.episodes.wipe();
+        let verdict = self.run(&mut plan.clone());
+        self.episodes.wipe();
+        verdict
+    }
+
+    /// Whether the trial shows the finding again; nothing if the run could not have.
+    pub(super) fn shows(
+        &mut self,
+        plan: &Plan,
+        finding: &Signature,
+    ) -> Result<Option<bool>, Refused> {
+        let verdict = self.anew(plan)?;
+        let is_shown = finding.is_in(&Signature::all(&verdict));
+        Ok(
+            (is_shown || verdict.claim(finding.claim).is_some() && !verdict.cut_short)
+                .then_some(is_shown),
+        )
+    }
+
+    /// Whether a candidate of the shrinker still shows the finding. Its run is then kept in `place`.
+    pub(super) fn still_shows(
+        &mut self,
+        plan: &Plan,
+        (finding, rate): (&Signature, Rate),
+        deadline: Instant,
+        place: &Path,
+    ) -> Result<Option<Shown>, Refused> {
+        for _ in 0..rate.attempts() {
+            if self.is_stopped() || Instant::now() >= deadline {
+                break;
+            }
+            let verdict = self.anew(plan)?;
+            if finding.is_in(&Signature::all(&verdict)) {
+                move_run(&self.last, place)?;
+                let shown = Shown {
+                    plan: plan.clone(),
+                    claim: finding.claim,
+                    operations: verdict.operations(),
+                };
+                self.say(&format!("  smaller  {}", shown.size()));
+                return Ok(Some(shown));
+            }
+        }
+        Ok(None)
+    }
+}

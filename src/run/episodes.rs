@@ -1,0 +1,107 @@
+//! Many runs for one start of a cluster. Each has keys of its own, and is an ordinary run otherwise.
+
+use std::path::Path;
+use std::time::Duration;
+
+use super::{RunContext, record};
+use crate::hosts::footprint::Run;
+use crate::hosts::remote::on_all;
+use crate::hosts::{DbError, Node};
+use crate::report::verdict::RunVerdict;
+use crate::store::{self, HISTORY, PLAN, Recording, StoreError};
+use crate::systems::own::Tenure;
+use crate::trial::Plan;
+
+/// Its methods block, so they must be called within `block_in_place`.
+pub(crate) struct Episodes {
+    pub nodes: Vec<Node>,
+    pub context: RunContext,
+    /// The time within episodes, without setting up and judging.
+    pub tested: Duration,
+    run: Run,
+    /// The trial that started the cluster, if one runs.
+    started_by: Option<Plan>,
+}
+
+pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
+    tokio::runtime::Handle::current().block_on(work)
+}
+
+impl Episodes {
+    pub(crate) fn new(nodes: Vec<Node>, context: RunContext) -> Self {
+        Self {
+            nodes,
+            context,
+            tested: Duration::ZERO,
+            run: Run::new("explore"),
+            started_by: None,
+        }
+    }
+
+    /// Runs on the cluster of the last episode, unless that was wiped. If the last fault has a trigger that did
+    /// not fire, it is removed from the plan.
+    pub(crate) fn run(
+        &mut self,
+        plan: &mut Plan,
+        directory: &Path,
+    ) -> Result<RunVerdict, StoreError> {
+        let tenure = match &self.started_by {
+            _ if plan.is_attached() => Tenure::Whole,
+            Some(_) => Tenure::Later,
+            None => Tenure::First,
+        };
+        let nodes = self.nodes[..plan.node_count()].to_vec();
+        let record = block_on(record(
+            plan,
+            nodes,
+            directory,
+            &self.context,
+            (self.run.clone(), tenure),
+        ))?;
+        self.tested += record.tested;
+        // Hosts that another run holds must not be wiped.
+        if tenure == Tenure::First && record.has_hosts {
+            self.started_by = Some(plan.clone());
+        }
+        let has_fired = || {
+            Recording::File(directory.join(HISTORY))
+                .load()
+                .is_ok_and(|loaded| {
+                    loaded
+                        .calls
+                        .nemesis()
+                        .iter()
+                        .any(|op| op.value.get("trigger").is_some())
+                })
+        };
+        if plan
+            .typed_faults()
+            .last()
+            .is_some_and(|fault| fault.trigger().is_some())
+            && !has_fired()
+        {
+            plan.faults.pop();
+            store::write_file(&directory.join(PLAN), plan.to_toml().as_bytes())?;
+        }
+        record.judge(plan, directory, &self.context)
+    }
+
+    /// The next episode starts a new cluster.
+    pub(crate) fn wipe(&mut self) {
+        let Some(plan) = self.started_by.take() else {
+            return;
+        };
+        let nodes = &self.nodes[..plan.node_count()];
+        let wiped: Result<(), DbError> = block_on(async {
+            let db = plan.own.system(nodes, plan.clientele(), Tenure::Whole)?.db;
+            let wiped = on_all(nodes, |node| db.wipe(node)).await;
+            if nodes.iter().all(|node| node.is_taken) {
+                self.run.leave(nodes).await?;
+            }
+            wiped.map(drop)
+        });
+        if let Err(error) = wiped {
+            tracing::warn!("failed to {error}");
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! What tells findings apart, and how often one comes again.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::templates::template;
+use crate::report::verdict::RunVerdict;
+use crate::trial::claim::Claim;
+
+/// A swarm reaches one bug by many faults, so these are no part of it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Signature {
+    pub claim: Claim,
+    pub anomaly: String,
+    /// Of a crash, the template of its fatal line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub line: Option<String>,
+}
+
+impl Signature {
+    /// Those of the violated claims, causes before their symptoms.
+    pub(crate) fn all(verdict: &RunVerdict) -> Vec<Self> {
+        let findings = verdict.claims.iter().flat_map(|of| {
+            of.findings
+                .iter()
+                .filter_map(|id| Some((of.claim.parse().ok()?, verdict.finding(id)?)))
+        });
+        let mut all = Vec::from_iter(findings.map(|(claim, finding): (Claim, _)| {
+            let line = finding
+                .argument
+                .first()
+                .filter(|_| claim == Claim::NO_CRASH && finding.argument.len() == 2);
+            Self {
+                claim,
+                anomaly: finding.anomaly.clone(),
+                line: line.and_then(|line| template(line)).map(str::to_owned),
+            }
+        }));
+        all.sort_by_key(|one| {
+            (
+                one.claim != Claim::NO_CRASH,
+                one.claim != Claim::NO_LOST_WRITES,
+                one.claim == Claim::RECOVERS,
+            )
+        });
+        all.dedup();
+        all
+    }
+
+    /// Another workload or seed may give the same bug another anomaly's name.
+    pub(crate) fn is_in(&self, others: &[Self]) -> bool {
+        others
+            .iter()
+            .any(|other| (other.claim, &other.line) == (self.claim, &self.line))
+    }
+}
+
+impl fmt::Display for Signature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} violates {}", self.anomaly, self.claim)?;
+        self.line.iter().try_for_each(|line| write!(f, ": {line}"))
+    }
+}
+
+/// Of the runs that could have shown a finding, how many did.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct Rate {
+    pub shown: u32,
+    pub runs: u32,
+}
+
+impl Rate {
+    pub(crate) fn add(&mut self, shown: Option<bool>) {
+        self.shown += u32::from(shown == Some(true));
+        self.runs += u32::from(shown.is_some());
+    }
+
+    /// So many runs miss a finding of this rate about once in seven. The run that found it counts, too.
+    pub(crate) fn attempts(self) -> u32 {
+        (2 * (self.runs + 1)).div_ceil(self.shown + 1)
+    }
+
+    /// The p-value of Fisher's exact test, one-sided, for this rate being above the other.
+    pub(crate) fn fisher(self, other: Self) -> f64 {
+        let choose = |n: u32, k: u32| {
+            (0..k)
+                .map(|i| f64::from(n.saturating_sub(i)) / f64::from(i + 1))
+                .product::<f64>()
+        };
+        let shown = self.shown + other.shown;
+        let tail: f64 = (self.shown..=shown)
+            .map(|here| choose(self.runs, here) * choose(other.runs, shown - here))
+            .sum();
+        tail / choose(self.runs + other.runs, shown)
+    }
+}
+
+impl fmt::Display for Rate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.shown, self.runs)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Rate;
+
+    #[test]
+    fn fisher_gives_the_values_of_the_tea_tasting() {
+        for (here, there, p) in [
+            (4, 0, 1.0 / 70.0),
+            (3, 1, 17.0 / 70.0),
+            (0, 0, 1.0),
+            (0, 4, 1.0),
+        ] {
+            assert!(
+                (Rate {
+                    shown: here,
+                    runs: 4
+                }
+                .fisher(Rate {
+                    shown: there,
+                    runs: 4
+                }) - p)
+                    .abs()
+                    < 1e-9
+            );
+        }
+    }
+}

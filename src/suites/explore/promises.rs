@@ -1,0 +1,131 @@
+//! Which violations are findings.
+
+use std::collections::BTreeSet;
+
+use checkers::Level;
+
+use crate::trial::Plan;
+use crate::trial::claim::{Claim, Expected};
+
+/// What a system promises if nobody says.
+const USUAL: [&str; 6] = [
+    "linearizable",
+    "no-lost-writes",
+    "no-stale-reads",
+    "log",
+    "queue",
+    "watch",
+];
+/// The workloads that can follow each other on one cluster.
+const WORKLOADS: [&str; 6] = ["register", "set", "log", "queue", "watch", "append"];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Promises(pub BTreeSet<Claim>);
+
+impl Promises {
+    /// Those that are asked for, or else those of the trial, or else those of the system file.
+    pub(crate) fn of(base: &Plan, asked: &[Claim]) -> Result<Self, String> {
+        let mut claims = BTreeSet::from_iter(asked.iter().copied());
+        if claims.is_empty() {
+            claims.extend(
+                base.expect
+                    .iter()
+                    .filter(|(_, expected)| **expected == Expected::Held)
+                    .map(|(claim, _)| *claim),
+            );
+        }
+        if claims.is_empty() {
+            let listed = Some(base.own.newer().explore.claims).filter(|listed| !listed.is_empty());
+            let level = isolation(base).or(listed.is_none().then_some("serializable"));
+            let words = listed.unwrap_or_else(|| USUAL.map(String::from).into());
+            let words = words.iter().map(String::as_str).chain(level);
+            claims = words
+                .map(str::parse)
+                .collect::<Result<_, _>>()
+                .map_err(|why| format!("explore.claims: {why}"))?;
+        }
+        claims.extend(
+            Claim::OF_EVERY_RUN
+                .into_iter()
+                .chain((!base.may_differ()).then_some(Claim::CONVERGENCE)),
+        );
+        claims.retain(|claim| {
+            asked.contains(claim)
+                || base
+                    .expect
+                    .get(claim)
+                    .is_none_or(|expected| *expected == Expected::Held)
+        });
+        Ok(Self(claims))
+    }
+
+    /// Lets the trial expect all that its workload checks.
+    pub(crate) fn expect(&self, plan: &mut Plan) {
+        let has_final_reads = matches!(&*plan.load.workload, "register" | "set");
+        let checked = plan
+            .claims()
+            .into_iter()
+            .chain(has_final_reads.then_some(Claim::CONVERGENCE));
+        let checkers = Vec::from_iter(checked.map(Claim::checker));
+        let claims = self
+            .0
+            .iter()
+            .filter(|claim| checkers.contains(&claim.checker()));
+        plan.expect
+            .retain(|claim, _| *claim == Claim::CONVERGENCE && !self.0.contains(claim));
+        plan.expect
+            .extend(claims.map(|claim| (*claim, Expected::Held)));
+    }
+
+    /// The workloads that the client speaks and that check a promise, and the promises that none checks.
+    pub(crate) fn workloads(
+        &self,
+        base: &Plan,
+        speaks: &[&str],
+    ) -> (Vec<&'static str>, Vec<Claim>) {
+        let mut unchecked = Vec::from_iter(self.0.iter().copied().filter(|claim| {
+            !Claim::is_of_every_run(claim.checker()) && *claim != Claim::CONVERGENCE
+        }));
+        let (wanted, mut workloads) = (unchecked.clone(), Vec::new());
+        let rarer = workloads::WORKLOADS
+            .iter()
+            .filter(|about| !WORKLOADS.contains(&about.name) && about.name != "bank");
+        for about in WORKLOADS
+            .into_iter()
+            .filter_map(workloads::find)
+            .chain(rarer)
+        {
+            let mut plan = base.clone();
+            about.name.clone_into(&mut plan.load.workload);
+            self.expect(&mut plan);
+            let needed = if WORKLOADS.contains(&about.name) {
+                &wanted
+            } else {
+                &unchecked
+            };
+            let is_useful = needed.iter().any(|claim| plan.expect.contains_key(claim))
+                || wanted.is_empty() && WORKLOADS.contains(&about.name);
+            if is_useful
+                && about
+                    .operations
+                    .iter()
+                    .all(|f| matches!(*f, "cas" | "decrement") || speaks.contains(f))
+            {
+                unchecked.retain(|claim| !plan.expect.contains_key(claim));
+                workloads.push(about.name);
+            }
+        }
+        (workloads, unchecked)
+    }
+}
+
+/// What the option `isolation` promises in every database. "Repeatable read" means too many things.
+fn isolation(plan: &Plan) -> Option<&'static str> {
+    let level = match &*plan.own.chosen().get("isolation")?.to_lowercase() {
+        "serializable" => Level::Serializable,
+        "snapshot" => Level::Snapshot,
+        "read uncommitted" => Level::ReadUncommitted,
+        _ => Level::ReadCommitted,
+    };
+    Some(level.name())
+}
