@@ -66,12 +66,9 @@ pub(super) fn with_hosts(
             console,
             last: scratch.join("run"),
         };
-        tokio::task::block_in_place(|| {
-            let code = work(&mut repeater);
-            repeater.episodes.wipe();
-            repeater.left_nothing()?;
-            remove(&scratch).and(code)
-        })
+        let code = work(&mut repeater);
+        repeater.left_nothing()?;
+        remove(&scratch).and(code)
     })
 }
 

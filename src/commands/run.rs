@@ -107,6 +107,9 @@ pub(crate) struct RunArgs {
     /// Print what would happen to systems that are attached, and end.
     #[arg(long)]
     plan: bool,
+    /// Let consecutive runs of one deployed system use the same cluster, while it stays healthy.
+    #[arg(long)]
+    reuse_cluster: bool,
     /// Do it without asking.
     #[arg(long)]
     yes: bool,
@@ -145,6 +148,7 @@ struct Job<'a> {
     command: String,
     /// The command that heals its hosts, if they are the user's own.
     heal: Option<String>,
+    reuses_cluster: bool,
     /// Whether the seeds of a trial are counted together, instead of a row for each.
     tally: bool,
     /// Makes a text of its own of the verdicts, and the exit code.
@@ -231,6 +235,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         command,
         heal: Some(heal).filter(|_| !own_hosts.is_empty()),
         tally: args.tally,
+        reuses_cluster: args.reuse_cluster,
         ..Job::default()
     };
     run_job(job, &args.common, console)
@@ -402,6 +407,7 @@ fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> Result<u8, R
         directory: &directory,
         is_single: job.plans.len() == 1 && !is_in_part && job.summary.is_none(),
         is_shared,
+        reuses_cluster: job.reuses_cluster,
     };
     if !campaign.is_single {
         list.write_to(&directory).map_err(Refused::failed)?;

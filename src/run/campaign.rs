@@ -7,6 +7,7 @@ use crate::hosts::connect;
 use crate::hosts::inventory::Host;
 use crate::report::campaign::{CampaignVerdict, Earlier, directory_of, earlier, summarise};
 use crate::report::verdict::{Recovery, RunVerdict, Status};
+use crate::run::episodes::Episodes;
 use crate::run::{self, RunContext};
 use crate::store::{self, PLAN, StoreError, VERDICT};
 use crate::trial::Plan;
@@ -39,6 +40,8 @@ pub(crate) struct Campaign<'a> {
     /// Whether other machines record their parts in the same directory. `schism merge` writes the
     /// verdict then.
     pub is_shared: bool,
+    /// Whether runs of one deployed system follow each other on one cluster.
+    pub reuses_cluster: bool,
 }
 
 impl Campaign<'_> {
@@ -73,7 +76,7 @@ impl Campaign<'_> {
         context: &RunContext,
         mut on_verdict: impl FnMut(&RunVerdict),
     ) -> Result<CampaignVerdict, CampaignError> {
-        let mut runs = Vec::new();
+        let (mut runs, mut episodes) = (Vec::new(), None::<Episodes>);
         for plan in self.plans {
             let place = match self.place_of(plan)? {
                 Place::Free(place) => place,
@@ -91,7 +94,17 @@ impl Campaign<'_> {
                 &plan.hosts[..]
             };
             let nodes = connect::nodes(hosts).map_err(CampaignError::Hosts)?;
-            let verdict = run::run(plan, nodes, &place, context).await?;
+            drop(episodes.take_if(|episodes| !episodes.can_run(plan)));
+            let verdict = match self.reuses_cluster && Episodes::suit(plan) {
+                false => run::run(plan, nodes, &place, context).await?,
+                true => {
+                    let episodes =
+                        episodes.get_or_insert_with(|| Episodes::new(nodes, context.clone()));
+                    let verdict = episodes.run(&mut plan.clone(), &place)?;
+                    crate::report::html::write_or_warn(&place);
+                    verdict
+                }
+            };
             on_verdict(&verdict);
             runs.push(if self.is_single {
                 verdict

@@ -3,16 +3,20 @@
 use std::path::Path;
 use std::time::Duration;
 
+use checkers::Verdict;
+
 use super::{RunContext, record};
 use crate::hosts::footprint::Run;
 use crate::hosts::remote::on_all;
 use crate::hosts::{DbError, Node};
+use crate::nemesis::fault::Fault;
 use crate::report::verdict::RunVerdict;
 use crate::store::{self, HISTORY, PLAN, Recording, StoreError};
 use crate::systems::own::Tenure;
 use crate::trial::Plan;
+use crate::trial::claim::Claim;
 
-/// Its methods block, so they must be called within `block_in_place`.
+/// Its methods block. The cluster is wiped when it is dropped.
 pub(crate) struct Episodes {
     pub nodes: Vec<Node>,
     pub context: RunContext,
@@ -24,10 +28,30 @@ pub(crate) struct Episodes {
 }
 
 pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Handle::current().block_on(work)
+    tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(work))
+}
+
+impl Drop for Episodes {
+    fn drop(&mut self) {
+        self.wipe();
+    }
 }
 
 impl Episodes {
+    /// Whether a trial of the user's means the same as an episode. Accounts are opened only once.
+    pub(crate) fn suit(plan: &Plan) -> bool {
+        let is_plain =
+            |fault: &Fault| fault.trigger().is_none() && fault.effect.options().is_empty();
+        plan.own.deploy && plan.load.workload != "bank" && plan.typed_faults().iter().all(is_plain)
+    }
+
+    pub(crate) fn can_run(&self, plan: &Plan) -> bool {
+        Self::suit(plan)
+            && self.started_by.as_ref().is_some_and(|first| {
+                (&first.own, &first.lab, &first.hosts) == (&plan.own, &plan.lab, &plan.hosts)
+            })
+    }
+
     pub(crate) fn new(nodes: Vec<Node>, context: RunContext) -> Self {
         Self {
             nodes,
@@ -83,7 +107,16 @@ impl Episodes {
             plan.faults.pop();
             store::write_file(&directory.join(PLAN), plan.to_toml().as_bytes())?;
         }
-        record.judge(plan, directory, &self.context)
+        let verdict = record.judge(plan, directory, &self.context)?;
+        let has_survived = Claim::OF_EVERY_RUN.into_iter().all(|claim| {
+            verdict
+                .claim(claim)
+                .is_some_and(|of| of.verdict != Verdict::Violated)
+        });
+        if !has_survived || verdict.recovery.equal == Some(false) {
+            self.wipe();
+        }
+        Ok(verdict)
     }
 
     /// The next episode starts a new cluster.

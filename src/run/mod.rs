@@ -52,6 +52,7 @@ use crate::systems::own::{LEFT, Tenure, UNFINISHED};
 use crate::trial::Plan;
 
 /// What a run needs besides its plan.
+#[derive(Clone)]
 pub struct RunContext {
     /// The node program that is deployed.
     pub node_binary: PathBuf,

@@ -72,6 +72,7 @@ impl Plan {
                 true,
                 "on the leader, before the load",
             ),
+            ("before-load", &newer.before_load, true, "on the leader"),
             (
                 "start",
                 &steps.start,
@@ -91,7 +92,13 @@ impl Plan {
                 true,
                 "on each node, after the faults",
             ),
-            ("before-final-reads", &newer.before_final_reads, true, "on the leader, after the faults"),("finish", &steps.finish, true, "on the leader, at the end"),
+            (
+                "before-final-reads",
+                &newer.before_final_reads,
+                true,
+                "on the leader, after the faults",
+            ),
+            ("finish", &steps.finish, true, "on the leader, at the end"),
         ] {
             if let Some(step) = step.as_ref().filter(|step| runs && !step.is_by_client()) {
                 lines.push(format!("  step     {name} runs {place}:"));

@@ -16,7 +16,7 @@ use crate::commands::{Console, Refused, image, merge, options};
 use crate::hosts::doctor;
 use crate::hosts::remote::quote;
 use crate::report::campaign::{RunList, directory_of};
-use crate::report::verdict::{RunVerdict, Status};
+use crate::report::verdict::RunVerdict;
 use crate::run::episodes::block_on;
 use crate::store;
 use crate::suites::explore::Explorer;
@@ -313,10 +313,7 @@ impl Search<'_, '_> {
             .summary
             .count(&plan, &verdict, outcome, (self.begun.elapsed(), templates));
         self.repeater.say(&line);
-        if outcome == Outcome::Violated
-            || verdict.status == Status::NotValid
-            || verdict.recovery.equal == Some(false)
-        {
+        if outcome == Outcome::Violated {
             self.repeater.episodes.wipe();
         }
         self.summary

@@ -241,6 +241,10 @@ impl Builder<'_> {
         let mut unpack = Command::new("python3");
         unpack.args(["-m", "zipfile", "-e"]).arg(&file).arg(&target);
         self.run(&mut unpack, &format!("unpack {wanted}"))?;
+        // Without bytecode each start of a client compiles its driver. Some files are for other versions of Python.
+        let mut compile = Command::new("python3");
+        compile.args(["-m", "compileall", "-q"]).arg(&target);
+        drop(self.run(&mut compile, &format!("compile {wanted}")));
         // A wheel's archive says nothing of who may run what.
         make_programs_executable(&target).map_err(failed)
     }

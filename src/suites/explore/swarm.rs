@@ -204,12 +204,25 @@ impl Swarm {
             .take_while(|fault| fault.trigger().is_none())
             .count();
         self.templates.learn(run, &plan.faults[..timed]);
+        // A system that never syncs cannot feel a slow disk.
+        let syncs = Vec::from_iter(
+            verdict
+                .faults
+                .iter()
+                .filter(|step| step.fault == "disk-slow"),
+        );
+        if !syncs.is_empty()
+            && syncs.iter().all(|step| step.had_no_target())
+            && verdict.figure("availability", "answered_permille") > Some(500)
+        {
+            self.kinds.retain(|(kind, _)| *kind != "disk-slow");
+        }
         self.slack = match verdict
             .figure("availability", "answered_permille")
             .filter(|_| timed > 0)
         {
             Some(..200) => (self.slack * 1.4).min(8.0),
-            Some(600..) => (self.slack * 0.85).max(0.5),
+            Some(500..) => (self.slack * 0.8).max(0.3),
             _ => self.slack,
         };
     }
@@ -258,7 +271,7 @@ impl Swarm {
                 json!({"kind": kind, "target": "leader", "at": text(at)}),
                 &promotion,
             )];
-        } else if !self.facts.needs_majority && rng.random_ratio(1, 3) {
+        } else if !self.facts.needs_majority && rng.random_ratio(1, 4) {
             self.add_trigger(&mut plan, rng);
         }
         plan.own.moves_clocks = plan.has_fault(FaultKind::Clock);
@@ -274,7 +287,11 @@ impl Swarm {
             Some(rate),
             one_of(rng, &[5, 10, 20, 40]).min(if plan.own.deploy { 40 } else { load.clients }),
         );
-        load.time = time((10.0 * self.unit * self.slack).clamp(12.0, 60.0).round());
+        load.time = time(
+            (log_uniform(rng, 2.0, 6.0) * self.unit * self.slack.max(1.0))
+                .clamp(15.0, 60.0)
+                .round(),
+        );
         load.timeout = time((one_of(rng, &[0.5, 1.0, 5.0]) * self.unit).clamp(1.0, 10.0));
         load.cas_percent = if self.has_cas && workload == "register" {
             one_of(rng, &[0, 30])
@@ -302,14 +319,15 @@ impl Swarm {
     /// One of `count` kinds, again and again until shortly before the end.
     fn repeated(&self, kind: &str, count: usize, plan: &Plan, rng: &mut ChaCha8Rng) -> FaultPlan {
         let length = plan.load.time.as_secs_f64();
-        let lasts = (log_uniform(rng, 0.1, 4.0) * self.unit).min(length / 3.0);
+        let lasts = (log_uniform(rng, 0.1, 4.0).min(log_uniform(rng, 0.1, 4.0)) * self.unit)
+            .min(length / 3.0);
         // A shorter one may meet no packet and no sync.
         let lasts = if matches!(kind, "kill" | "stop" | "pause") {
             lasts
         } else {
             lasts.max(0.5)
         };
-        let pause = log_uniform(rng, 0.5, 2.0) * self.unit * self.slack * (count as f64).sqrt();
+        let pause = log_uniform(rng, 0.3, 1.5) * self.unit * self.slack * (count as f64).sqrt();
         let at = 0.5 + rng.random_range(0.0..self.unit.min(length / 6.0));
         let mut table = json!({
             "kind": kind, "target": self.target(kind, plan, rng), "at": text(at), "every": text(lasts + pause), "irregular": true,

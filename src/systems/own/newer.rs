@@ -19,12 +19,13 @@ use crate::{settings, suggest};
 
 pub(super) const RESERVED: &str = "+";
 /// Each key, after its table.
-const KEYS: [(Option<&str>, &str); 7] = [
+const KEYS: [(Option<&str>, &str); 8] = [
     (None, "refusal"),
     (None, "image-for"),
     (None, "probe"),
     (None, "explore"),
     (Some("steps"), "settings"),
+    (Some("steps"), "before-load"),
     (Some("steps"), "before-final-reads"),
     (Some("client"), "forwards"),
 ];
@@ -44,6 +45,8 @@ pub(crate) struct Newer {
     /// Prints what the leader reports of its settings, as lines of `name=value`, after the start and after each
     /// promotion. If a line names an option and has another value, the run is not valid.
     pub(super) settings: Option<Step>,
+    /// Runs at the leader before each load. Unlike `prepare`, it runs again on a cluster that is reused.
+    pub before_load: Option<Step>,
     /// Runs once, at the leader, between healing and the final reads.
     pub before_final_reads: Option<Step>,
     /// Whether another node than the one that is asked may serve a read. Histories then name no node.

@@ -420,6 +420,13 @@ impl Db for Operator {
             if self.tenure != Tenure::Later {
                 self.prepare(nodes, leader).await?;
             }
+            self.step(
+                "before-load",
+                self.shared.newer.before_load.as_ref(),
+                &nodes[leader],
+                None,
+            )
+            .await?;
             self.prove_settings(&nodes[leader]).await?;
             self.watch(nodes);
             Ok(())

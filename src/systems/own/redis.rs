@@ -409,11 +409,6 @@ mod tests {
             Answer::Unknown(_)
         ));
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
 
     #[test]
     fn an_error_within_a_script_is_no_refusal() {
