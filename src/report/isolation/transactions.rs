@@ -34,7 +34,8 @@ pub(crate) struct Statement {
 
 /// The SQL that the clients of a run sent, if its system file has it.
 pub(crate) fn sql_of(recorded: &Recorded) -> Option<Statements> {
-    let system = serde_json::to_value(recorded.plan.as_ref()?.get("own")?).ok()?;
+    let mut system = serde_json::to_value(recorded.plan.as_ref()?.get("own")?).ok()?;
+    crate::trial::pack(&mut system);
     Statements::of(&settings::of_data(system).ok()?)
 }
 
