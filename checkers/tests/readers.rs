@@ -548,7 +548,7 @@ fn a_wrong_call_is_answered_with_a_right_one() {
         let error = read(format, format!("{entry}\n{{\"op\":1}}\n").as_bytes()).unwrap_err();
         let error = error.to_string();
         assert!(
-            error.contains("; a right entry is {\"index\":0,"),
+            error.contains("; a right event is {\"index\":0,"),
             "{error}"
         );
     }

@@ -198,7 +198,7 @@ fn wrong_entries_are_named_by_line_and_reason() {
         ),
         (
             "{:process 0 :type :ok :f :read :value {:a 1 :a 2}}",
-            "the name \"a\" stands twice",
+            "the name \"a\" appears twice",
         ),
         (
             "{:process 0 :type :ok :f :read :f :read}",

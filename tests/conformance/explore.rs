@@ -5,10 +5,15 @@ use super::{SYSTEM, has, json, schism, store};
 #[test]
 fn a_search_finds_confirms_and_compares_a_loss() {
     let place = store("explore-loss", SYSTEM);
+    // Sets only: a register may be overwritten before its loss is read.
+    place.file(
+        "client.py",
+        &include_str!("client.py").replace("def write", "def _write"),
+    );
     let said = schism(
         &place,
         1,
-        "explore system.toml --nodes 1 --options bug=forgets --against bug=none --claim linearizable --stop-on-first --follow-up 1s",
+        "explore system.toml --nodes 1 --options bug=forgets --against bug=none --claim no-lost-writes --stop-on-first --follow-up 1s",
     );
     has(
         &said,
@@ -25,10 +30,10 @@ fn a_search_finds_confirms_and_compares_a_loss() {
     ] {
         assert!(place.0.join("runs/latest").join(file).exists(), "{file}");
     }
-    has(&schism(&place, 1, "ci"), &["linearizable"]);
+    has(&schism(&place, 1, "ci"), &["no-lost-writes"]);
     has(
         &schism(&place, 0, "shrink latest --tries 0"),
-        &["linearizable was violated", "schism run"],
+        &["no-lost-writes was violated", "schism run"],
     );
 }
 

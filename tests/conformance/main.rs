@@ -93,7 +93,7 @@ fn a_setting_that_the_server_lacks_is_not_valid() {
     );
     has(
         &place.run(64, "probe system.toml"),
-        &["did you mean `outage`?"],
+        &["unknown field `outrage`"],
     );
 }
 

@@ -264,9 +264,7 @@ impl<'de> Deserialize<'de> for Step {
         impl<'de> de::Visitor<'de> for Visitor {
             type Value = Step;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(
-                    "a text for the shell, or { run = \"…\", user = \"…\", timeout = \"30s\" }",
-                )
+                f.write_str("a shell command, or { run = \"…\", user = \"…\", timeout = \"30s\" }")
             }
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Step, E> {
                 Ok(Step {

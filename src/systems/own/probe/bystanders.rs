@@ -60,7 +60,9 @@ impl Probe<'_> {
                 "{attempts} refused connections take {} ms of CPU time",
                 after.saturating_sub(before).as_millis()
             );
-            self.judge(after < before + CPU_LIMIT, &text, format!("{text}, which a database in the lab would lack; load certificates and drivers once"));
+            // A slow client makes fewer attempts, and its start-up still needs room.
+            let limit = CPU_LIMIT * attempts.max(ATTEMPTS / 5) / ATTEMPTS;
+            self.judge(after < before + limit, &text, format!("{text}, which a database in the lab would lack; load certificates and drivers once"));
         }
     }
 }
