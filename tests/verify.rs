@@ -251,7 +251,8 @@ fn no_forged_certificate_proves_the_opposite() {
         .filter(|known| *known != Known::MultiRegister)
     {
         let (rng, mut forms, mut accepted) = (&mut ChaCha8Rng::seed_from_u64(7), [None, None], 0);
-        for _ in 0..300 {
+        // A random subset of a mutex's operations is rarely a proof.
+        for _ in 0..if known == Known::Mutex { 6_000 } else { 300 } {
             let history = made(rng, known);
             let (verdict, Some((text, _))) = proven(&history, Linearizable::of(known)) else {
                 continue;
