@@ -1,4 +1,4 @@
-//! Runs trials on hosts again and again, for `explore` and `shrink`. Only the last run is on the disk, unless it
+//! Runs trials on hosts repeatedly, for `explore` and `shrink`. Only the last run is on the disk, unless it
 //! is kept.
 
 use std::path::{Path, PathBuf};

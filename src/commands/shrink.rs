@@ -198,7 +198,7 @@ impl Shown {
         self.write(&least, place)
     }
 
-    /// The smallest of at most so many candidates that `shows` accepts.
+    /// The smallest of at most this many candidates that `shows` accepts.
     pub(super) fn smallest(
         &self,
         tries: usize,

@@ -26,7 +26,7 @@ use crate::suites::explore::swarm::Swarm;
 use crate::trial::{Load, Plan, digest};
 
 const CALIBRATION: &str = "calibration";
-/// So many episodes share a cluster, in turn. Some bugs need a new cluster, and others an old one.
+/// How many episodes share a cluster, in turn. Some bugs need a new cluster, and others an old one.
 const LIFETIMES: [u32; 6] = [1, 2, 1, 4, 1, 8];
 const CONFIRMATIONS: u32 = 5;
 const SIGNIFICANT: f64 = 0.05;

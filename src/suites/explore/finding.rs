@@ -76,7 +76,7 @@ impl Rate {
         self.runs += u32::from(shown.is_some());
     }
 
-    /// So many runs miss a finding of this rate about once in seven. The run that found it counts, too.
+    /// This many runs miss a finding of this rate about once in seven. The run that found it counts, too.
     pub(crate) fn attempts(self) -> u32 {
         (2 * (self.runs + 1)).div_ceil(self.shown + 1)
     }

@@ -316,7 +316,7 @@ impl Swarm {
         }
     }
 
-    /// One of `count` kinds, again and again until shortly before the end.
+    /// One of `count` kinds, repeated until shortly before the end.
     fn repeated(&self, kind: &str, count: usize, plan: &Plan, rng: &mut ChaCha8Rng) -> FaultPlan {
         let length = plan.load.time.as_secs_f64();
         let lasts = (log_uniform(rng, 0.1, 4.0).min(log_uniform(rng, 0.1, 4.0)) * self.unit)

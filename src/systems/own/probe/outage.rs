@@ -12,7 +12,7 @@ use crate::systems::host::until;
 use crate::systems::own::clients::{Answer, Link};
 use crate::systems::own::request::Request;
 
-/// So many cases of each operation are spread over the outage.
+/// How many cases of each operation are spread over the outage.
 const CASES: u32 = 8;
 
 impl Probe<'_> {

@@ -18,9 +18,9 @@ pub(super) enum Trap {
     DropResponse(usize),
     /// The request of this exchange arrives so much later.
     Delay(usize, Duration),
-    /// Responses stall after so many bytes.
+    /// Responses stall after this many bytes.
     Stall(usize, Duration),
-    /// It ends after so many bytes of responses.
+    /// It ends after this many bytes of responses.
     Cut(usize),
 }
 
