@@ -148,6 +148,25 @@ fn etcd_keeps_its_promise_when_its_leader_is_cut_off() {
 }
 
 #[test]
+fn etcd_keeps_its_watches_and_leases_when_a_follower_restarts() {
+    for (workload, claim) in [("watch", "watch"), ("lease", "leases")] {
+        let place = Place::new(workload);
+        let trial = format!(
+            "name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nexpect.{claim} = 'held'\n\
+             load = {{ workload = '{workload}', rate = 100, time = '6s', timeout = '1s' }}\n\
+             fault = [{{ kind = 'kill', target = 'follower', at = '1s', for = '1s' }}]"
+        );
+        fs::write(place.0.join("t.toml"), trial).unwrap();
+        let output = Command::new(SCHISM)
+            .args(["run", "t.toml"])
+            .current_dir(&place.0)
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    }
+}
+
+#[test]
 fn redis_loses_what_a_cut_off_primary_acknowledged() {
     assert_found("redis", "redis-primary-cut-off.toml");
 }

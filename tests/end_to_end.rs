@@ -416,7 +416,7 @@ fn every_workload_is_spoken_over_the_network(stage: &Stage<'_>) {
     // The reference nodes have no change streams.
     for about in workloads::WORKLOADS
         .iter()
-        .filter(|about| about.name != "watch")
+        .filter(|about| !matches!(about.name, "watch" | "lease"))
     {
         let trial = format!(
             "system = \"raft\"\n[load]\nworkload = \"{}\"\ntime = \"1s\"\nrate = 300\n\

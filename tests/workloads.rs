@@ -23,7 +23,7 @@ fn raft_keeps_every_claim_of_every_workload() {
     // The reference nodes have no change streams.
     for about in workloads::WORKLOADS
         .iter()
-        .filter(|about| about.name != "watch")
+        .filter(|about| !matches!(about.name, "watch" | "lease"))
     {
         for (name, faults) in [
             ("no-fault", String::new()),

@@ -38,6 +38,7 @@ checkers! {
     "queue" => Queue::default(),
     "log" => Log,
     "watch" => crate::watch::Watch,
+    "leases" => crate::leases::Leases,
     "stale" => Stale::default(),
     "convergence" => Convergence,
     "resolver" => Resolver,

@@ -37,6 +37,8 @@ impl Workload {
             judged(&["set-full"])
         } else if used.only(&["publish", "watch"]) {
             judged(&["watch"])
+        } else if used.only(&["grant", "renew"]) {
+            judged(&["leases"])
         } else if used.only(&LOG) && (used.has("send") || used.has("poll") || sends(calls)) {
             judged(&["log"])
         } else if !calls.has_order() && used.only(&["read", "write", "cas"]) {

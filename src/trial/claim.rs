@@ -173,7 +173,8 @@ impl Claim {
 }
 
 /// What a checker had to judge: its name, a figure of its, and what that counts.
-const MEASURES: [(&str, &str, &str); 26] = [
+const MEASURES: [(&str, &str, &str); 27] = [
+    ("leases", "renewals", "renewal"),
     ("watch", "events", "delivered event"),
     ("no-crash", "nodes", "node"),
     ("recovers", "attempts", "write"),

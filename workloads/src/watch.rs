@@ -2,13 +2,15 @@
 //!
 //! Each process continues after the last revision that it got. A new one, or one whose revision was
 //! compacted, starts after the newest revision that any client knows, which its node may not have yet.
+//! Up to a quarter of the processes only watch: a publish that times out would end their streams.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use checkers::history::{Kind, Op, Process, Value};
 use checkers::{About, AllOf, Availability};
+use rand::seq::IteratorRandom;
 
-use crate::generator::{Context, Generator, Next, some_process};
+use crate::generator::{Context, Generator, Next};
 use crate::load::{Rotation, Values, on, percent};
 use crate::{Options, Workload};
 
@@ -18,6 +20,7 @@ pub(crate) fn workload(options: &Options) -> Workload {
         keys: Rotation::new("w", options.active_keys, options.writes_per_key),
         watch_percent: options.read_percent.min(100),
         values: Values::default(),
+        watchers: HashSet::new(),
     };
     Workload {
         name: "watch",
@@ -33,6 +36,7 @@ struct Streams {
     keys: Rotation<Positions>,
     watch_percent: u32,
     values: Values,
+    watchers: HashSet<Process>,
 }
 
 #[derive(Default)]
@@ -43,12 +47,18 @@ struct Positions {
 
 impl Generator for Streams {
     fn next(&mut self, ctx: &mut Context<'_>) -> Next {
-        let Some(process) = some_process(ctx) else {
-            return Next::Wait { until: None };
-        };
         let place = self.keys.pick(ctx.rng);
         let key = self.keys.at(place);
-        if key.state.newest > 0 && percent(ctx.rng, self.watch_percent) {
+        let has_room = self.watchers.len() < ctx.total.div_ceil(4);
+        let free = ctx.free.iter().copied();
+        if key.state.newest > 0
+            && percent(ctx.rng, self.watch_percent)
+            && let Some(process) = free
+                .clone()
+                .filter(|process| has_room || self.watchers.contains(process))
+                .choose(ctx.rng)
+        {
+            self.watchers.insert(process);
             let start = key
                 .state
                 .next
@@ -56,6 +66,12 @@ impl Generator for Streams {
                 .or_insert(key.state.newest.saturating_add(1));
             return Next::Invoke(process, on(&key.key, "watch", Value::Int(*start)));
         }
+        let Some(process) = free
+            .filter(|process| ctx.total <= self.watchers.len() || !self.watchers.contains(process))
+            .choose(ctx.rng)
+        else {
+            return Next::Wait { until: None };
+        };
         Next::Invoke(
             process,
             on(
@@ -67,6 +83,9 @@ impl Generator for Streams {
     }
 
     fn update(&mut self, _: &Context<'_>, op: &Op) {
+        if op.kind == Kind::Info {
+            self.watchers.remove(&op.process);
+        }
         let Some(Positions { newest, next }) = self.keys.of(op).map(|key| &mut key.state) else {
             return;
         };

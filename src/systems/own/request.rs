@@ -29,6 +29,8 @@ pub(super) const OPERATIONS: &[&str] = &[
     "poll",
     "publish",
     "watch",
+    "grant",
+    "renew",
     "generate",
     "txn",
     "scan",
@@ -175,6 +177,10 @@ impl Names {
                 only(fits, value, "an integer or null")
             }
             ("publish", _) => only(value.as_int().is_some(), value, "a revision, an integer"),
+            ("renew", _) if value == Value::Nil => Ok(value),
+            ("grant" | "renew", _) => {
+                only(value.as_int() > Some(0), value, "a TTL in milliseconds")
+            }
             ("send", _) => only(value.as_int().is_some(), value, "an offset, an integer"),
             ("read-set" | "drain", _) => only(is_numbers(&value), value, "a list of integers"),
             ("poll" | "watch", _) => {

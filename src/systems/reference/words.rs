@@ -264,7 +264,7 @@ mod tests {
         // The reference nodes have no change streams.
         for about in workloads::WORKLOADS
             .iter()
-            .filter(|about| about.name != "watch")
+            .filter(|about| !matches!(about.name, "watch" | "lease"))
         {
             let options = workloads::Options {
                 cas_percent: 20,
