@@ -1,15 +1,18 @@
 //! `schism probe`: the conformance test of a system file and its client.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 
 use super::image::{self, ImagesArgs};
 use super::run::on_hosts_of;
 use super::{Console, Refused};
-use crate::hosts::connect;
+use crate::hosts::{Cluster, DbError, Job, connect, doctor};
+use crate::nemesis::partition::Grudge;
+use crate::nemesis::{NemesisError, net};
 use crate::systems::own::url::Url;
-use crate::systems::own::{Depth, Mark, probe};
+use crate::systems::own::{Depth, Mark, Network, probe};
 use crate::trial::Plan;
 
 /// Flags of `schism probe`.
@@ -64,9 +67,21 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             let lines = crate::report::terminal::fold(&format!("      {text}"), console.width);
             console.print(&format!("{mark}{}", lines[mark.len()..].trim_end()));
         };
-        probe(&plan.own, &nodes, args.direct, depth, &report)
-            .await
-            .map_err(Refused::failed)?;
+        let db = plan
+            .system(&nodes, &doctor::node_program())
+            .map_err(Refused::failed)?
+            .db;
+        let cluster = Cluster { nodes, db };
+        probe(
+            &plan.own,
+            &cluster.nodes,
+            &cluster,
+            args.direct,
+            depth,
+            &report,
+        )
+        .await
+        .map_err(Refused::failed)?;
         let wrong = wrong.get();
         console.print(&match wrong {
             0 if url.is_some() => "Nothing is wrong with this connection.".to_owned(),
@@ -75,5 +90,44 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             _ => format!("{wrong} problems: correct them first, or runs will prove nothing."),
         });
         Ok(u8::from(wrong > 0))
+    })
+}
+
+impl Network for Cluster {
+    fn isolate(&self, node: usize, limit: Duration) -> Job<'_, ()> {
+        let grudge = Grudge::split(self.nodes.len(), &[node]);
+        Box::pin(async move {
+            as_step(
+                net::cut(self, &grudge, limit).await,
+                "make a partition",
+                self,
+                node,
+            )
+        })
+    }
+
+    fn heal(&self, node: usize) -> Job<'_, ()> {
+        let grudge = Grudge::split(self.nodes.len(), &[node]);
+        Box::pin(async move {
+            as_step(
+                net::heal(self, &grudge).await,
+                "heal a partition",
+                self,
+                node,
+            )
+        })
+    }
+}
+
+fn as_step(
+    proof: Result<String, NemesisError>,
+    doing: &str,
+    cluster: &Cluster,
+    node: usize,
+) -> Result<(), DbError> {
+    proof.map(drop).map_err(|error| DbError::System {
+        doing: doing.to_owned(),
+        node: cluster.nodes[node].name.to_string(),
+        cause: error.to_string(),
     })
 }

@@ -48,6 +48,7 @@ fn a_right_client_passes_every_check() {
             "all 6000 elements",
             "none misclassified",
             "after a restart",
+            "at a partitioned follower lacks a new write",
         ],
     );
 }
@@ -72,6 +73,7 @@ fn each_mistake_of_a_client_is_found() {
             "it took effect 2 times",
             "the connection stalled: it says ok with",
             "a final read at a paused node is ok",
+            "at a partitioned follower has a new write",
             "increment while nodes were paused: the client says fail",
         ],
     );

@@ -32,7 +32,7 @@ use std::sync::{Arc, OnceLock};
 pub(crate) use clients::ANY_NODE;
 pub use file::{Choice, Client, Options, Process, Quote, Step, Steps, Word};
 pub(crate) use left::{LEFT, UNFINISHED};
-pub(crate) use probe::{Depth, Mark, probe};
+pub(crate) use probe::{Depth, Mark, Network, probe};
 pub(crate) use shipped::{files as shipped_files, shipped};
 pub(crate) use statements::Statements;
 

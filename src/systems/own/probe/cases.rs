@@ -29,7 +29,7 @@ const fn subject(
     }
 }
 
-const SUBJECTS: [Subject; 18] = [
+const SUBJECTS: [Subject; 19] = [
     subject("write", &[], "read"),
     subject("create", &[], "read"),
     subject("cas", &["write"], "read"),
@@ -42,6 +42,7 @@ const SUBJECTS: [Subject; 18] = [
     subject("dequeue", &["enqueue", "enqueue"], "drain"),
     subject("send", &[], "poll"),
     subject("publish", &[], "watch"),
+    subject("grant", &[], "renew"),
     subject("txn", &[], "txn"),
     subject("insert", &[], "insert"),
     subject("transfer", &[], "read"),
@@ -64,7 +65,10 @@ pub(super) struct Case {
 impl Subject {
     /// Whether its effect can be told long afterwards: leases end, and transfers share their accounts.
     pub(super) fn lasts(self) -> bool {
-        !matches!(self.f, "transfer" | "acquire" | "release" | "guarded-write")
+        !matches!(
+            self.f,
+            "transfer" | "grant" | "acquire" | "release" | "guarded-write"
+        )
     }
 }
 
@@ -177,7 +181,7 @@ impl Probe<'_> {
     pub(super) fn change(&self, f: &'static str, key: &str, token: Option<i64>) -> Request {
         let argument = match f {
             "cas" => json!([VALUE, VALUE + 1]),
-            "delete" | "dequeue" | "acquire" | "release" => json!(null),
+            "delete" | "dequeue" | "grant" | "acquire" | "release" => json!(null),
             "txn" => {
                 let client = &self.shared.options.client;
                 let only_writes = client
@@ -241,12 +245,6 @@ impl Probe<'_> {
             }
         };
         let seen = until(READY_LIMIT, observe).await?;
-        let count = |seen: &Value| {
-            seen.as_list()
-                .map_or(i64::from(*seen != Value::Nil), |all| {
-                    all.iter().map(|_| 1).sum()
-                })
-        };
         Ok(match f {
             "cas" => i64::from(seen == Value::Int(VALUE + 1)),
             "delete" | "remove" | "release" => 1 - count(&seen),
@@ -285,6 +283,14 @@ impl Probe<'_> {
         }
         link.ask(self.leader, request, TIMEOUT).await
     }
+}
+
+/// How many values a read returned.
+pub(super) fn count(seen: &Value) -> i64 {
+    seen.as_list()
+        .map_or(i64::from(*seen != Value::Nil), |all| {
+            all.iter().map(|_| 1).sum()
+        })
 }
 
 /// *Fail* leaves nothing, *ok* one effect, and *info* at most one.

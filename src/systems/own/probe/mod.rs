@@ -6,6 +6,7 @@ mod cases;
 mod exchanges;
 mod long_reads;
 mod outage;
+mod partition;
 mod registers;
 mod relay;
 mod steps;
@@ -18,6 +19,7 @@ use std::time::Duration;
 use checkers::history::Value;
 use tokio::net::TcpListener;
 
+pub(crate) use self::partition::Network;
 use self::relay::Relay;
 use super::ONE_CLIENT;
 use super::clients::{Answer, Link, Shared};
@@ -63,6 +65,7 @@ pub(crate) enum Depth {
 pub(crate) async fn probe(
     options: &Options,
     nodes: &[Node],
+    network: &dyn Network,
     is_direct: bool,
     depth: Depth,
     report: &dyn Fn(Mark, &str),
@@ -123,7 +126,7 @@ pub(crate) async fn probe(
         depth,
         report,
     };
-    let tried = probe.run().await;
+    let tried = probe.run(network).await;
     if !options.deploy
         && !options
             .steps
@@ -202,7 +205,7 @@ struct Probe<'a> {
 }
 
 impl Probe<'_> {
-    async fn run(&mut self) -> Result<(), DbError> {
+    async fn run(&mut self, network: &dyn Network) -> Result<(), DbError> {
         self.steps().await?;
         if self.speaks.contains(&"read") && self.speaks.contains(&"write") {
             if !self.values().await {
@@ -232,7 +235,8 @@ impl Probe<'_> {
             return Ok(());
         };
         self.outage(&subjects, processes).await?;
-        self.long_reads_after_restart(&long, processes).await
+        self.long_reads_after_restart(&long, processes).await?;
+        self.partition(&subjects, network).await
     }
 
     fn say(&self, mark: Mark, text: impl Into<String>) {
