@@ -274,6 +274,19 @@ impl Plan {
     /// Checks the history of a run for the claims of its workload, those that it expects, and those
     /// of every run.
     pub(crate) fn check(&self, calls: &Calls, budget: &Budget) -> Vec<Report> {
+        let observed = Observed::of(calls);
+        // Where no operator steps in, replicas that stay apart are the system's fault.
+        let heals_itself = self.system == SystemName::Own
+            && self.own.steps.promote.is_none()
+            && !self.has_failover();
+        let is_at_rest = (observed.as_ref())
+            .and_then(|observed| observed.settling.as_ref())
+            .is_some_and(|end| end.stable && end.leadership().is_ok());
+        let expects_convergence = self.expect.contains_key(&Claim::CONVERGENCE);
+        // It comes first, since a search can spend the whole budget.
+        let convergence = (expects_convergence || heals_itself && is_at_rest && !self.may_differ())
+            .then(|| Claim::CONVERGENCE.judge().judge(calls, budget))
+            .filter(|report| expects_convergence || report.verdict != Verdict::Undecided);
         let mut reports = self.workload().checker.judge(calls, budget).flatten();
         let is_checked = |reports: &[Report], claim: Claim| {
             reports
@@ -286,11 +299,14 @@ impl Plan {
             reports.retain(|report| report.checker != Claim::LINEARIZABLE.reported_as());
         }
         expected.retain(|claim| !is_checked(&reports, *claim));
+        expected.retain(|claim| *claim != Claim::CONVERGENCE);
         let others = side_by_side(&Claim::judges(&expected), calls, budget);
         reports.extend(others.into_iter().flat_map(Report::flatten));
-        let Some(observed) = Observed::of(calls) else {
+        let mut convergence = convergence.filter(|_| !is_checked(&reports, Claim::CONVERGENCE));
+        reports.extend(convergence.take_if(|_| expects_convergence));
+        if observed.is_none() {
             return reports;
-        };
+        }
         for claim in Claim::OF_EVERY_RUN {
             // A failover may end any node.
             if !(is_checked(&reports, claim) || self.has_failover() && claim.as_str() == "no-crash")
@@ -298,21 +314,7 @@ impl Plan {
                 reports.push(claim.judge().judge(calls, budget));
             }
         }
-        // Where no operator steps in, replicas that stay apart are the system's fault.
-        let heals_itself = self.system == SystemName::Own
-            && self.own.steps.promote.is_none()
-            && !self.has_failover();
-        let is_at_rest = observed
-            .settling
-            .is_some_and(|end| end.stable && end.leadership().is_ok());
-        if heals_itself
-            && is_at_rest
-            && !self.may_differ()
-            && !is_checked(&reports, Claim::CONVERGENCE)
-        {
-            let report = Claim::CONVERGENCE.judge().judge(calls, budget);
-            reports.extend((report.verdict != Verdict::Undecided).then_some(report));
-        }
+        reports.extend(convergence);
         reports
     }
 
@@ -362,5 +364,44 @@ impl Plan {
                 None | Some("true" | "false") => Ok(()),
                 Some(other) => Err(format!("options.{name} is {other:?}; write true or false")),
             })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use checkers::history::{History, Kind, notation};
+
+    use super::*;
+
+    /// A register of etcd with 40 clients. Its refused compare-and-sets take the search minutes.
+    const HARD: &str = "47:w2700 56:w2703 40:w2707 50:w2710 47:ok 47:c2700,2718 20:w2719 24:w2720 30:w2721 45:w2726 14:w2729 48:w2731 \
+        59:c2700,2732 43:c2700,2733 36:w2739 16:w2741 32:w2742 38:w2743 38:ok 18:c2743,2745 28:c2743,2747 24:ok \
+        24:c2720,2749 48:ok 36:ok 59:fail 50:ok 56:ok 40:ok 16:ok 56:w2756 40:c2741,2757 57:w2758 50:w2759 58:w2761 \
+        59:c2741,2762 20:ok 30:ok 47:fail 45:ok 43:fail 14:ok 45:c2729,2764 2:c2729,2766 46:c2729,2773 8:c2729,2779 \
+        54:w2781 32:ok 50:ok 50:w2785 42:w2786 2:fail 2:w2787 46:fail 24:fail 45:fail 59:fail 43:w2788 12:c2759,2790 \
+        48:w2792 45:w2793 24:w2798 26:w2800 47:w2801 56:ok 49:w2802 32:w2804 58:ok 58:w2805 55:w2807 8:fail 8:w2809 \
+        36:c2761,2812 51:w2814 28:fail 28:w2815 16:w2816 4:w2817 57:ok 2:ok 2:w2819 40:fail 40:w2820 18:ok 34:w2823 \
+        42:ok 49:ok 48:ok 24:ok 45:ok 43:ok 12:fail 50:ok 54:ok 22:w2824 41:w2827 30:w2829 50:c2781,2833 45:w2834 \
+        44:w2836 48:w2838 38:w2841 26:ok 55:ok 47:ok 8:ok 28:ok 51:ok 58:ok 32:ok 40:ok 16:ok 36:fail 4:ok 34:ok 2:ok \
+        45:ok 48:ok 41:ok 22:ok 30:ok 44:ok 50:fail 38:ok 28:r 28:ok=2841";
+
+    #[test]
+    fn a_search_that_spends_the_budget_does_not_hide_replicas_that_differ() {
+        let mut ops = notation::ops(&format!(
+            "{HARD} 1:w1@y 1:ok@y 1:w2@y 1:ok@y 1:fr@y%n1 1:ok=2@y%n1 1:fr@y%n2 1:ok=1@y%n2"
+        ));
+        for op in ops.iter_mut().filter(|op| op.kind == Kind::Fail) {
+            op.error = Some("mismatch".into());
+        }
+        let trial = "name = 't'\nsystem = 'etcd'\nload = { workload = 'register', cas-percent = 30 }\nexpect.convergence = 'held'";
+        let plan = Plan::parse(trial, std::path::Path::new("t")).unwrap();
+        let (calls, budget) = (Calls::of(&History::new(ops).unwrap()), Budget::unlimited());
+        let reports = budget.run_for(std::time::Duration::from_secs(3), |budget| {
+            plan.check(&calls, budget)
+        });
+        let convergence = reports
+            .iter()
+            .find(|report| report.checker == "convergence");
+        assert_eq!(convergence.unwrap().verdict, Verdict::Violated);
     }
 }
