@@ -8,7 +8,8 @@
 //! of the load, that is longer than a limit. The limit is [`Availability::GAP_MS`], or eight
 //! times the median of those times if that is longer, so that a slow workload is not mistaken
 //! for a dead system. Clients that wait for their answer before they ask again thus lose
-//! nothing to their own waiting.
+//! nothing to their own waiting. In a load without plain writes, such as one of transactions,
+//! locks or leases, every operation but a plain read counts as a write.
 //!
 //! The load lasts from the phase "load" to the phase after it, or over all clients' operations
 //! where no phase is recorded. A fault lasts from the start of "partition", "kill" or "pause" to
@@ -69,10 +70,14 @@ impl Checker for Availability {
             ended: calls.ended(call),
         });
         let history = calls;
-        let calls: Vec<Call> = all
+        let mut calls: Vec<Call> = all
             .filter(|call| !call.role.is_final_read())
             .filter(|call| (load.0..=load.1).contains(&call.began))
             .collect();
+        if !calls.iter().any(Call::is_write) {
+            let others = calls.iter_mut().filter(|call| !call.is_read());
+            others.for_each(|call| call.role = Role::Write);
+        }
         let load = Load::new(load, &calls);
         let windows: Vec<Window<'_>> = faults::windows(&events)
             .into_iter()
@@ -421,6 +426,18 @@ mod tests {
         assert_eq!(report.number("writable_permille"), Some(1_000));
         assert_eq!(report.number("write_p99_us"), Some(1_000));
         assert_eq!(report.number("ok"), Some(50));
+    }
+
+    #[test]
+    fn a_load_of_transactions_is_no_outage() {
+        let mut ops = crate::history::notation::ops(&writes(50, 1));
+        ops.iter_mut()
+            .for_each(|op| op.f = crate::history::F::new("transfer"));
+        let report = Availability.check(
+            &crate::history::History::new(ops).unwrap(),
+            &Budget::unlimited(),
+        );
+        assert_eq!(report.number("writable_permille"), Some(1_000));
     }
 
     #[test]
