@@ -22,8 +22,9 @@ impl Builder<'_> {
     ) -> Result<(), ImageError> {
         match self.run(command, tool) {
             Ok(_) => Ok(()),
+            // Only whether it starts counts: `go --help` exits 2.
             Err(ImageError::Step { .. })
-                if self.run(Command::new(tool).arg("--help"), tool).is_err() =>
+                if self.output(Command::new(tool).arg("--help"), tool).is_err() =>
             {
                 Err(ImageError::MissingTool { tool, what, how })
             }
