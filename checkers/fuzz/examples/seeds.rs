@@ -1,4 +1,4 @@
-//! Writes the seeds of every target: a few histories, by our own writers.
+//! Writes the seeds of every target: a few histories, by our own writers. `cargo run --example seeds`
 
 use std::fs;
 use std::path::Path;
