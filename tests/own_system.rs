@@ -295,3 +295,37 @@ fn the_plan_shows_the_steps_that_change_a_node() {
         &["rejoin runs", "rm -rf main"],
     );
 }
+
+#[test]
+fn an_endless_http_response_has_an_unknown_outcome() {
+    use std::io::{Read, Write};
+
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = server.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for mut link in server.incoming().take(20).flatten() {
+            drop(link.read(&mut [0; 4096]));
+            drop(link.write_all(b"HTTP/1.0 200 OK\r\n\r\n"));
+            drop(std::io::copy(
+                &mut std::io::repeat(b'7').take(1 << 30),
+                &mut link,
+            ));
+        }
+    });
+    let place = Place::new("own-endless");
+    let client = include_str!("../src/commands/init/http.toml");
+    place.file(
+        "system.toml",
+        &format!("name = 'mine'\nport = {port}\nhost = [{{ name = 'n1', via = 'local', address = '127.0.0.1' }}]\n{client}"),
+    );
+    let said = output(
+        1,
+        place
+            .command("probe system.toml --quick --direct")
+            .envs(std::env::vars()),
+    );
+    has(
+        &Vec::from_iter(said.split_whitespace()).join(" "),
+        &["info, \"the response is longer than 16 MiB"],
+    );
+}
