@@ -3,7 +3,10 @@
 import argparse
 import json
 import os
+import signal
 import subprocess
+import sys
+import time
 import tomllib
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -35,6 +38,16 @@ def schism(args: argparse.Namespace, *words: object) -> subprocess.CompletedProc
     return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
 
 
+def schism_until(args: argparse.Namespace, is_enough: Callable[[], bool], output: Path, *words: object) -> int:
+    """Returns the exit code. It is interrupted, as by Ctrl-C, once it has done enough."""
+    command = [str(word) for word in (args.schism, *words)]
+    with output.open("w") as file, subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file) as process:
+        while process.poll() is None and not is_enough():
+            time.sleep(1)
+        process.send_signal(signal.SIGINT)
+        return process.wait()
+
+
 def verdict(run: Path) -> dict | None:
     """That of a run that came to its end."""
     file = run / "verdict.json"
@@ -47,9 +60,15 @@ def in_labs(args: argparse.Namespace, work: Callable[[Any], Any], jobs: Iterable
         return list(labs.map(work, jobs))
 
 
-def publish(page: str, name: str, head: list[str], rows: list[list[str]]) -> None:
-    """Replaces the table between two comments of that name."""
-    lines = ["| " + " | ".join(cell.replace("|", "\\|") for cell in row) + " |" for row in (head, ["---"] * len(head), *rows)]
+def publish(page: str, name: str, head: list[str], rows: list[list[str] | None]) -> None:
+    """Replaces the table between two comments of that name. A row that is None stays as it is."""
     before, rest = (ROOT / page).read_text().split(f"<!-- {name} -->")
-    after = rest.split(f"<!-- /{name} -->")[1]
+    table, after = rest.split(f"<!-- /{name} -->")
+    old = table.strip().splitlines()
+    if None in rows and len(old) != len(rows) + 2:
+        sys.exit(f"the table {name} of {page} has gained or lost rows; measure all of them")
+    lines = [
+        old[at] if row is None else "| " + " | ".join(cell.replace("|", "\\|") for cell in row) + " |"
+        for at, row in enumerate((head, ["---"] * len(head), *rows))
+    ]
     (ROOT / page).write_text("\n".join([f"{before}<!-- {name} -->", *lines, f"<!-- /{name} -->{after}"]))

@@ -44,6 +44,9 @@ pub(crate) struct ExploreArgs {
     /// Search only for violations of this claim. Can be repeated.
     #[arg(long = "claim", value_name = "CLAIM")]
     claims: Vec<Claim>,
+    /// On hosts: leave out these faults and workloads, for instance to get past a known bug.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    skip: Vec<String>,
     /// Stop at the first confirmed finding.
     #[arg(long)]
     stop_on_first: bool,
@@ -105,6 +108,9 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
         .and_then(|()| base.is_bounded())
         .map_err(Refused::usage)?;
     match base.system.is_simulated() {
+        true if !args.skip.is_empty() => Err(Refused::usage(
+            "--skip is for searches on hosts; narrow a simulation with --claim",
+        )),
         true => simulated(args, &base, console),
         false => search::on_hosts(args, base, console),
     }

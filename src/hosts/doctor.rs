@@ -271,7 +271,7 @@ fn installed(tool: &str, package: &str) -> Probe {
         })
 }
 
-fn is_root() -> bool {
+pub(crate) fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 

@@ -3,6 +3,7 @@
 //! A simulation shows the state of its nodes: a trial that reaches a new one is kept, and most others are changes of
 //! those. Hosts do not, so each of their episodes is a new [`swarm`].
 
+mod deck;
 pub(crate) mod finding;
 pub(crate) mod promises;
 pub(crate) mod swarm;
@@ -111,7 +112,7 @@ impl Explorer {
 
     pub(crate) fn draw(&mut self) -> Plan {
         for _ in 0..DRAWS {
-            let mut plan = match &self.swarm {
+            let mut plan = match &mut self.swarm {
                 Some(swarm) => swarm.episode(&self.base, &mut self.rng),
                 None => self.simulated(),
             };

@@ -45,6 +45,14 @@ pub(super) fn on_hosts(
     let mut swarm = Promises::of(&base, &args.claims)
         .and_then(|promises| Swarm::new(&base, promises))
         .map_err(Refused::usage)?;
+    args.skip
+        .iter()
+        .try_for_each(|name| swarm.skip(name))
+        .map_err(Refused::usage)?;
+    if swarm.has("power-loss") && !(base.uses_lab() && doctor::is_root()) {
+        console.warn("power-loss is left out: it needs the lab, and root");
+        swarm.skip("power-loss").map_err(Refused::usage)?;
+    }
     swarm.facts.vary.retain(|name, _| {
         args.options
             .options
@@ -92,7 +100,7 @@ pub(super) fn on_hosts(
     with_hosts(&plans, &args.images, &directory, console, |repeater| {
         let speaks =
             block_on(base.own.speaks(&repeater.episodes.nodes)).map_err(Refused::failed)?;
-        let (workloads, unchecked) = swarm.promises.workloads(&base, &speaks);
+        let (workloads, unchecked) = swarm.promises.workloads(&base, &speaks, &args.skip);
         let is_named = |claim| {
             args.claims.contains(claim)
                 || base.expect.contains_key(claim)
@@ -105,7 +113,7 @@ pub(super) fn on_hosts(
             .or_else(|| workloads.is_empty().then(|| "any claim".to_owned()))
         {
             return Err(Refused::usage(format!(
-                "no workload of a search checks {claim} with this client, which speaks {}; choose another --claim",
+                "no workload of a search checks {claim} with this client, which speaks {}; change --claim or --skip",
                 speaks.join(", ")
             )));
         }
@@ -147,6 +155,7 @@ fn directory(args: &ExploreArgs, base: &Plan, console: &Console) -> Result<PathB
                 .iter()
                 .map(|claim| format!(" --claim {}", quote(&claim.to_string()))),
         )
+        .chain(args.skip.iter().map(|name| format!(" --skip {name}")))
         .chain(args.nodes.map(|nodes| format!(" --nodes {nodes}")))
         .collect();
     let command = format!(
@@ -210,9 +219,7 @@ impl Search<'_, '_> {
                     .join(directory_of(CALIBRATION, self.args.shard_seed())),
             )?;
         }
-        store::make(&self.aside(""))
-            .and_then(|()| store::write_json(&self.aside("search.json"), &self.summary))
-            .map_err(Refused::failed)?;
+        self.save()?;
         if self.args.into.is_none() || self.args.partition.is_none() {
             merge::conclude(self.directory, None, false, console)?;
         }
@@ -225,6 +232,13 @@ impl Search<'_, '_> {
             console.print(&self.summary.text(code, &self.aside(""), console));
         }
         searched.and(followed).map(|()| code)
+    }
+
+    /// Also after each episode, so that a job that is killed leaves what it found.
+    fn save(&self) -> Result<(), Refused> {
+        store::make(&self.aside(""))
+            .and_then(|()| store::write_json(&self.aside("search.json"), &self.summary))
+            .map_err(Refused::failed)
     }
 
     /// A place of this shard that is no run of the campaign.
@@ -249,11 +263,17 @@ impl Search<'_, '_> {
 
     fn calibrate(&mut self, base: &Plan) -> Result<(), Refused> {
         let (calm, failing) = self.swarm().calibration(base);
-        let (outcome, verdict) = self.episode(Plan {
+        let calm = Plan {
             name: CALIBRATION.to_owned(),
             seed: self.args.shard_seed(),
             ..calm
-        })?;
+        };
+        let (mut outcome, mut verdict) = self.episode(calm.clone())?;
+        // Some clusters fail to form now and then.
+        if outcome == Outcome::NotValid && base.own.deploy && !self.repeater.is_stopped() {
+            self.repeater.episodes.wipe();
+            (outcome, verdict) = self.episode(calm)?;
+        }
         if matches!(outcome, Outcome::NotValid | Outcome::Undecided) && !self.repeater.is_stopped()
         {
             let why = Outcome::why(&verdict);
@@ -309,6 +329,9 @@ impl Search<'_, '_> {
         let (mut signatures, templates) = (Signature::all(&verdict), swarm.templates());
         signatures.retain(|one| swarm.promises.0.contains(&one.claim));
         let outcome = Outcome::of(&verdict, &signatures);
+        if verdict.cut_short && self.repeater.is_stopped() && outcome != Outcome::Violated {
+            return Ok((outcome, verdict));
+        }
         let line = self
             .summary
             .count(&plan, &verdict, outcome, (self.begun.elapsed(), templates));
@@ -327,6 +350,8 @@ impl Search<'_, '_> {
             )?,
             _ => {}
         }
+        self.summary.seconds = self.begun.elapsed().as_secs();
+        self.save()?;
         Ok((outcome, verdict))
     }
 
@@ -355,35 +380,49 @@ impl Search<'_, '_> {
             claim: signature.claim,
             operations: verdict.operations(),
         };
-        let (after_seconds, mut rate) = (self.begun.elapsed().as_secs(), Rate::default());
-        let confirmed = (0..CONFIRMATIONS).try_for_each(|_| {
-            if !(self.repeater.is_stopped() || self.args.stop_on_first && rate.shown > 0) {
-                rate.add(self.repeater.shows(plan, &signature)?);
-                self.repeater.say(&format!("  again  in {rate} runs"));
-            }
-            Ok(())
-        });
-        self.summary.findings.push(Found {
+        let mut found = Found {
             signature,
             symptoms: signatures,
-            after_seconds,
+            after_seconds: self.begun.elapsed().as_secs(),
             episodes: 1,
-            rate,
+            rate: Rate::default(),
+            repeats: 0,
             compared: None,
             run,
             shown,
-        });
+        };
+        let confirmed = self.repeat(&mut found, plan, Found::is_confirmed);
+        self.summary.findings.push(found);
         confirmed
     }
 
+    /// Repeats the episode of a finding on new clusters, until it is enough or all repeats are made.
+    fn repeat(
+        &mut self,
+        found: &mut Found,
+        plan: &Plan,
+        is_enough: impl Fn(&Found) -> bool,
+    ) -> Result<(), Refused> {
+        while found.repeats < CONFIRMATIONS && !self.repeater.is_stopped() && !is_enough(found) {
+            found.repeats += 1;
+            found.rate.add(self.repeater.shows(plan, &found.signature)?);
+            self.repeater
+                .say(&format!("  again  in {} runs", found.rate));
+        }
+        Ok(())
+    }
+
     fn follow_up(&mut self, found: &mut Found) -> Result<(), Refused> {
+        let deadline = Instant::now() + self.args.follow_up;
+        // The search went on after the first repeat that showed it.
+        let (plan, is_hurried) = (found.shown.plan.clone(), self.args.stop_on_first);
+        self.repeat(found, &plan, |_| is_hurried || Instant::now() >= deadline)?;
         let Found { signature, run, .. } = &*found;
-        let deadline = Instant::now()
-            + if found.rate.shown > 0 {
-                self.args.follow_up
-            } else {
-                Duration::ZERO
-            };
+        let deadline = if found.rate.shown > 0 {
+            deadline
+        } else {
+            Instant::now()
+        };
         let least = found.shown.smallest(TRIES, |plan| {
             self.repeater
                 .still_shows(plan, (signature, found.rate), deadline, run)

@@ -81,6 +81,9 @@ pub(super) struct Found {
     pub episodes: u32,
     /// Of the first of them, repeated on new clusters.
     pub rate: Rate,
+    /// How often it was repeated. The rate leaves out the runs that could not have shown it.
+    #[serde(skip)]
+    pub repeats: u32,
     /// Of the smallest trial, without and with `--against`.
     pub compared: Option<[Rate; 2]>,
     pub run: PathBuf,

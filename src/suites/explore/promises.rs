@@ -8,16 +8,19 @@ use crate::trial::Plan;
 use crate::trial::claim::{Claim, Expected};
 
 /// What a system promises if nobody says.
-const USUAL: [&str; 6] = [
+const USUAL: [&str; 7] = [
     "linearizable",
     "no-lost-writes",
     "no-stale-reads",
     "log",
     "queue",
     "watch",
+    "leases",
 ];
 /// The workloads that can follow each other on one cluster.
-const WORKLOADS: [&str; 6] = ["register", "set", "log", "queue", "watch", "append"];
+const WORKLOADS: [&str; 7] = [
+    "register", "set", "log", "queue", "watch", "lease", "append",
+];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Promises(pub BTreeSet<Claim>);
@@ -82,6 +85,7 @@ impl Promises {
         &self,
         base: &Plan,
         speaks: &[&str],
+        skipped: &[String],
     ) -> (Vec<&'static str>, Vec<Claim>) {
         let mut unchecked = Vec::from_iter(self.0.iter().copied().filter(|claim| {
             !Claim::is_of_every_run(claim.checker()) && *claim != Claim::CONVERGENCE
@@ -94,6 +98,7 @@ impl Promises {
             .into_iter()
             .filter_map(workloads::find)
             .chain(rarer)
+            .filter(|about| skipped.iter().all(|name| name != about.name))
         {
             let mut plan = base.clone();
             about.name.clone_into(&mut plan.load.workload);

@@ -10,10 +10,20 @@ use crate::nemesis::schedule::FaultPlan;
 use crate::store;
 
 const MOST: usize = 1_000;
+/// How many templates one trigger waits for.
+const MOST_OF_TRIGGER: usize = 12;
 
-/// For each template, how many episodes had it, and the faults of the last one.
 #[derive(Debug, Default)]
-pub(super) struct Templates(BTreeMap<String, (u32, Vec<FaultPlan>)>);
+pub(super) struct Templates(BTreeMap<String, Seen>);
+
+#[derive(Debug, Default)]
+struct Seen {
+    episodes: u32,
+    /// Those of the last episode that had it.
+    faults: Vec<FaultPlan>,
+    /// Whether an episode without maintenance had it.
+    is_ordinary: bool,
+}
 
 /// The longest phrase of a line. It has only letters and spaces, so it is its own regular expression.
 pub(super) fn template(line: &str) -> Option<&str> {
@@ -40,7 +50,7 @@ impl Templates {
         self.0.len()
     }
 
-    pub(super) fn learn(&mut self, run: &Path, faults: &[FaultPlan]) {
+    pub(super) fn learn(&mut self, run: &Path, faults: &[FaultPlan], has_maintenance: bool) {
         let mut seen = BTreeSet::new();
         for (log, _) in store::files_below(&run.join("nodes"), Path::new("")).unwrap_or_default() {
             let text = store::read_file(&log).unwrap_or_default();
@@ -54,18 +64,37 @@ impl Templates {
         for template in seen {
             if self.0.len() < MOST || self.0.contains_key(&template) {
                 let entry = self.0.entry(template).or_default();
-                *entry = (entry.0 + 1, faults.to_vec());
+                (entry.episodes, entry.faults) = (entry.episodes + 1, faults.to_vec());
+                entry.is_ordinary |= !has_maintenance;
             }
         }
     }
 
-    /// A template, and faults that have caused it.
+    /// A template, and faults that have caused it. One that takes long to cause is drawn less often.
     pub(super) fn rare(&self, rng: &mut ChaCha8Rng) -> Option<(&str, &[FaultPlan])> {
-        let all = Vec::from_iter(self.0.iter().filter(|(_, (_, faults))| !faults.is_empty()));
-        let (template, (_, faults)) = all
-            .choose_weighted(rng, |(_, (episodes, _))| f64::from(*episodes).powi(-2))
+        let all = Vec::from_iter(self.0.iter().filter(|(_, seen)| !seen.faults.is_empty()));
+        let (template, seen) = all
+            .choose_weighted(rng, |(_, seen)| {
+                let seconds: f64 = seen
+                    .faults
+                    .iter()
+                    .map(|fault| fault.lasts.as_secs_f64())
+                    .sum();
+                f64::from(seen.episodes).powi(-2) / seconds.max(1.0)
+            })
             .ok()?;
-        Some((template, faults))
+        Some((template, &seen.faults))
+    }
+
+    /// A regular expression for the lines that only maintenance has caused, and most often.
+    pub(super) fn of_maintenance(&self) -> Option<String> {
+        let mut all = Vec::from_iter(self.0.iter().filter(|(_, seen)| !seen.is_ordinary));
+        all.sort_by_key(|(_, seen)| std::cmp::Reverse(seen.episodes));
+        let templates = all
+            .iter()
+            .take(MOST_OF_TRIGGER)
+            .map(|(template, _)| template.as_str());
+        Some(Vec::from_iter(templates).join("|")).filter(|any| !any.is_empty())
     }
 }
 

@@ -1,0 +1,413 @@
+//! Draws one episode: its style, its load and its faults.
+
+use checkers::faults::FaultKind;
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use serde_json::{Value as Data, json};
+
+use super::{FULL_RATE, Swarm, fault, leader, text, time};
+use crate::nemesis::schedule::FaultPlan;
+use crate::systems::client::Route;
+use crate::trial::Plan;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Style {
+    /// Contention without faults.
+    Calm,
+    /// Up to three kinds of fault, which overlap.
+    Mix,
+    /// All nodes crash as often as they can recover, under writes.
+    Crashes,
+    /// Followers restart as often as they can, so that they are mostly recovering and catching up.
+    Restarts,
+    /// Nodes crash during maintenance.
+    Maintenance,
+    /// One node is away for so long that it falls far behind.
+    Outage,
+    /// The leader fails in one way after another, each time until timers have expired.
+    Failovers,
+    /// A fault at a log line, a start or an election.
+    Trigger,
+}
+
+const STYLES: [Style; 8] = {
+    use Style::{Calm, Crashes, Failovers, Maintenance, Mix, Outage, Restarts, Trigger};
+    [
+        Calm,
+        Mix,
+        Crashes,
+        Restarts,
+        Maintenance,
+        Outage,
+        Failovers,
+        Trigger,
+    ]
+};
+
+/// How many writes a node misses in an outage, if that takes at most `LONGEST_OUTAGE` seconds.
+const FAR_BEHIND: f64 = 10_000.0;
+const LONGEST_OUTAGE: f64 = 30.0;
+
+impl Style {
+    /// Whether a workload is among those that it stresses most.
+    fn suits(self, workload: &str) -> bool {
+        match self {
+            Self::Calm => !matches!(workload, "set" | "watch" | "lease"),
+            // Those that account for every write without reading meanwhile.
+            Self::Crashes => matches!(workload, "set" | "log" | "queue"),
+            Self::Restarts | Self::Maintenance | Self::Outage => {
+                matches!(workload, "set" | "log" | "queue" | "watch")
+            }
+            Self::Failovers => !matches!(workload, "set" | "watch" | "append"),
+            Self::Mix | Self::Trigger => true,
+        }
+    }
+
+    fn mostly_writes(self) -> bool {
+        matches!(
+            self,
+            Self::Crashes | Self::Restarts | Self::Maintenance | Self::Outage
+        )
+    }
+}
+
+fn one_of<T: Clone>(rng: &mut ChaCha8Rng, all: &[T]) -> T {
+    all.choose(rng).expect("there is a choice").clone()
+}
+
+fn log_uniform(rng: &mut ChaCha8Rng, least: f64, most: f64) -> f64 {
+    least * (most / least).powf(rng.random())
+}
+
+/// The calibration has shown that an action works. A cluster under faults may refuse it.
+fn tolerant(action: &str) -> String {
+    format!("(\n{}\n) || true", action.trim())
+}
+
+impl Swarm {
+    /// It may be one that the system cannot have.
+    pub(crate) fn episode(&mut self, base: &Plan, rng: &mut ChaCha8Rng) -> Plan {
+        let style = match self.decks.deal("style", &STYLES, rng) {
+            Style::Restarts | Style::Outage | Style::Failovers if base.node_count() == 1 => self
+                .decks
+                .deal("single", &[Style::Calm, Style::Crashes], rng),
+            Style::Maintenance if !self.has("action") => Style::Crashes,
+            style => style,
+        };
+        let style = match style {
+            Style::Crashes | Style::Restarts | Style::Maintenance | Style::Trigger
+                if self.spares_majority(base) =>
+            {
+                Style::Mix
+            }
+            style => style,
+        };
+        let mut plan = base.clone();
+        self.load(style, &mut plan, rng);
+        self.promises.expect(&mut plan);
+        let special = match style {
+            Style::Calm => Some(Vec::new()),
+            Style::Crashes => self.crashes(&plan, rng),
+            Style::Restarts => self.restarts(&plan, rng),
+            Style::Maintenance => self.maintenance(&plan, rng),
+            Style::Outage => self.outage(&mut plan, rng),
+            Style::Failovers => self.failovers(&mut plan, rng),
+            Style::Mix | Style::Trigger => None,
+        };
+        plan.faults = special.unwrap_or_else(|| self.mix(&plan, rng));
+        if style == Style::Trigger {
+            self.add_trigger(&mut plan, rng);
+        }
+        plan.own.moves_clocks = plan.has_fault(FaultKind::Clock);
+        plan
+    }
+
+    /// One of these kinds, if the search has any.
+    fn kind(&mut self, kinds: &[&'static str], rng: &mut ChaCha8Rng) -> Option<&'static str> {
+        let kinds = Vec::from_iter(kinds.iter().copied().filter(|kind| self.has(kind)));
+        (!kinds.is_empty()).then(|| self.decks.deal(&kinds.join(" "), &kinds, rng))
+    }
+
+    fn mix(&self, plan: &Plan, rng: &mut ChaCha8Rng) -> Vec<FaultPlan> {
+        let count = one_of(rng, &[1, 2, 2, 3]);
+        let kinds = self
+            .kinds
+            .sample_weighted(rng, count, |(_, weight)| *weight)
+            .expect("the weights are positive");
+        Vec::from_iter(kinds)
+            .into_iter()
+            .map(|(kind, _)| self.repeated(kind, count, plan, rng))
+            .collect()
+    }
+
+    fn crashes(&mut self, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+        let kind = self.kind(&["kill", "power-loss"], rng)?;
+        let pause = self.unit * self.slack.max(1.0);
+        if kind == "kill" || !self.has("disk-slow") {
+            return Some(vec![self.repeatedly(kind, "all", pause, plan, rng)]);
+        }
+        // A lab's disk syncs in microseconds, so the power would hardly ever fail during a sync.
+        let times = json!({
+            "target": "all", "every": text(1.0 + pause + self.restart), "until": text((plan.load.time.as_secs_f64() - pause).max(1.6)),
+        });
+        Some(vec![
+            fault(
+                json!({"kind": "disk-slow", "sync-ms": 50, "at": "1s", "for": "800ms"}),
+                &[&times],
+            ),
+            fault(
+                json!({"kind": kind, "at": "1500ms", "for": "100ms"}),
+                &[&times],
+            ),
+        ])
+    }
+
+    fn restarts(&mut self, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+        let kind = self.kind(&["kill", "kill", "stop"], rng)?;
+        let target = match plan.own.steps.leads {
+            Some(_) => self
+                .decks
+                .deal("restarted", &["follower", "followers"], rng),
+            None => "random",
+        };
+        let pause = self.restart * rng.random_range(1.0..2.0);
+        Some(vec![self.repeatedly(kind, target, pause, plan, rng)])
+    }
+
+    /// A short fault, with `pause` seconds between its repeats on average.
+    fn repeatedly(
+        &self,
+        kind: &str,
+        target: &str,
+        pause: f64,
+        plan: &Plan,
+        rng: &mut ChaCha8Rng,
+    ) -> FaultPlan {
+        let table = json!({
+            "kind": kind, "target": target, "at": "1s", "for": "100ms", "every": text(0.1 + pause), "irregular": true,
+            "until": text((plan.load.time.as_secs_f64() - pause).max(1.1)),
+        });
+        fault(table, &[&self.parameters(kind, rng)])
+    }
+
+    /// All actions run often, and a node is killed when its log shows one.
+    fn maintenance(&mut self, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+        let kind = self.kind(&["kill"], rng)?;
+        let times =
+            json!({"at": "1s", "until": text((plan.load.time.as_secs_f64() - self.unit).max(1.1))});
+        let mut faults = Vec::from_iter(self.facts.actions.values().map(|action| {
+            let table = json!({"kind": "action", "target": "random", "run": tolerant(action), "every": text(self.unit / 2.0), "irregular": true});
+            fault(table, &[&times])
+        }));
+        faults.push(match self.templates.of_maintenance() {
+            Some(lines) => fault(json!({
+                "kind": kind, "target": "that-node", "when": {"log": lines}, "delay": self.decks.deal("delay", &["3ms", "10ms", "30ms"], rng),
+                "for": "100ms", "every": text(self.unit),
+            }), &[&times]),
+            None => self.repeatedly(kind, "random", self.unit, plan, rng),
+        });
+        Some(faults)
+    }
+
+    fn outage(&mut self, plan: &mut Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+        let kind = self.kind(&["partition", "pause"], rng)?;
+        let lasts = (FAR_BEHIND / self.throughput)
+            .min(LONGEST_OUTAGE)
+            .max(3.0 * self.unit);
+        plan.load.time = time((1.0 + lasts + 3.0 * self.unit).ceil());
+        // Without an election, nobody would take the writes.
+        let target = if plan.own.steps.promote.is_some() {
+            "follower"
+        } else {
+            leader(plan)
+        };
+        Some(vec![fault(
+            json!({"kind": kind, "target": target, "at": "1s", "for": text(lasts)}),
+            &[],
+        )])
+    }
+
+    fn failovers(&mut self, plan: &mut Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+        // An operator promotes only once, since the old leader rejoins after the load.
+        if plan.own.steps.promote.is_some() && plan.own.deploy {
+            let kind = self.kind(&["kill", "partition", "pause"], rng)?;
+            return Some(vec![fault(
+                json!({
+                    "kind": kind, "target": "leader", "at": "2s", "for": text(plan.load.time.as_secs_f64() * 0.7),
+                    "promote-after": text(log_uniform(rng, 0.1, 1.0) * self.unit),
+                }),
+                &[],
+            )]);
+        }
+        let mut kinds = Vec::from_iter(
+            ["partition", "pause", "disk-slow"]
+                .into_iter()
+                .filter(|kind| self.has(kind)),
+        );
+        kinds.shuffle(rng);
+        let (lasts, mut at) = ((2.0 * self.unit).clamp(4.0, LONGEST_OUTAGE), 1.0);
+        let faults = Vec::from_iter(kinds.into_iter().map(|kind| {
+            let table =
+                json!({"kind": kind, "target": leader(plan), "at": text(at), "for": text(lasts)});
+            at += lasts + self.unit;
+            fault(table, &[])
+        }));
+        (!faults.is_empty()).then(|| {
+            plan.load.time = time(at.ceil());
+            faults
+        })
+    }
+
+    fn load(&mut self, style: Style, plan: &mut Plan, rng: &mut ChaCha8Rng) {
+        let mut workloads = self.workloads.clone();
+        if workloads.iter().any(|workload| style.suits(workload)) {
+            workloads.retain(|workload| style.suits(workload));
+        }
+        let (workload, load) = (
+            self.decks.deal(&format!("{style:?}"), &workloads, rng),
+            &mut plan.load,
+        );
+        let (rate, clients) = match style {
+            // A renewal stores nothing, so more of them would show no more.
+            _ if workload == "lease" => (100, 20),
+            Style::Calm => (FULL_RATE, 20),
+            _ if style.mostly_writes() => (FULL_RATE, 40),
+            _ => (one_of(rng, &[150, 500]), one_of(rng, &[5, 10, 20])),
+        };
+        // An attached system has a rate that its owner agreed to.
+        let rate = rate.min(load.rate.unwrap_or(u32::MAX));
+        workload.clone_into(&mut load.workload);
+        load.rate = Some(rate);
+        load.clients = if plan.own.deploy {
+            clients
+        } else {
+            clients.min(load.clients)
+        };
+        let length =
+            (log_uniform(rng, 2.0, 6.0) * self.unit * self.slack.max(1.0)).clamp(10.0, 60.0);
+        load.time = time(if style == Style::Calm {
+            6.0
+        } else {
+            length.round()
+        });
+        load.timeout = time(match workload {
+            // A holder must give up on its node before the lease runs out.
+            "lease" => 1.0,
+            _ => (one_of(rng, &[0.5, 1.0, 5.0]) * self.unit).clamp(1.0, 10.0),
+        });
+        load.cas_percent = if self.has_cas && workload == "register" {
+            one_of(rng, &[0, 30])
+        } else {
+            0
+        };
+        let (keys, writes, reads): (&[usize], &[u32], &[u8]) = match workload {
+            // Each register is read on every node in the end.
+            "register" => (&[2, 10, 30], &[rate / 40 + 2, 50], &[0, 5, 50, 80]),
+            "set" => (&[10], &[50], &[0, 2]),
+            "log" | "queue" => (&[1, 2], &[100_000], &[0, 10]),
+            "watch" => (&[1, 3], &[100_000], &[3, 30]),
+            _ => (&[2, 5, 10], &[3, 8, 32], &[30, 50]),
+        };
+        (load.keys, load.writes_per_key, load.read_percent) = (
+            one_of(rng, keys),
+            one_of(rng, writes),
+            Some(if style.mostly_writes() {
+                reads[0]
+            } else {
+                one_of(rng, reads)
+            }),
+        );
+        if plan.own.equals {
+            load.clients_ask = match style {
+                // Some clients stay with the node that is away.
+                Style::Outage | Style::Failovers => Route::Pinned,
+                _ => one_of(rng, &[Route::Leader, Route::Pinned, Route::Random]),
+            };
+        }
+    }
+
+    /// One of `count` kinds, repeated until shortly before the end.
+    fn repeated(&self, kind: &str, count: usize, plan: &Plan, rng: &mut ChaCha8Rng) -> FaultPlan {
+        let length = plan.load.time.as_secs_f64();
+        let lasts = (log_uniform(rng, 0.1, 4.0).min(log_uniform(rng, 0.1, 4.0)) * self.unit)
+            .min(length / 3.0);
+        // A shorter one may meet no packet and no sync.
+        let lasts = if matches!(kind, "kill" | "stop" | "pause") {
+            lasts
+        } else {
+            lasts.max(0.5)
+        };
+        let pause = log_uniform(rng, 0.3, 1.5) * self.unit * self.slack * (count as f64).sqrt();
+        let at = 0.5 + rng.random_range(0.0..self.unit.min(length / 6.0));
+        let mut table = json!({
+            "kind": kind, "target": self.target(kind, plan, rng), "at": text(at), "every": text(lasts + pause), "irregular": true,
+            "until": text((length - lasts - self.unit).max(at + 0.1)),
+        });
+        if kind != "action" {
+            table["for"] = text(lasts).into();
+        }
+        if self.spares_majority(plan) {
+            table["group"] = "one-at-a-time".into();
+        }
+        fault(table, &[&self.parameters(kind, rng)])
+    }
+
+    fn spares_majority(&self, plan: &Plan) -> bool {
+        self.facts.needs_majority
+            || plan.is_attached() && !plan.own.allow.iter().any(|word| word == "majority")
+    }
+
+    fn target(&self, kind: &str, plan: &Plan, rng: &mut ChaCha8Rng) -> &'static str {
+        let mut targets = vec!["random"];
+        if plan.node_count() > 1 && plan.own.steps.leads.is_some() {
+            targets.extend(["leader", "follower"]);
+        }
+        if plan.node_count() > 1 && !self.spares_majority(plan) {
+            targets.extend(if kind == "partition" {
+                ["random", "one-way", "bridge"]
+            } else {
+                ["majority", "all", "all"]
+            });
+        }
+        one_of(rng, &targets)
+    }
+
+    fn parameters(&self, kind: &str, rng: &mut ChaCha8Rng) -> Data {
+        match kind {
+            "stop" => json!({"grace": text(3.0 * self.unit)}),
+            "slow" => json!({"up-to-ms": one_of(rng, &[20, 200])}),
+            "loss" => json!({"percent": one_of(rng, &[10, 30])}),
+            "disk-slow" => json!({"sync-ms": one_of(rng, &[50, 300, 2_000])}),
+            "clock" => json!({"by-ms": one_of(rng, &[-10_000, -200, 200, 10_000])}),
+            "action" => {
+                json!({"run": tolerant(one_of(rng, &Vec::from_iter(self.facts.actions.values())).as_str())})
+            }
+            _ => Data::Null,
+        }
+    }
+
+    fn add_trigger(&mut self, plan: &mut Plan, rng: &mut ChaCha8Rng) {
+        let Some(kind) = self.kind(&["kill", "kill", "stop", "pause"], rng) else {
+            return;
+        };
+        let when = match self.templates.rare(rng).filter(|_| rng.random_ratio(3, 4)) {
+            Some((template, causes)) => {
+                plan.faults = causes.to_vec();
+                let ends = causes
+                    .iter()
+                    .map(|cause| cause.at + cause.lasts + time(2.0 * self.unit));
+                plan.load.time = ends.fold(plan.load.time, Ord::max);
+                json!({"log": template})
+            }
+            None => one_of(rng, &["new-leader", "starting"]).into(),
+        };
+        let lasts = log_uniform(rng, 0.1, 1.0) * self.unit;
+        let table = json!({
+            "kind": kind, "target": "that-node", "when": when, "delay": one_of(rng, &["0ms", "0ms", "3ms", "30ms"]), "at": "500ms",
+            "for": text(lasts), "every": text(lasts + self.unit * self.slack), "until": text((plan.load.time.as_secs_f64() - lasts).max(1.0)),
+        });
+        plan.faults
+            .push(fault(table, &[&self.parameters(kind, rng)]));
+    }
+}
