@@ -63,7 +63,9 @@ pub(crate) fn describe(call: &Call<'_>) -> String {
         return format!("{name} ran from {began} to {ended} and failed: it had no effect.");
     }
     let f = call.invoke.f.as_str();
-    let is_answer = f.contains("read") || end.value != Value::Nil && end.value != call.invoke.value;
+    let is_answer = f.contains("read")
+        || f == "renew"
+        || end.value != Value::Nil && end.value != call.invoke.value;
     let result = match &end.value {
         _ if !is_answer => "was acknowledged".to_owned(),
         Value::List(items) if f.ends_with("read-set") => {

@@ -8,6 +8,7 @@ use workloads::generator::{Context, Generator, Invocation, Next, from_fn, rate, 
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::Interpreter;
+use crate::trial::SystemName;
 use crate::trial::evidence::load::{most_frequent, only_reads};
 use crate::trial::evidence::{Settling, Writes};
 
@@ -30,19 +31,32 @@ impl<T: Observable> Phases<'_, T> {
     ) -> Result<Writes, RunError> {
         let load = &self.plan.load;
         let mut plain = plain_writes(&load.workload);
-        let operations = UntilWritten {
-            operations: match &mut plain {
-                Some(plain) => plain,
-                None => workload,
-            },
-            is_written: false,
+        let operations: &mut dyn Generator = match &mut plain {
+            Some(plain) => plain,
+            None => workload,
         };
         let left = limit.saturating_sub(Duration::from_nanos(self.now() - healed_at));
-        let per_s = load.rate.map_or(RATE, |rate| rate.min(RATE));
-        let mut paced = time_limit(left.max(GRACE), rate(per_s, operations));
-        let mut ends = self
-            .unrecorded(interpreter, &mut paced, load.timeout.max(GRACE))
-            .await?;
+        let (per_s, timeout) = (
+            load.rate.map_or(RATE, |rate| rate.min(RATE)),
+            load.timeout.max(GRACE),
+        );
+        // A client that times out connects anew. If that is slow, as on a busy machine, short timeouts keep every
+        // write from succeeding. So the second half of the time has few writes, and patient ones.
+        let rounds = match self.plan.system == SystemName::Own && left / 4 > timeout {
+            true => vec![(left / 2, per_s, timeout), (left / 2, 1, left / 4)],
+            false => vec![(left.max(GRACE), per_s, timeout)],
+        };
+        let mut ends: Vec<Op> = Vec::new();
+        for (time, per_s, timeout) in rounds {
+            if !ends.iter().any(|op| op.kind == Kind::Ok && is_write(op)) {
+                let operations = UntilWritten {
+                    operations: &mut *operations,
+                    is_written: false,
+                };
+                let mut paced = time_limit(time, rate(per_s, operations));
+                ends.extend(self.unrecorded(interpreter, &mut paced, timeout).await?);
+            }
+        }
         ends.retain(|op| op.kind != Kind::Invoke && is_write(op));
         let success = ends.iter().find(|op| op.kind == Kind::Ok);
         let error = most_frequent(ends.iter().filter_map(|op| op.error.as_deref()));
