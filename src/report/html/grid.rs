@@ -69,8 +69,23 @@ pub(crate) fn results<'c>(
     refuted.iter().filter_map(line).collect()
 }
 
-/// What the modes kept and lost, in a sentence.
+/// What the modes kept and lost. Where none lost a write, other violations come first.
 pub(crate) fn headline(squares: &[Square]) -> String {
+    let violated = squares
+        .iter()
+        .filter(|square| square.colour == Colour::Refuted)
+        .count();
+    match violated > 0 && squares.iter().all(|square| square.lost == 0) {
+        true => format!(
+            "Claims were violated in {violated} of {}. {}",
+            many(squares.len(), "result"),
+            losses(squares)
+        ),
+        false => losses(squares),
+    }
+}
+
+fn losses(squares: &[Square]) -> String {
     // Each mode, whether some run lost writes, and whether all are known to have lost none.
     let mut modes: Vec<(&str, bool, bool)> = Vec::new();
     for square in squares {
@@ -358,6 +373,11 @@ mod tests {
             ..Square::default()
         };
         let said = |squares: &[Square]| headline(squares);
+        let violated = Square {
+            colour: Colour::Refuted,
+            ..Square::default()
+        };
+        assert!(said(&[violated]).starts_with("Claims were violated in 1 of 1 result. "));
         let [lossy, safe] = [square("async", 3), square("sync", 0)];
         assert_eq!(
             said(&[square("async", 0), lossy.clone(), safe.clone()]),
