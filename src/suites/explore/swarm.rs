@@ -67,15 +67,6 @@ fn text(seconds: f64) -> String {
     format!("{}ms", time(seconds).as_millis())
 }
 
-/// The leader, if the system file can find it.
-fn leader(plan: &Plan) -> &'static str {
-    if plan.own.steps.leads.is_some() {
-        "leader"
-    } else {
-        "random"
-    }
-}
-
 /// A `[[fault]]` table with the keys of all.
 fn fault(mut table: Data, more: &[&Data]) -> FaultPlan {
     for (key, value) in more.iter().filter_map(|more| more.as_object()).flatten() {
@@ -175,17 +166,24 @@ impl Swarm {
         (load.rate, load.read_percent, load.writes_per_key) =
             (Some(load.rate.unwrap_or(100).min(100)), Some(10), 1_000);
         self.promises.expect(&mut calm);
-        let target = leader(base);
+        let lasts = if base.node_count() > 2 { 6.0 } else { 0.3 };
+        // If the leader is unknown, each node fails in turn.
+        let (whom, turns) = match base.own.steps.leads {
+            Some(_) => (json!({"target": "leader"}), 1),
+            None => (
+                json!({"target": "in-turn", "every": text(lasts + 3.0)}),
+                base.node_count(),
+            ),
+        };
         let with = |(kind, more): (&str, Data)| {
-            let lasts = if base.node_count() > 2 { 6.0 } else { 0.3 };
             let mut plan = Plan {
                 faults: vec![fault(
-                    json!({"kind": kind, "target": target, "at": "1s", "for": text(lasts)}),
-                    &[&more],
+                    json!({"kind": kind, "at": "1s", "for": text(lasts)}),
+                    &[&whom, &more],
                 )],
                 ..calm.clone()
             };
-            (plan.load.time, plan.load.timeout) = (time(lasts + 3.0), time(1.0));
+            (plan.load.time, plan.load.timeout) = (time((lasts + 3.0) * turns as f64), time(1.0));
             plan.validate().is_ok().then_some(plan)
         };
         let choices = ["kill", "partition", "pause"].into_iter().flat_map(|kind| {
@@ -321,6 +319,19 @@ mod tests {
                 .chain(["power-loss"])
                 .collect()
         );
+    }
+
+    #[test]
+    fn calibration_reaches_a_leader_that_is_unknown() {
+        let base = Plan::of_named("nats").unwrap();
+        let mut swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
+        swarm.workloads = vec!["set"];
+        let failing = swarm.calibration(&base).1.unwrap();
+        assert_eq!(
+            failing.faults[0].target,
+            crate::nemesis::target::Target::InTurn
+        );
+        assert_eq!(failing.load.time, time(27.0));
     }
 
     #[test]

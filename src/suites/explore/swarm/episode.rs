@@ -6,7 +6,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value as Data, json};
 
-use super::{FULL_RATE, Swarm, fault, leader, text, time};
+use super::{FULL_RATE, Swarm, fault, text, time};
 use crate::nemesis::schedule::FaultPlan;
 use crate::systems::client::Route;
 use crate::trial::Plan;
@@ -78,6 +78,11 @@ fn one_of<T: Clone>(rng: &mut ChaCha8Rng, all: &[T]) -> T {
 
 fn log_uniform(rng: &mut ChaCha8Rng, least: f64, most: f64) -> f64 {
     least * (most / least).powf(rng.random())
+}
+
+/// The leader, if the system file can find it.
+fn leader(plan: &Plan) -> &'static str {
+    plan.own.steps.leads.as_ref().map_or("random", |_| "leader")
 }
 
 /// The calibration has shown that an action works. A cluster under faults may refuse it.
