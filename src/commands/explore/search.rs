@@ -440,14 +440,15 @@ impl Search<'_, '_> {
         if self.args.against.is_empty() {
             return Ok(());
         }
-        let mut other = found.shown.plan.clone();
+        // The smallest trial may show it too rarely to tell the options apart.
+        let mut other = plan.clone();
         options::choose(&self.args.against, &mut other)?;
         let ([here, there], deadline) = (
             found.compared.insert([Rate::default(); 2]),
             Instant::now() + self.args.follow_up,
         );
         while Instant::now() < deadline && here.fisher(*there) > SIGNIFICANT {
-            for (rate, plan) in [(&mut *here, &found.shown.plan), (&mut *there, &other)] {
+            for (rate, plan) in [(&mut *here, &plan), (&mut *there, &other)] {
                 if self.repeater.is_stopped() {
                     return Ok(());
                 }

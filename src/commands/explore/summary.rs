@@ -84,7 +84,7 @@ pub(super) struct Found {
     /// How often it was repeated. The rate leaves out the runs that could not have shown it.
     #[serde(skip)]
     pub repeats: u32,
-    /// Of the smallest trial, without and with `--against`.
+    /// Of the first of them, without and with `--against`.
     pub compared: Option<[Rate; 2]>,
     pub run: PathBuf,
     #[serde(skip)]
