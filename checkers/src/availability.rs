@@ -4,12 +4,11 @@
 //! and undecided otherwise.
 //!
 //! The load is **writable** at an instant if no gap covers it: a gap is the time between two
-//! successive successful ends of writes (write, cas, add), or between one of them and an edge
+//! successive successful ends of [writes](Access::Writes), or between one of them and an edge
 //! of the load, that is longer than a limit. The limit is [`Availability::GAP_MS`], or eight
 //! times the median of those times if that is longer, so that a slow workload is not mistaken
 //! for a dead system. Clients that wait for their answer before they ask again thus lose
-//! nothing to their own waiting. In a load without plain writes, such as one of transactions,
-//! locks or leases, every operation but a plain read counts as a write.
+//! nothing to their own waiting.
 //!
 //! The load lasts from the phase "load" to the phase after it, or over all clients' operations
 //! where no phase is recorded. A fault lasts from the start of "partition", "kill" or "pause" to
@@ -33,7 +32,7 @@
 use std::collections::BTreeMap;
 
 use crate::calls::Calls;
-use crate::calls::operations::Role;
+use crate::calls::functions::Access;
 use crate::faults::{self, Window};
 use crate::history::{Kind, Nanos, Value};
 use crate::percentile::percentile;
@@ -61,23 +60,20 @@ impl Checker for Availability {
             return Report::undecided(self.name(), "no client did anything; nothing was measured");
         };
         let roles = calls.objects().roles();
-        let all = (0..).zip(&calls.f).map(|(call, f)| Call {
+        let all = (0..).zip(&calls.f).zip(calls.accesses());
+        let all = all.map(|((call, f), access)| Call {
             f: *f,
-            role: roles[usize::from(*f)],
+            access,
             node: calls.node(call),
             outcome: calls.outcome[call as usize],
             began: calls.time(calls.begins[call as usize]),
             ended: calls.ended(call),
         });
         let history = calls;
-        let mut calls: Vec<Call> = all
-            .filter(|call| !call.role.is_final_read())
+        let calls: Vec<Call> = all
+            .filter(|call| !roles[usize::from(call.f)].is_final_read())
             .filter(|call| (load.0..=load.1).contains(&call.began))
             .collect();
-        if !calls.iter().any(Call::is_write) {
-            let others = calls.iter_mut().filter(|call| !call.is_read());
-            others.for_each(|call| call.role = Role::Write);
-        }
         let load = Load::new(load, &calls);
         let windows: Vec<Window<'_>> = faults::windows(&events)
             .into_iter()
@@ -115,7 +111,7 @@ struct Load {
 #[derive(Clone, Copy, Debug)]
 struct Call {
     f: u16,
-    role: Role,
+    access: Access,
     node: Option<u16>,
     outcome: Kind,
     began: Nanos,
@@ -125,20 +121,11 @@ struct Call {
 
 impl Call {
     fn is_write(&self) -> bool {
-        matches!(
-            self.role,
-            Role::Write
-                | Role::Cas
-                | Role::Add
-                | Role::Increment
-                | Role::Decrement
-                | Role::Enqueue
-                | Role::Send
-        )
+        self.access == Access::Writes
     }
 
     fn is_read(&self) -> bool {
-        matches!(self.role, Role::Read | Role::ReadSet | Role::Poll)
+        self.access == Access::Reads
     }
 }
 

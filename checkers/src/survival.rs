@@ -2,6 +2,7 @@
 //! a partition, so these checkers read what the run observed: the nemesis's event `evidence`.
 
 use crate::calls::Calls;
+use crate::calls::functions::Access;
 use crate::history::{Kind, Value};
 use crate::{Anomaly, Budget, Checker, Report, Verdict};
 
@@ -79,16 +80,12 @@ impl Checker for Recovers {
         };
         let (attempts, after_ms) = (number(writes, "attempts"), number(writes, "after-ms"));
         let error = text(writes, "error").unwrap_or_default();
-        let wrote = |(call, outcome): (u32, &Kind)| {
-            *outcome == Kind::Ok
-                && !calls.name(call).contains("read")
-                && !matches!(calls.name(call), "poll" | "watch")
-        };
+        let wrote = |(access, outcome)| (access, outcome) == (Access::Writes, &Kind::Ok);
         let mut report = if writes.get("succeeded") == Some(&Value::Bool(true)) {
             Report::new(self.name(), Verdict::Held)
         } else if let Some(why) = text(writes, "misdirected") {
             Report::undecided(self.name(), why)
-        } else if !(0..).zip(&calls.outcome).any(wrote) {
+        } else if !calls.accesses().zip(&calls.outcome).any(wrote) {
             Report::undecided(self.name(), "no write succeeded before healing either")
         } else {
             let mut report = Report::new(self.name(), Verdict::Violated);

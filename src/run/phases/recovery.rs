@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
+use checkers::calls::functions::Access;
 use checkers::history::{F, Kind, Nanos, Op, Value};
 use workloads::generator::{Context, Generator, Invocation, Next, from_fn, rate, time_limit};
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::Interpreter;
 use crate::trial::SystemName;
-use crate::trial::evidence::load::{most_frequent, only_reads};
+use crate::trial::evidence::load::most_frequent;
 use crate::trial::evidence::{Settling, Writes};
 
 /// Operations a second, unless the load had fewer.
@@ -93,9 +94,8 @@ fn plain_writes(workload: &str) -> Option<impl Generator + use<>> {
     }))
 }
 
-/// A dequeue from an empty queue succeeds without changing it.
 fn is_write(op: &Op) -> bool {
-    op.f != "dequeue" && !only_reads(op.f.as_str(), &op.value)
+    Access::of(op.f.as_str(), &op.value) == Access::Writes
 }
 
 /// Ends with the first write that succeeds.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use checkers::calls::functions::Access;
 use checkers::history::Value;
 use workloads::bank::{ACCOUNTS, OPENING, account};
 use workloads::generator::Invocation;
@@ -308,15 +309,7 @@ impl Request {
 
     /// Whether it changes nothing.
     pub(super) fn only_reads(&self) -> bool {
-        match self.f {
-            "read" | "read-set" | "poll" | "watch" | "guarded-read" | "describe" => true,
-            "txn" => {
-                let steps = self.value.as_list().unwrap_or_default().iter();
-                let mut fs = steps.filter_map(|step| step.as_list()?.first()?.as_str());
-                fs.all(|f| matches!(f, "r" | "scan"))
-            }
-            _ => false,
-        }
+        self.f == "describe" || Access::of(self.f, &self.value) == Access::Reads
     }
 
     /// The steps of a transaction: what each does, and a request with its key and value.

@@ -4,37 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::calls::Calls;
+use checkers::calls::functions::{Access, Function};
 use checkers::faults::{Event, INSTANT, Meaning};
-use checkers::history::{Kind, Nanos, Value};
+use checkers::history::{Kind, Nanos};
 
 /// A pass needs at least this many acknowledged writes.
 const FEWEST_WRITES: usize = 10;
-
-/// A healthy system refuses or aborts these under contention.
-const CONDITIONAL: [&str; 8] = [
-    "cas",
-    "txn",
-    "transfer",
-    "insert",
-    "acquire",
-    "release",
-    "guarded-write",
-    "increment",
-];
-
-/// Whether an operation changes nothing.
-pub(crate) fn only_reads(f: &str, argument: &Value) -> bool {
-    let reads = |step: &Value| {
-        let does = step.as_list().and_then(|step| step.first()?.as_str());
-        matches!(does, Some("r" | "scan"))
-    };
-    match f {
-        "txn" => argument
-            .as_list()
-            .is_some_and(|steps| steps.iter().all(reads)),
-        f => f.contains("read") || matches!(f, "poll" | "watch"),
-    }
-}
 
 /// An example of the most frequent kind of error. The kind is the text before the first colon.
 pub(crate) fn most_frequent<'e>(errors: impl IntoIterator<Item = &'e str>) -> Option<&'e str> {
@@ -79,19 +54,21 @@ impl<'c> Outcomes<'c> {
         let names = calls.fs.list();
         let mut tallies = vec![(Tally::default(), Tally::default()); names.len()];
         let mut writes = 0;
-        for (call, at) in (0..).zip(0..calls.len()) {
+        let is_conditional = |f: &str| Function::named(f).is_some_and(|f| f.is_conditional);
+        let conditional: Vec<bool> = names.iter().map(|f| is_conditional(f)).collect();
+        for ((call, at), access) in (0..).zip(0..calls.len()).zip(calls.accesses()) {
             let (began, f) = (calls.time(calls.begins[at]), usize::from(calls.f[at]));
             if began >= end {
                 break;
             }
             let is_ok = calls.outcome[at] == Kind::Ok;
             if is_ok && writes < FEWEST_WRITES {
-                writes += usize::from(!only_reads(&names[f], &calls.ops(call).0.value));
+                writes += usize::from(access == Access::Writes);
             }
             let next = broken.partition_point(|(_, to)| *to < began);
             let ended = calls.ended(call).unwrap_or(end);
             let meets_fault = broken.get(next).is_some_and(|(from, _)| *from <= ended);
-            if meets_fault || calls.outcome[at] == Kind::Fail && CONDITIONAL.contains(&&*names[f]) {
+            if meets_fault || calls.outcome[at] == Kind::Fail && conditional[f] {
                 continue;
             }
             let (before, outside) = &mut tallies[f];

@@ -3,21 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::times::Stamp;
+use crate::calls::functions::Function;
 use crate::history::{Kind, Value};
 
-/// Functions that have no argument: their value is what they returned.
-const RETURNS: [&str; 10] = [
-    "read",
-    "get",
-    "r",
-    "read-set",
-    "dequeue",
-    "pop",
-    "generate",
-    "final-read",
-    "final-read-set",
-    "final-read-counter",
-];
+/// Whether a function has no argument, so that its value is what it returned.
+fn returns(f: &str) -> bool {
+    let f = if f == "r" { "read" } else { f };
+    Function::named(f).is_some_and(|function| !function.has_argument)
+}
 
 /// Each field, and its other names.
 const FIELDS: [(&str, &[&str]); 10] = [
@@ -147,7 +140,7 @@ impl Call {
         let has_result = result.is_some();
         let (argument, result) = match (given.unwrap_or_default(), result) {
             (given, Some(result)) => (given, result),
-            (given, None) if RETURNS.contains(&&*f) => (Value::Nil, given),
+            (given, None) if returns(&f) => (Value::Nil, given),
             (given, None) => (given.clone(), given),
         };
         let [node, error] = ["node", "error"].map(|name| take(name).map(Cell::text));
@@ -168,6 +161,6 @@ impl Call {
     }
 
     pub(super) fn is_read(&self) -> bool {
-        self.kind == Kind::Ok && RETURNS.contains(&&*self.f)
+        self.kind == Kind::Ok && returns(&self.f)
     }
 }
