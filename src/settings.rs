@@ -3,9 +3,12 @@
 //! Both ways lead through plain data, so that a type needs the code of one form and not of each.
 
 use std::fmt;
+use std::time::Duration;
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use regex_lite::Regex;
+use schemars::JsonSchema;
+use serde::de::{self, DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Data;
 use serde_path_to_error::{Path, Segment};
 use toml::de::{DeTable, DeValue};
@@ -25,6 +28,76 @@ impl fmt::Display for Wrong {
     }
 }
 
+// A duration with its unit, such as "500ms".
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct Span(
+    #[serde(with = "humantime_serde")]
+    #[schemars(with = "String")]
+    pub Duration,
+);
+
+// A regular expression.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline)]
+pub(crate) struct Pattern(pub Regex);
+
+impl TryFrom<String> for Pattern {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Regex::new(&text).map(Self).map_err(|error| {
+            format!(
+                "the pattern /{text}/ does not parse: {error}; escape special characters with \\"
+            )
+        })
+    }
+}
+
+impl From<Pattern> for String {
+    fn from(pattern: Pattern) -> Self {
+        pattern.0.to_string()
+    }
+}
+
+impl PartialEq for Pattern {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.as_str() == other.0.as_str()
+    }
+}
+
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// The keys of a struct, which serde tells the deserializer.
+pub(crate) fn keys<T: DeserializeOwned>() -> &'static [&'static str] {
+    struct Keys<'a>(&'a mut &'static [&'static str]);
+    impl<'de> de::Deserializer<'de> for Keys<'_> {
+        type Error = de::value::Error;
+        fn deserialize_any<V: de::Visitor<'de>>(self, _: V) -> Result<V::Value, Self::Error> {
+            Err(de::Error::custom("only its keys are wanted"))
+        }
+        fn deserialize_struct<V: de::Visitor<'de>>(
+            self,
+            _: &str,
+            keys: &'static [&'static str],
+            visitor: V,
+        ) -> Result<V::Value, Self::Error> {
+            *self.0 = keys;
+            self.deserialize_any(visitor)
+        }
+        serde::forward_to_deserialize_any! {
+            bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit
+            unit_struct newtype_struct seq tuple tuple_struct map enum identifier ignored_any
+        }
+    }
+    let mut keys = &[][..];
+    drop(T::deserialize(Keys(&mut keys)));
+    keys
+}
+
 /// Where plain data does not fit, and why.
 type Misfit = serde_path_to_error::Error<serde_json::Error>;
 
@@ -33,14 +106,6 @@ const VERSION: &str = "format-version";
 
 /// Reads a text.
 pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, Wrong> {
-    read_with(text, |_| ())
-}
-
-/// Reads a text, after `prepare` has changed its data.
-pub(crate) fn read_with<T: DeserializeOwned>(
-    text: &str,
-    prepare: fn(&mut Data),
-) -> Result<T, Wrong> {
     let mut data: Data = toml::from_str(text).map_err(|error| Wrong {
         line: line_of(text, error.span().map_or(0, |span| span.start)),
         name: None,
@@ -56,7 +121,7 @@ pub(crate) fn read_with<T: DeserializeOwned>(
             ),
         });
     }
-    prepare(&mut data);
+
     of_data(data).map_err(|error| {
         let name = error.path().iter().next_back().and_then(|last| match last {
             Segment::Map { key } => Some(key.clone()),

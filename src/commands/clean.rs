@@ -8,8 +8,9 @@ use super::Refused;
 use super::image::{self, ImagesArgs};
 use crate::hosts::connect;
 use crate::store::PLAN;
-use crate::systems::own;
-use crate::trial::Plan;
+use crate::systems::clients::left::{LEFT, UNFINISHED};
+use crate::systems::described;
+use crate::trial::Scenario;
 
 /// Flags of `schism clean`.
 #[derive(Debug, Args)]
@@ -33,7 +34,7 @@ pub(crate) fn run(args: &CleanArgs) -> Result<String, Refused> {
         .chain([args.run.clone()])
         .collect();
     runs.retain(|run| {
-        [own::LEFT, own::UNFINISHED]
+        [LEFT, UNFINISHED]
             .iter()
             .any(|file| run.join(file).exists())
     });
@@ -49,11 +50,15 @@ pub(crate) fn run(args: &CleanArgs) -> Result<String, Refused> {
 
 fn clean(run: &Path, args: &CleanArgs) -> Result<usize, Refused> {
     let mut plan =
-        Plan::load(&run.join(PLAN)).map_err(|error| Refused::usage(error.to_string()))?;
-    image::equip(std::slice::from_mut(&mut plan), &args.images, |_| {})?;
-    let nodes = connect::nodes(&plan.hosts).map_err(Refused::not_valid)?;
+        Scenario::load(&run.join(PLAN)).map_err(|error| Refused::usage(error.to_string()))?;
+    image::equip_clients(std::slice::from_mut(&mut plan), &args.images, |_| {})?;
+    let nodes = connect::nodes(&plan.hosts(&[])).map_err(Refused::not_valid)?;
+    let system = plan
+        .system
+        .described()
+        .ok_or_else(|| Refused::usage("the reference nodes leave no keys"))?;
     let runtime = tokio::runtime::Runtime::new().map_err(Refused::failed)?;
     runtime
-        .block_on(own::clean(&plan.own, &nodes, run))
+        .block_on(described::clean(system, &nodes, run))
         .map_err(Refused::failed)
 }

@@ -13,12 +13,14 @@ use super::run::Common;
 use super::{Console, Refused};
 use crate::hosts::connect;
 use crate::hosts::inventory::{self, Host, SERVICE_NAME};
-use crate::nemesis::written;
-use crate::settings;
-use crate::systems::own::attach::{Endpoint, KEEP};
-use crate::systems::own::url::Url;
-use crate::systems::own::{Options, Word};
-use crate::trial::{Plan, SystemName};
+
+use crate::settings::{self, Span};
+use crate::systems::attach::url::Url;
+use crate::systems::attach::{Endpoint, KEEP};
+use crate::systems::description::{SystemFile, Word};
+use crate::trial::file::{SystemWord, TrialFile};
+use crate::trial::scenario::Purpose;
+use crate::trial::{Scenario, SystemName};
 
 /// The load runs at most so long before the failover.
 const WARM_UP: Duration = Duration::from_secs(5);
@@ -62,7 +64,7 @@ pub(crate) struct DrillArgs {
 }
 
 impl DrillArgs {
-    pub(crate) fn trial(&self, console: &Console) -> Result<Plan, Refused> {
+    pub(crate) fn trial(&self, console: &Console) -> Result<Scenario, Refused> {
         let mut plan = attach(
             &self.url,
             self.inventory.as_deref(),
@@ -70,10 +72,9 @@ impl DrillArgs {
             &self.common.images,
             console,
         )?;
-        plan.name = format!("drill-{}", plan.own.name);
+        (plan.name, plan.purpose) = (format!("drill-{}", plan.system.name()), Purpose::Drill);
         (plan.load.time, plan.load.rate) = (self.time, Some(self.rate));
-        plan.own
-            .choose([(KEEP.to_owned(), Word::Truth(self.keep))].into())
+        plan.choose([(KEEP.to_owned(), Word::Truth(self.keep))].into())
             .map_err(Refused::usage)?;
         let (at, text) = (WARM_UP.min(self.time / 4), |time| {
             format_duration(time).to_string()
@@ -86,16 +87,20 @@ impl DrillArgs {
         if self.inventory.is_some() {
             faults.push(json!({"kind": "partition", "target": "leader", "at": text(at), "for": text(self.time / 2)}));
             failover["at"] = text(at + Duration::from_millis(100)).into();
-            plan.own.allow.push("partition".to_owned());
         }
         // Without leaders a partition causes no failover.
-        if self.inventory.is_none() || self.failover.is_some() || plan.own.name != "cassandra" {
+        if self.inventory.is_none() || self.failover.is_some() || plan.system.name() != "cassandra"
+        {
             faults.push(failover);
-            plan.own.allow.push("failover".to_owned());
         }
-        let mut trial = json!({"fault": faults});
-        written::pack(&mut trial);
-        plan.faults = settings::of_data(trial["fault"].take()).map_err(Refused::failed)?;
+        plan.faults = settings::of_data(faults.into()).map_err(Refused::failed)?;
+        if let Some(system) = plan.system.described_mut() {
+            system.allow.extend(
+                plan.faults
+                    .iter()
+                    .filter_map(|fault| fault.effect.kind().permission()),
+            );
+        }
         checked(plan)
     }
 }
@@ -107,7 +112,7 @@ pub(super) fn attach(
     discovers: bool,
     images: &ImagesArgs,
     console: &Console,
-) -> Result<Plan, Refused> {
+) -> Result<Scenario, Refused> {
     let mut url = Url::parse(url).map_err(Refused::usage)?;
     let of_libpq = |name| {
         std::env::var(name)
@@ -124,24 +129,23 @@ pub(super) fn attach(
         .map(inventory::load)
         .transpose()
         .map_err(|error| Refused::usage(format!("failed to {error}")))?;
-    let mut plan = Plan::of_system(SystemName::Own);
-    plan.own = Options::of_url(&url).map_err(Refused::usage)?;
-    plan.name.clone_from(&plan.own.name);
-    image::equip(std::slice::from_mut(&mut plan), images, console.stderr)?;
+    let mut system = SystemFile::of_url(&url).map_err(Refused::usage)?;
+    image::equip_client(&mut system, images, console.stderr)?;
     let seeds = url
         .hosts
         .iter()
-        .map(|(host, own)| (host.clone(), own.or(port).unwrap_or(plan.own.port)))
+        .map(|(host, own)| (host.clone(), own.or(port).unwrap_or(system.port)))
         .collect();
     let runtime = tokio::runtime::Runtime::new().map_err(Refused::failed)?;
     let members = runtime
-        .block_on(plan.own.members(seeds, discovers))
+        .block_on(system.members(seeds, discovers))
         .map_err(Refused::not_valid)?;
     members
         .missing
         .iter()
         .for_each(|missing| console.warn(&format!("left out {missing}")));
-    plan.hosts = match hosts {
+    let mut file = TrialFile::new(&system.name, SystemWord::BuiltIn(SystemName::Own));
+    file.hosts = match hosts {
         Some(hosts) => on_hosts(&members.endpoints, &hosts).map_err(Refused::usage)?,
         None => members
             .endpoints
@@ -149,15 +153,19 @@ pub(super) fn attach(
             .map(|endpoint| without_host(endpoint, &members.endpoints, &url))
             .collect(),
     };
-    let load = &mut plan.load;
+    file.own = Some(system);
+    let load = &mut file.load;
     (load.workload, load.clients, load.rate) = ("set".into(), 8, Some(100));
-    (load.timeout, load.recovery) = (Duration::from_secs(2), Duration::from_secs(60));
-    checked(plan)
+    (load.timeout, load.recovery) = (Duration::from_secs(2), Some(Span(Duration::from_secs(60))));
+    checked(
+        Scenario::resolve(file, Path::new(""))
+            .map_err(|error| Refused::usage(error.to_string()))?,
+    )
 }
 
-fn checked(plan: Plan) -> Result<Plan, Refused> {
+fn checked(plan: Scenario) -> Result<Scenario, Refused> {
     let name = PathBuf::from(&plan.name);
-    plan.checked(&name)
+    plan.validated(&name)
         .map_err(|error| Refused::usage(error.to_string()))
 }
 

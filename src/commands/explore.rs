@@ -18,10 +18,10 @@ use super::{Console, Refused};
 use crate::report::campaign::Part;
 use crate::report::table::plain;
 use crate::report::words::many;
-use crate::suites::explore::Explorer;
-use crate::suites::named;
-use crate::systems::own::Word;
-use crate::trial::Plan;
+use crate::suites::explore::Sampler;
+use crate::suites::selection::named;
+use crate::systems::description::Word;
+use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
 /// So many smaller trials are tried for each claim.
@@ -103,11 +103,11 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
     args.options.apply(&mut base)?;
     super::options::choose(&args.against, &mut base.clone())?;
     base.faults.clear();
-    base.lab.nodes = args.nodes.unwrap_or(base.lab.nodes);
+    args.nodes.into_iter().for_each(|nodes| base.resize(nodes));
     base.validate()
         .and_then(|()| base.is_bounded())
         .map_err(Refused::usage)?;
-    match base.system.is_simulated() {
+    match base.system.kind().is_simulated() {
         true if !args.skip.is_empty() => Err(Refused::usage(
             "--skip is for searches on hosts; narrow a simulation with --claim",
         )),
@@ -116,14 +116,14 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
     }
 }
 
-fn simulated(args: &ExploreArgs, base: &Plan, console: &Console) -> Result<u8, Refused> {
+fn simulated(args: &ExploreArgs, base: &Scenario, console: &Console) -> Result<u8, Refused> {
     let out = args.into.as_ref().map_or_else(
         || args.out.clone(),
         |into| into.join(format!("seed-{}", args.shard_seed())),
     );
     crate::store::make(&out).map_err(Refused::failed)?;
     let begun = Instant::now();
-    let mut explorer = Explorer::new(base, args.shard_seed(), true);
+    let mut explorer = Sampler::new(base, args.shard_seed(), true);
     let mut refuted: BTreeSet<Claim> = BTreeSet::new();
     let mut text = String::new();
     while begun.elapsed() < args.time && (refuted.is_empty() || !args.stop_on_first) {
@@ -161,7 +161,7 @@ fn simulated(args: &ExploreArgs, base: &Plan, console: &Console) -> Result<u8, R
 }
 
 /// Whether a claim is to hold: all are where nothing is said.
-fn promises(base: &Plan, claim: Claim) -> bool {
+fn promises(base: &Scenario, claim: Claim) -> bool {
     let expected = base.expect.get(&claim);
     expected.is_none_or(|expected| *expected == Expected::Held)
 }

@@ -9,7 +9,8 @@ use crate::hosts::inventory::Host;
 use crate::hosts::remote::on_all;
 use crate::hosts::{connect, heal, inventory, lab};
 use crate::store;
-use crate::trial::Plan;
+use crate::systems::described::Tenure;
+use crate::trial::Scenario;
 
 /// Flags of `schism heal`.
 #[derive(Debug, Args)]
@@ -23,7 +24,7 @@ pub(crate) struct HealArgs {
 }
 
 /// The hosts that trials name, each once, and the trials that deploy a system file.
-fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Plan>), Refused> {
+fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Scenario>), Refused> {
     let (mut hosts, mut deployed) = (Vec::new(), Vec::new());
     for trial in trials {
         let file = if trial.is_dir() {
@@ -31,15 +32,15 @@ fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Plan>), Refused> {
         } else {
             trial.clone()
         };
-        let plan = Plan::load(&file).map_err(|error| Refused::usage(error.to_string()))?;
+        let plan = Scenario::load(&file).map_err(|error| Refused::usage(error.to_string()))?;
         if plan.uses_lab() {
             let place = trial.display();
             return Err(Refused::usage(format!(
                 "{place} runs on hosts of a lab, which end with it: there is nothing to heal"
             )));
         }
-        deployed.extend(plan.own.deploy.then(|| plan.clone()));
-        for host in plan.hosts {
+        deployed.extend(plan.system.is(|system| system.deploy).then(|| plan.clone()));
+        for host in plan.hosts(&[]) {
             if !hosts.contains(&host) {
                 hosts.push(host);
             }
@@ -68,9 +69,9 @@ pub(crate) fn run(args: &HealArgs) -> Result<String, Refused> {
         .block_on(heal::heal(&nodes))
         .map_err(Refused::not_valid)?;
     for plan in deployed {
-        let nodes = connect::nodes(&plan.hosts).map_err(Refused::usage)?;
+        let nodes = connect::nodes(&plan.hosts(&[])).map_err(Refused::usage)?;
         let wiped = runtime.block_on(async {
-            let db = plan.system(&nodes, "".as_ref())?.db;
+            let db = plan.build(&nodes, "".as_ref(), Tenure::Whole)?.db;
             on_all(&nodes, |node| db.wipe(node)).await
         });
         wiped.map_err(|error| Refused::not_valid(format!("failed to {error}")))?;

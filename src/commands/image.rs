@@ -6,10 +6,12 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use super::{Console, Refused};
+pub use crate::compat::functions::{equip, layers};
 use crate::hosts::doctor::memory_available_kb;
 use crate::hosts::image::{self, ImageError, Images, Layer, Recipe};
 use crate::hosts::lab;
-use crate::trial::{Plan, PlanError, SystemName, family};
+use crate::systems::description::SystemFile;
+use crate::trial::{PlanError, Scenario, catalog};
 
 /// Where images are kept.
 #[derive(Debug, Args)]
@@ -82,36 +84,40 @@ pub enum ImageAction {
 
 /// Finds the clients of systems that a file describes, and brings their drivers; says what is too
 /// little on this machine before anything starts.
-///
-/// # Errors
-///
-/// [`Refused`] if something is missing.
-pub fn equip(
-    plans: &mut [Plan],
+pub(crate) fn equip_clients(
+    plans: &mut [Scenario],
     images: &ImagesArgs,
     mut progress: impl FnMut(&str),
 ) -> Result<(), Refused> {
-    for plan in plans
-        .iter_mut()
-        .filter(|plan| plan.system == SystemName::Own)
-    {
+    for plan in plans {
         enough_memory(plan)?;
-        if plan.own.is_equipped() {
-            continue;
+        if let Some(system) = plan.system.described_mut() {
+            equip_client(system, images, &mut progress)?;
         }
-        let mut progress = |line: &str| progress(&format!("client: {line}"));
-        plan.own
-            .equip(&images.images()?, &mut progress)
-            .map_err(Refused::failed)?;
     }
     Ok(())
 }
 
+pub(super) fn equip_client(
+    system: &mut SystemFile,
+    images: &ImagesArgs,
+    mut progress: impl FnMut(&str),
+) -> Result<(), Refused> {
+    if system.is_equipped() {
+        return Ok(());
+    }
+    let mut progress = |line: &str| progress(&format!("client: {line}"));
+    system
+        .equip(&images.images()?, &mut progress)
+        .map_err(Refused::failed)
+}
+
 /// A node that the kernel ends for want of memory would look like a fault of the system.
-fn enough_memory(plan: &Plan) -> Result<(), Refused> {
+fn enough_memory(plan: &Scenario) -> Result<(), Refused> {
     let each = plan
-        .own
-        .memory_mb
+        .system
+        .described()
+        .and_then(|system| system.memory_mb)
         .filter(|_| plan.uses_lab() && lab::IS_POSSIBLE)
         .unwrap_or(0);
     let (nodes, free) = (plan.node_count() as u64, memory_available_kb() / 1024);
@@ -121,18 +127,14 @@ fn enough_memory(plan: &Plan) -> Result<(), Refused> {
     Err(Refused::failed(format!(
         "find enough memory: {nodes} nodes of {} need {} MB, and {free} MB are free; end other \
          programs, or give fewer nodes under [lab]",
-        plan.own.name,
+        plan.system.name(),
         nodes * each
     )))
 }
 
 /// What the lab's hosts need for these plans.
-///
-/// # Errors
-///
-/// [`Refused`] if a layer cannot be built.
-pub fn layers(
-    plans: &[Plan],
+pub(crate) fn lab_layers(
+    plans: &[Scenario],
     images: &Images,
     mut progress: impl FnMut(&str),
 ) -> Result<Vec<Layer>, Refused> {
@@ -175,8 +177,8 @@ pub(crate) fn run(
                 plans.extend(plans_of(word).map_err(|error| Refused::usage(error.to_string()))?);
             }
             let begun = std::time::Instant::now();
-            equip(&mut plans, &args.images, &mut progress)?;
-            let count = layers(&plans, &images, progress)?.len();
+            equip_clients(&mut plans, &args.images, &mut progress)?;
+            let count = lab_layers(&plans, &images, progress)?.len();
             let took = begun.elapsed().as_secs_f64();
             format!("{count} images are there, after {took:.1} s")
         }
@@ -188,8 +190,8 @@ pub(crate) fn run(
 }
 
 /// The trials of a system or trial, by its name or file.
-pub(super) fn plans_of(word: &str) -> Result<Vec<Plan>, PlanError> {
-    if let Some(plan) = Plan::of_named(word) {
+pub(super) fn plans_of(word: &str) -> Result<Vec<Scenario>, PlanError> {
+    if let Some(plan) = Scenario::of_named(word) {
         return Ok(vec![plan]);
     }
     let path = Path::new(word);
@@ -200,9 +202,9 @@ pub(super) fn plans_of(word: &str) -> Result<Vec<Plan>, PlanError> {
         .parse::<toml::Table>()
         .is_ok_and(|file| file.contains_key("client"))
     {
-        return Ok(vec![Plan::of_system_file(path)?]);
+        return Ok(vec![Scenario::of_system_file(path)?]);
     }
-    Ok(family::load(path)?
+    Ok(catalog::load(path)?
         .into_iter()
         .map(|trial| trial.plan)
         .collect())

@@ -9,11 +9,11 @@ use super::image::ImagesArgs;
 use super::{Console, Refused};
 use crate::settings;
 use crate::suggest;
-use crate::systems::own::attach::{ATTACH, URL};
-use crate::systems::own::url::Url;
-use crate::systems::own::{Choice, Word};
-use crate::systems::own::{shipped, shipped_files};
-use crate::trial::family;
+use crate::systems::attach::url::Url;
+use crate::systems::attach::{ATTACH, URL};
+use crate::systems::description::shipped::{files as shipped_files, shipped};
+use crate::systems::description::{Choice, Permission, Word};
+use crate::trial::catalog;
 
 /// Flags of `schism init`.
 #[derive(Debug, Args)]
@@ -109,7 +109,7 @@ fn of_database(name: &str) -> Result<Vec<(&'static str, String)>, Refused> {
         Refused::usage(suggest::unknown("database", name, names))
     })?;
     let line = format!("\nsystem = {name:?}");
-    let findings = family::shipped()
+    let findings = catalog::shipped()
         .filter(|(_, path, text)| path.starts_with("trials/findings") && text.contains(&line));
     let trial = findings
         .map(|(.., text)| text)
@@ -143,7 +143,7 @@ fn of_url(
         &ImagesArgs::of_environment(),
         console,
     )?;
-    let mut own = plan.own;
+    let mut own = plan.system.described().cloned().unwrap_or_default();
     let url = Url {
         password: None,
         ..Url::parse(&own.chosen()[URL]).map_err(Refused::usage)?
@@ -154,13 +154,14 @@ fn of_url(
         .replace("%3E", ">");
     own.options
         .insert(URL.into(), Choice::Free(Word::Text(text)));
-    (own.hosts, own.allow, own.directory) = (plan.hosts, vec!["failover".into()], PathBuf::new());
+    (own.hosts, own.allow, own.directory) =
+        (plan.hosts(&[]), vec![Permission::Failover], PathBuf::new());
     let client = shipped_files(url.system)
         .unwrap_or_default()
         .iter()
         .filter(|(file, _)| !file.ends_with(".toml"));
     let files = [
-        ("system.toml", settings::write(&own.written())),
+        ("system.toml", settings::write(&own)),
         ("trial.toml", include_str!("init/drill.toml").to_owned()),
     ];
     Ok(client

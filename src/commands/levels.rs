@@ -12,11 +12,13 @@ use crate::report::terminal::{closing, fold, line};
 use crate::report::verdict::{RunVerdict, Status};
 use crate::report::{anomaly, html};
 use crate::store;
+use crate::systems::SystemName;
+use crate::systems::attach::url::Url;
 use crate::systems::client::Route;
-use crate::systems::{SystemName, own};
+use crate::systems::description::SystemFile;
 use crate::trial::claim::Claim;
-use crate::trial::system_file::no_system;
-use crate::trial::{Label, Plan};
+use crate::trial::file::SystemWord;
+use crate::trial::{Label, Scenario};
 
 /// Flags of `schism levels`.
 #[derive(Debug, Args)]
@@ -41,36 +43,41 @@ pub(crate) struct LevelsArgs {
 
 impl LevelsArgs {
     /// A trial for each level: clients read lists and append to them in transactions.
-    pub(crate) fn plans(&self, console: &Console) -> Result<Vec<Plan>, Refused> {
+    pub(crate) fn plans(&self, console: &Console) -> Result<Vec<Scenario>, Refused> {
         if self.system == SystemName::Own.as_str() {
             let why =
                 "a system of your own is in a file; name that, as in schism levels orders.toml";
             return Err(Refused::usage(why));
         }
-        let mut plan = match Plan::of_named(&self.system) {
-            Some(plan) => plan,
-            None if own::url::Url::is_meant(&self.system) => super::drill::attach(
+        let (is_url, word) = (
+            Url::is_meant(&self.system),
+            SystemWord::try_from(self.system.clone()),
+        );
+        let is_file = matches!(word, Ok(SystemWord::File(_))) && !is_url;
+        let mut plan = match word {
+            _ if is_url => super::drill::attach(
                 &self.system,
                 None,
                 true,
                 &super::image::ImagesArgs::of_environment(),
                 console,
             )?,
-            None if !self.system.ends_with(".toml") => {
-                let unknown = no_system(&self.system);
-                return Err(Refused::usage(unknown + "; or name a system file"));
+            Ok(word) => {
+                Scenario::of_system(word).map_err(|error| Refused::usage(error.to_string()))?
             }
-            None => Plan::of_system_file(Path::new(&self.system))
-                .map_err(|error| Refused::usage(error.to_string()))?,
+            Err(unknown) => return Err(Refused::usage(unknown + "; or name a system file")),
         };
         self.options.apply(&mut plan)?;
-        plan.lab.nodes = 3;
-        plan.load.rate.take_if(|_| plan.own.is_by_url());
+        plan.resize(3);
+        plan.load
+            .rate
+            .take_if(|_| plan.system.is(SystemFile::is_by_url));
         // A program of the user's own says only when it runs whether it can read ranges.
-        let is_known = plan.own.client.program.is_empty()
-            || plan.own.is_by_url()
-            || Plan::of_named(&self.system).is_some();
-        let reads_ranges = is_known && plan.operations().contains(&"scan");
+        let is_known = !is_file
+            || plan
+                .system
+                .is(|system| system.client.program.is_empty() || system.is_by_url());
+        let reads_ranges = is_known && plan.system.operations().contains(&"scan");
         plan.load.workload = if reads_ranges { "ranges" } else { "append" }.into();
         plan.load.clients = 10;
         plan.load.rate.get_or_insert(600);
@@ -79,8 +86,8 @@ impl LevelsArgs {
         if self.read_anywhere {
             plan.load.clients_ask = Route::Random;
         }
-        let system = plan.system_name().to_owned();
-        let levels = plan.at_each_isolation().into_iter();
+        let system = plan.system.name().to_owned();
+        let levels = at_each_isolation(&plan).into_iter();
         let plans = levels.map(|(level, mut plan)| {
             plan.name = levels::trial_name(&system, &level);
             plan.label = (!level.is_empty()).then(|| Label {
@@ -92,6 +99,25 @@ impl LevelsArgs {
         });
         plans.collect()
     }
+}
+
+/// The trial at each isolation level of its system, and the name of the level. A system's only level has none.
+fn at_each_isolation(plan: &Scenario) -> Vec<(String, Scenario)> {
+    let levels = plan
+        .system
+        .described()
+        .map(|system| system.choices("isolation"))
+        .unwrap_or_default();
+    if levels.is_empty() {
+        return vec![(String::new(), plan.clone())];
+    }
+    let levels = levels.iter().map(|level| {
+        let mut plan = plan.clone();
+        let chosen = plan.choose([("isolation".to_owned(), level.clone())].into());
+        chosen.expect("it is one of the choices");
+        (level.to_string(), plan)
+    });
+    levels.collect()
 }
 
 /// Writes the page of the campaign. Returns the summary, and the exit code: anomalies are what it

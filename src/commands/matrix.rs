@@ -11,9 +11,10 @@ use clap::Args;
 
 use super::{Console, Refused, verdict_in};
 use crate::commands::ranges::{SeedRange, partition, seed_range};
-use crate::nemesis::schedule::{FaultKind, FaultPlan};
+use crate::nemesis::effects::Kind;
+use crate::nemesis::fault::Fault;
 use crate::report::campaign::{Earlier, Part, earlier, summarise};
-use crate::report::results::Results;
+use crate::report::results::TrialRuns;
 use crate::report::table::plain;
 use crate::report::terminal::{closing, fold};
 use crate::report::verdict::RunVerdict;
@@ -23,10 +24,10 @@ use crate::run::simulate::record;
 use crate::settings;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
 use crate::suites::matrix::{self, Cell, document, grid, notes};
-use crate::suites::{STORM, modes, select, simulate_all};
-use crate::trial::Plan;
+use crate::suites::selection::{STORM, modes, select, simulate_all};
+use crate::trial::Scenario;
+use crate::trial::catalog::Trial;
 use crate::trial::claim::Expected;
-use crate::trial::family::Trial;
 
 /// Flags of `schism matrix`.
 #[derive(Clone, Debug, Args)]
@@ -101,7 +102,7 @@ pub(crate) fn run(args: &MatrixArgs, console: &Console) -> Result<(String, u8), 
             None => {
                 runs += plans.len();
                 let verdicts = simulate_all(&plans);
-                let cell = Cell::new(trial, &Results::group(&plans, &verdicts)[0]);
+                let cell = Cell::new(trial, &TrialRuns::group(&plans, &verdicts)[0]);
                 keep(&trial.plan, cell.kept, &place)?;
                 store::write_json(&place.join(CELL), &cell).map_err(Refused::failed)?;
                 cell
@@ -130,7 +131,7 @@ pub(crate) fn run(args: &MatrixArgs, console: &Console) -> Result<(String, u8), 
 }
 
 /// The cell in a directory, if it is of these plans.
-fn recorded_cell(place: &Path, plans: &[Plan]) -> Option<Cell> {
+fn recorded_cell(place: &Path, plans: &[Scenario]) -> Option<Cell> {
     let cell: Cell = settings::read_json(&fs::read(place.join(CELL)).ok()?).ok()?;
     let is_same = cell.trial == plans[0].to_toml()
         && cell.seeds.iter().eq(plans.iter().map(|plan| &plan.seed));
@@ -194,14 +195,14 @@ fn write_tables(
 }
 
 /// Simulates a trial with a seed and writes its directory as a run on hosts does.
-pub(super) fn keep(trial: &Plan, seed: u64, place: &Path) -> Result<(), Refused> {
+pub(super) fn keep(trial: &Scenario, seed: u64, place: &Path) -> Result<(), Refused> {
     if place.join(HISTORY).exists() {
         return Err(Refused::usage(format!(
             "{} holds a run already: remove it, or name another directory",
             place.display()
         )));
     }
-    let plan = Plan {
+    let plan = Scenario {
         seed,
         ..trial.clone()
     };
@@ -224,7 +225,7 @@ pub(super) fn keep(trial: &Plan, seed: u64, place: &Path) -> Result<(), Refused>
 }
 
 /// The trials of all cells that hosts can run, each with its plan.
-pub(crate) fn on_hosts(args: &MatrixArgs) -> Result<Vec<(Trial, Plan)>, Refused> {
+pub(crate) fn on_hosts(args: &MatrixArgs) -> Result<Vec<(Trial, Scenario)>, Refused> {
     let seed = *args.seeds.0.start();
     let trials = args.trials()?.into_iter();
     let trials: Vec<_> = trials
@@ -258,7 +259,7 @@ impl OnHosts {
         for (_, (trial, plan)) in all.filter(|(place, _)| part.has(*place)) {
             match directory.map(|directory| earlier(directory, &plan)) {
                 Some(Earlier::Finished(verdict)) => {
-                    let results = Results {
+                    let results = TrialRuns {
                         plan: &plan,
                         runs: vec![&verdict],
                     };
@@ -289,13 +290,13 @@ impl OnHosts {
 /// The plan of a cell for hosts; none if only simulated nodes can have its fault. Links have their
 /// own latency, and there is one seed. So a violation that needs slow links, or that wrong clocks
 /// cause with most seeds, need not happen.
-fn for_hosts(plan: &Plan, seed: u64) -> Option<Plan> {
-    let mut plan = Plan {
+fn for_hosts(plan: &Scenario, seed: u64) -> Option<Scenario> {
+    let mut plan = Scenario {
         seed,
         ..plan.clone()
     };
-    let is_of_network = |fault: &FaultPlan| fault.kind.row().is_of_network();
-    let by_chance = |fault| is_of_network(fault) || fault.kind == FaultKind::Clock;
+    let is_of_network = |fault: &Fault| fault.effect.kind().is_of_network();
+    let by_chance = |fault: &Fault| is_of_network(fault) || fault.effect.kind() == Kind::Clock;
     if plan.faults.iter().any(by_chance) {
         let expected = plan.expect.values_mut();
         for expected in expected.filter(|expected| **expected == Expected::Violated) {

@@ -9,10 +9,10 @@ use clap::Args;
 use super::{Console, Refused, campaign_end, runs_in, sim, verdict_in};
 use crate::report::campaign::{self, RunList, directory_of, missing_runs};
 use crate::report::html::{REPORT, pages};
-use crate::report::results::{COLUMNS, Results, rows};
+use crate::report::results::{COLUMNS, TrialRuns, rows};
 use crate::report::verdict::RunVerdict;
 use crate::store;
-use crate::trial::Plan;
+use crate::trial::Scenario;
 
 /// Flags of `schism merge`.
 #[derive(Debug, Args)]
@@ -72,7 +72,7 @@ fn gather(args: &MergeArgs) -> Result<(PathBuf, Option<String>), Refused> {
     }
     let directory = store::new_run(&args.runs, "merged").map_err(Refused::failed)?;
     for run in found {
-        let read = Plan::load(&run.join(store::PLAN));
+        let read = Scenario::load(&run.join(store::PLAN));
         let plan = read.map_err(|error| Refused::usage(error.to_string()))?;
         let base = directory_of(&plan.name, plan.seed);
         let mut place = directory.join(&base);
@@ -161,12 +161,12 @@ pub(super) fn conclude(
 
 /// The runs of each trial counted together.
 fn table(places: &[PathBuf], runs: &[RunVerdict], console: &Console) -> Result<String, Refused> {
-    let plan = |place: &PathBuf| -> Result<Plan, Refused> {
-        let plan = Plan::load(&place.join(store::PLAN));
+    let plan = |place: &PathBuf| -> Result<Scenario, Refused> {
+        let plan = Scenario::load(&place.join(store::PLAN));
         plan.map_err(|error| Refused::usage(error.to_string()))
     };
     let plans = places.iter().map(plan).collect::<Result<Vec<_>, _>>()?;
-    let results = Results::group(&plans, runs);
+    let results = TrialRuns::group(&plans, runs);
     Ok(console.table(&COLUMNS, &rows(&results)))
 }
 

@@ -19,7 +19,7 @@ use crate::report::ledger::LEDGER;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::store::{self, HISTORY, PLAN, VERDICT};
-use crate::trial::Plan;
+use crate::trial::Scenario;
 
 /// The proof of the verdict, as `schism verify` reads it.
 const CERTIFICATE: &str = "certificate";
@@ -59,9 +59,10 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
         .canonicalize()
         .map_err(|error| Refused::failed(format!("find {}: {error}", run.display())))?;
     let verdict = verdict_in(&run)?;
-    let plan = Plan::load(&run.join(PLAN)).map_err(|error| Refused::usage(error.to_string()))?;
+    let plan =
+        Scenario::load(&run.join(PLAN)).map_err(|error| Refused::usage(error.to_string()))?;
     if verdict.status == Status::Violated
-        && plan.system.is_simulated()
+        && plan.system.kind().is_simulated()
         && !run.join(shrink::SMALLEST).exists()
         && let Err(refused) = shrink::of_run(&run)
     {
@@ -130,7 +131,11 @@ fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
             ))
         })?;
     }
-    if portable.plan.own.directory == Path::new(SYSTEM) {
+    if portable
+        .plan
+        .system
+        .is(|system| system.directory == Path::new(SYSTEM))
+    {
         store::make(&to.join(SYSTEM)).map_err(Refused::failed)?;
     }
     let plan = portable.plan.to_toml();

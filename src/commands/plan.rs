@@ -7,7 +7,7 @@ use clap::Args;
 use super::{Console, Refused};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::timetable::Step;
-use crate::trial::{Plan, family};
+use crate::trial::{Scenario, catalog};
 
 /// Flags of `schism plan`.
 #[derive(Debug, Args)]
@@ -21,17 +21,17 @@ pub(crate) struct PlanArgs {
 pub(crate) fn run(args: &PlanArgs, console: &Console) -> Result<String, Refused> {
     let mut tables = Vec::new();
     for file in &args.trials {
-        let trials = family::load(file).map_err(|error| Refused::usage(error.to_string()))?;
+        let trials = catalog::load(file).map_err(|error| Refused::usage(error.to_string()))?;
         tables.extend(trials.iter().map(|trial| planned(&trial.plan, console)));
     }
     Ok(tables.join("\n\n"))
 }
 
-fn planned(plan: &Plan, console: &Console) -> String {
+fn planned(plan: &Scenario, console: &Console) -> String {
     let load = &plan.load;
     let begins = format!("{} with {} clients", load.workload, load.clients);
     let mut rows = vec![row("0s", "load", &begins)];
-    let faults = plan.typed_faults();
+    let faults = &plan.faults;
     for (at, step, occurrence) in plan.steps() {
         let fault = &faults[occurrence.entry];
         let how = if step == Step::Start {
@@ -50,7 +50,7 @@ fn planned(plan: &Plan, console: &Console) -> String {
     }
     let end = format!("{:?}", load.time);
     rows.push(row(&end, "heal", "all that is still broken"));
-    let then = format!("nodes get {:?} to become equal", load.recovery);
+    let then = format!("nodes get {:?} to become equal", load.recovery());
     rows.push(row(&end, "final reads", &then));
     format!(
         "{}, seed {}\n\n{}",

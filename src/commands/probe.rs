@@ -11,9 +11,10 @@ use super::{Console, Refused};
 use crate::hosts::{Cluster, DbError, Job, connect, doctor};
 use crate::nemesis::partition::Grudge;
 use crate::nemesis::{NemesisError, net};
-use crate::systems::own::url::Url;
-use crate::systems::own::{Depth, Mark, Network, probe};
-use crate::trial::Plan;
+use crate::systems::attach::url::Url;
+use crate::systems::described::Tenure;
+use crate::systems::probe::{Depth, Mark, Network, probe};
+use crate::trial::Scenario;
 
 /// Flags of `schism probe`.
 #[derive(Debug, Args)]
@@ -41,9 +42,8 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
     let url = args.system.to_str().filter(|word| Url::is_meant(word));
     let mut plans = [match url {
         Some(url) => super::drill::attach(url, None, true, &args.images, console)?,
-        None => {
-            Plan::of_system_file(&args.system).map_err(|error| Refused::usage(error.to_string()))?
-        }
+        None => Scenario::of_system_file(&args.system)
+            .map_err(|error| Refused::usage(error.to_string()))?,
     }];
     args.options.apply(&mut plans[0])?;
     let depth = match (args.quick, args.strict) {
@@ -51,11 +51,14 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
         (_, true) => Depth::Strict,
         _ => Depth::Full,
     };
-    image::equip(&mut plans, &args.images, console.stderr)?;
+    image::equip_clients(&mut plans, &args.images, console.stderr)?;
     on_hosts_of(&plans, &args.images, console, async |lab| {
         let [plan] = &plans;
-        let hosts = if plan.uses_lab() { &lab } else { &plan.hosts };
-        let nodes = connect::nodes(hosts).map_err(Refused::not_valid)?;
+        let system = plan
+            .system
+            .described()
+            .expect("a file or a URL describes it");
+        let nodes = connect::nodes(&plan.hosts(&lab)).map_err(Refused::not_valid)?;
         let wrong = std::cell::Cell::new(0);
         let report = |mark, text: &str| {
             wrong.set(wrong.get() + usize::from(mark == Mark::Wrong));
@@ -68,12 +71,12 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             console.print(&format!("{mark}{}", lines[mark.len()..].trim_end()));
         };
         let db = plan
-            .system(&nodes, &doctor::node_program())
+            .build(&nodes, &doctor::node_program(), Tenure::Whole)
             .map_err(Refused::failed)?
             .db;
         let cluster = Cluster { nodes, db };
         probe(
-            &plan.own,
+            system,
             &cluster.nodes,
             &cluster,
             args.direct,

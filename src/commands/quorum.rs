@@ -8,14 +8,14 @@ use clap::Args;
 
 use super::{Console, Refused};
 use crate::commands::ranges::{SeedRange, seed_range};
-use crate::report::results::Results;
+use crate::report::results::TrialRuns;
 use crate::report::table::plain;
 use crate::report::terminal::fold;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::store;
 use crate::suites::quorum::{Point, SPARE, plan, svg, tables};
-use crate::suites::simulate_all;
-use crate::trial::Plan;
+use crate::suites::selection::simulate_all;
+use crate::trial::Scenario;
 
 /// Flags of `schism quorum`.
 #[derive(Debug, Args)]
@@ -39,9 +39,9 @@ pub(crate) fn run(args: &QuorumArgs, console: &Console) -> Result<(String, u8), 
     let pairs = [false, true]
         .into_iter()
         .flat_map(|sloppy| (1..=n).flat_map(move |r| (1..=n).map(move |w| plan(n, r, w, sloppy))));
-    let plans = args.seeds.plans(&pairs.collect::<Vec<Plan>>())?;
+    let plans = args.seeds.plans(&pairs.collect::<Vec<Scenario>>())?;
     let verdicts = simulate_all(&plans);
-    let points: Vec<Point> = Results::group(&plans, &verdicts)
+    let points: Vec<Point> = TrialRuns::group(&plans, &verdicts)
         .iter()
         .map(Point::new)
         .collect();

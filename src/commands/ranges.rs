@@ -22,8 +22,8 @@ impl SeedRange {
     /// Each plan with each seed, for a command that keeps all of them in memory.
     pub(crate) fn plans(
         &self,
-        plans: &[crate::trial::Plan],
-    ) -> Result<Vec<crate::trial::Plan>, super::Refused> {
+        plans: &[crate::trial::Scenario],
+    ) -> Result<Vec<crate::trial::Scenario>, super::Refused> {
         const MOST: u64 = 200_000;
         let runs = (self.0.end() - self.0.start() + 1) * plans.len() as u64;
         if runs > MOST {
@@ -31,7 +31,7 @@ impl SeedRange {
                 "--seeds gives {runs} runs, and this command takes at most {MOST}; use a shorter range, or `sim`"
             )));
         }
-        Ok(crate::suites::with_seeds(plans, &self.0))
+        Ok(crate::suites::selection::with_seeds(plans, &self.0))
     }
 }
 

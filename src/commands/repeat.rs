@@ -21,8 +21,8 @@ use crate::run::progress::Mode;
 use crate::run::{self, RunContext};
 use crate::store;
 use crate::suites::explore::finding::{Rate, Signature};
-use crate::systems::own::{LEFT, UNFINISHED};
-use crate::trial::Plan;
+use crate::systems::clients::left::{LEFT, UNFINISHED};
+use crate::trial::Scenario;
 
 pub(super) struct Repeater<'c> {
     pub episodes: Episodes,
@@ -33,7 +33,7 @@ pub(super) struct Repeater<'c> {
 
 /// Works on the hosts of the first trial, which has the most nodes. The trials must be equipped.
 pub(super) fn with_hosts(
-    plans: &[Plan],
+    plans: &[Scenario],
     images: &ImagesArgs,
     directory: &Path,
     console: &Console,
@@ -42,12 +42,7 @@ pub(super) fn with_hosts(
     // Two levels down, so that it is no run of a campaign.
     let scratch = directory.join(format!("running-{}", crate::hosts::footprint::nonce()));
     on_hosts_of(plans, images, console, async |lab| {
-        let nodes = connect::nodes(if plans[0].uses_lab() {
-            &lab
-        } else {
-            &plans[0].hosts
-        })
-        .map_err(Refused::not_valid)?;
+        let nodes = connect::nodes(&plans[0].hosts(&lab)).map_err(Refused::not_valid)?;
         let stop = Arc::<AtomicBool>::default();
         tokio::spawn(stop_on_signal(
             Arc::clone(&stop),
@@ -124,7 +119,7 @@ impl Repeater<'_> {
         }
     }
 
-    pub(super) fn run(&mut self, plan: &mut Plan) -> Result<RunVerdict, Refused> {
+    pub(super) fn run(&mut self, plan: &mut Scenario) -> Result<RunVerdict, Refused> {
         self.left_nothing()?;
         remove(&self.last)?;
         store::make(&self.last).map_err(Refused::failed)?;
@@ -143,7 +138,7 @@ impl Repeater<'_> {
     }
 
     /// Runs the trial on a new cluster.
-    pub(super) fn anew(&mut self, plan: &Plan) -> Result<RunVerdict, Refused> {
+    pub(super) fn anew(&mut self, plan: &Scenario) -> Result<RunVerdict, Refused> {
         self.episodes.wipe();
         let verdict = self.run(&mut plan.clone());
         self.episodes.wipe();
@@ -153,7 +148,7 @@ impl Repeater<'_> {
     /// Whether the trial shows the finding again; nothing if the run could not have.
     pub(super) fn shows(
         &mut self,
-        plan: &Plan,
+        plan: &Scenario,
         finding: &Signature,
     ) -> Result<Option<bool>, Refused> {
         let verdict = self.anew(plan)?;
@@ -167,7 +162,7 @@ impl Repeater<'_> {
     /// Whether a candidate of the shrinker still shows the finding. Its run is then kept in `place`.
     pub(super) fn still_shows(
         &mut self,
-        plan: &Plan,
+        plan: &Scenario,
         (finding, rate): (&Signature, Rate),
         deadline: Instant,
         place: &Path,

@@ -23,7 +23,7 @@ use crate::hosts::remote::quote;
 use crate::report::campaign::{CampaignVerdict, Part, RunList, directory_of, summarise, worse};
 use crate::report::html::REPORT;
 use crate::report::recorded::Recorded;
-use crate::report::results::{COLUMNS, Results, rows};
+use crate::report::results::{COLUMNS, TrialRuns, rows};
 use crate::report::table::plain;
 use crate::report::terminal::{self, Summary};
 use crate::report::verdict::{RunVerdict, Status};
@@ -33,10 +33,10 @@ use crate::run::campaign::Campaign;
 use crate::run::live::Screen;
 use crate::run::progress::Mode;
 use crate::store;
-use crate::suites::select;
+use crate::suites::selection::select;
+use crate::trial::catalog::{built_in, load};
 use crate::trial::expect::Wanted;
-use crate::trial::family::{built_in, load};
-use crate::trial::{Plan, digest};
+use crate::trial::{Scenario, digest};
 
 /// The exit code after Ctrl-C.
 pub(super) const INTERRUPTED: u8 = 130;
@@ -141,7 +141,7 @@ pub(crate) struct DemoArgs {
 /// A campaign on hosts, and how its results are printed.
 #[derive(Default)]
 struct Job<'a> {
-    plans: Vec<Plan>,
+    plans: Vec<Scenario>,
     /// The name of its directory.
     name: &'a str,
     /// The command that runs it, but for its directory and its part.
@@ -202,7 +202,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     for plan in &mut plans {
         plan.seed = args.seed.unwrap_or(plan.seed);
     }
-    let attached: Vec<String> = plans.iter().filter_map(Plan::intent).collect();
+    let attached: Vec<String> = plans.iter().filter_map(Scenario::intent).collect();
     if args.plan {
         let nothing = "these trials touch no system of yours: they bring their own".to_owned();
         console.print(
@@ -292,7 +292,7 @@ pub(super) fn ask(intents: &[String], console: &Console) -> Result<(), Refused> 
 /// Runs the cells of the demo.
 pub(crate) fn demo(args: &DemoArgs, console: &Console) -> Result<u8, Refused> {
     let trials = select(built_in("demo/"), args.only.as_deref()).map_err(Refused::usage)?;
-    let plans: Vec<Plan> = trials.into_iter().map(|trial| trial.plan).collect();
+    let plans: Vec<Scenario> = trials.into_iter().map(|trial| trial.plan).collect();
     let range = args.seeds.as_ref();
     let only = args.only.as_ref();
     let only = only.map_or_else(String::new, |only| format!(" --only {only}"));
@@ -357,7 +357,11 @@ pub(crate) fn matrix(args: &MatrixArgs, console: &Console) -> Result<u8, Refused
 pub(crate) fn levels(args: &LevelsArgs, console: &Console) -> Result<u8, Refused> {
     let plans = args.plans(console)?;
     let plans = args.seeds.plans(&plans)?;
-    if let Some(intent) = plans.first().and_then(Plan::intent).filter(|_| !args.yes) {
+    if let Some(intent) = plans
+        .first()
+        .and_then(Scenario::intent)
+        .filter(|_| !args.yes)
+    {
         let runs = format!("  runs     {}, one after the other", plans.len());
         ask(&[intent, runs], console)?;
     }
@@ -383,7 +387,7 @@ fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> Result<u8, R
             )));
         }
     }
-    let equipped = image::equip(&mut job.plans, &common.images, console.stderr);
+    let equipped = image::equip_clients(&mut job.plans, &common.images, console.stderr);
     let digest = digest::of(&job.plans, &common.node_binary());
     let mut list = RunList::new(&job.plans, &job.command, digest);
     if let Some(directory) = &common.into {
@@ -433,16 +437,16 @@ fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> Result<u8, R
 
 /// Enters a lab if a plan needs it, and does the work there; `work` gets the lab's hosts.
 pub(super) fn on_hosts_of<F: Future<Output = Result<u8, Refused>>>(
-    plans: &[Plan],
+    plans: &[Scenario],
     images: &ImagesArgs,
     console: &Console,
     work: impl FnOnce(Vec<Host>) -> F,
 ) -> Result<u8, Refused> {
     let in_lab = plans.iter().filter(|plan| plan.uses_lab());
-    let lab = match in_lab.map(Plan::node_count).max() {
+    let lab = match in_lab.map(Scenario::node_count).max() {
         None => None,
         Some(nodes) => {
-            let disks = plans.iter().any(Plan::needs_disks);
+            let disks = plans.iter().any(Scenario::needs_disks);
             let spec = LabSpec {
                 nodes,
                 disks,
@@ -450,7 +454,7 @@ pub(super) fn on_hosts_of<F: Future<Output = Result<u8, Refused>>>(
                     true => UserNamespace::Never,
                     false => UserNamespace::IfPossible,
                 },
-                layers: image::layers(plans, &images.images()?, console.stderr)?,
+                layers: image::lab_layers(plans, &images.images()?, console.stderr)?,
                 ..LabSpec::default()
             };
             let no_lab = |error: LabError| Refused {
@@ -661,7 +665,7 @@ fn print_verdict(
         }
         (Format::Human, _) => {
             let table = if tally {
-                let results = Results::group(campaign.plans, &verdict.runs);
+                let results = TrialRuns::group(campaign.plans, &verdict.runs);
                 console.table(&COLUMNS, &rows(&results))
             } else {
                 terminal::campaign(&verdict.runs, width, charset)

@@ -5,8 +5,8 @@ use schemars::schema_for;
 use serde_json::{Value, json};
 
 use crate::report::{campaign, verdict};
-use crate::systems::own;
-use crate::trial::Plan;
+use crate::systems::description::SystemFile;
+use crate::trial::file::TrialFile;
 
 /// Flags of `schism schema`.
 #[derive(Debug, Args)]
@@ -39,31 +39,13 @@ pub(crate) fn run(args: &SchemaArgs) -> String {
 }
 
 /// The schema of a system file.
-pub(crate) fn system() -> Value {
-    let mut schema = schema_for!(own::Options).to_value();
-    own::newer::complete_schema(&mut schema, "");
-    schema["title"] = "System file".into();
-    schema["required"] = json!(["name", "port", "client"]);
-    schema
+fn system() -> Value {
+    schema_for!(SystemFile).to_value()
 }
 
-/// The schema of a trial file: that of [`Plan`], plus what is resolved before a `Plan` is read,
-/// namely the system's file, the modes and the cases.
+/// The schema of a trial file, with its modes and cases.
 pub(crate) fn trial() -> Value {
-    let mut schema = schema_for!(Plan).to_value();
-    crate::nemesis::written::complete_schema(&mut schema["$defs"]["FaultPlan"]);
-    own::newer::complete_schema(&mut schema, "/$defs/Options");
-    let databases: Vec<&str> = own::shipped().map(|(name, _)| name).collect();
-    schema["properties"]["system"] = json!({
-        "description": "The system under test: a reference mode, a shipped database, or the path \
-                        of a system file, relative to the trial file.",
-        "default": schema["properties"]["system"]["default"],
-        "anyOf": [
-            {"$ref": "#/$defs/SystemName"},
-            {"type": "string", "enum": databases},
-            {"type": "string", "pattern": "\\.toml$"},
-        ],
-    });
+    let mut schema = schema_for!(TrialFile).to_value();
     schema["$defs"]["Variant"] = variant(&schema);
     for (key, description) in [
         (

@@ -11,11 +11,11 @@ use crate::commands::ranges::{SeedRange, seed_range};
 use crate::report::results::{faults, middle, number};
 use crate::report::table::plain;
 use crate::report::verdict::{ClaimVerdict, RunVerdict};
+use crate::suites::selection::{self, STORM, simulate_all, with_seeds};
 use crate::suites::selftest::{BugTrial, ClaimResult, PERCENT, judge_claim, trials};
-use crate::suites::{self, STORM, simulate_all, with_seeds};
-use crate::trial::Plan;
+use crate::trial::Scenario;
+use crate::trial::catalog::Trial;
 use crate::trial::claim::Expected;
-use crate::trial::family::Trial;
 
 /// Flags of `schism selftest`.
 #[derive(Debug, Args)]
@@ -54,7 +54,7 @@ const STRICT: [&str; 4] = ["semi-sync", "sync", "raft", "quorum"];
 /// be, else 1.
 pub(crate) fn run(args: &SelftestArgs, console: &Console) -> Result<(String, u8), Refused> {
     let begun = Instant::now();
-    let (bugs, modes) = (trials(), suites::modes());
+    let (bugs, modes) = (trials(), selection::modes());
     let bug_rows = bugs.iter().filter(|trial| args.wants(&trial.plan.name));
     let bug_rows: Vec<Row> = bug_rows.map(|trial| bug_row(trial, args)).collect();
     let of_mode = modes.chunk_by(|one, other| one.mode == other.mode);
@@ -133,7 +133,7 @@ fn table(head: &[&str], rows: &[Row], console: &Console) -> String {
 /// The first cells of a row about a bug.
 fn about(trial: &BugTrial) -> Vec<String> {
     let plan = &trial.plan;
-    let (system, claim) = (plan.system.as_str(), trial.claim.as_str());
+    let (system, claim) = (plan.system.name(), trial.claim.as_str());
     vec![
         plan.name.clone(),
         system.to_owned(),
@@ -143,7 +143,7 @@ fn about(trial: &BugTrial) -> Vec<String> {
 }
 
 fn bug_row(trial: &BugTrial, args: &SelftestArgs) -> Row {
-    let results = |plan: &Plan| {
+    let results = |plan: &Scenario| {
         let plans = with_seeds(std::slice::from_ref(plan), &args.seeds.0);
         checkers::on_cores(plans.iter().collect(), |plan| {
             judge_claim(plan, trial.claim)
@@ -209,7 +209,7 @@ fn mode_row(trials: &[Trial], args: &SelftestArgs) -> Option<Row> {
             .retain(|_, expected| *expected == Expected::Held);
         plan
     });
-    let plans: Vec<Plan> = plans.filter(|plan| !plan.expect.is_empty()).collect();
+    let plans: Vec<Scenario> = plans.filter(|plan| !plan.expect.is_empty()).collect();
     if plans.is_empty() {
         return None;
     }
@@ -274,10 +274,10 @@ fn most_frequent<'a>(names: impl Iterator<Item = &'a str>) -> String {
 }
 
 /// The trials that hosts can run: each with its bug, and its twin under another name.
-pub(crate) fn on_hosts(args: &SelftestArgs) -> Result<Vec<Plan>, Refused> {
+pub(crate) fn on_hosts(args: &SelftestArgs) -> Result<Vec<Scenario>, Refused> {
     let pairs = trials_for_hosts(args).into_iter().flat_map(|trial| {
         let name = twin_name(&trial);
-        [trial.plan, Plan { name, ..trial.twin }]
+        [trial.plan, Scenario { name, ..trial.twin }]
     });
     let first = *args.seeds.0.start();
     let plans = with_seeds(&pairs.collect::<Vec<_>>(), &(first..=first));

@@ -13,9 +13,9 @@ use crate::report::table::plain;
 use crate::report::words::many;
 use crate::store::{self, PLAN};
 use crate::suites::explore::finding::{Rate, Signature};
+use crate::suites::selection::{named, simulate_all};
 use crate::suites::shrink::smallest;
-use crate::suites::{named, simulate_all};
-use crate::trial::Plan;
+use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
 /// What the smallest schedule of a run is called in its directory.
@@ -72,7 +72,7 @@ pub(crate) fn of_run(run_directory: &Path) -> Result<String, Refused> {
 /// A run that refuted a claim.
 #[derive(Clone)]
 pub(crate) struct Shown {
-    pub(crate) plan: Plan,
+    pub(crate) plan: Scenario,
     pub(crate) claim: Claim,
     pub(crate) operations: i64,
 }
@@ -80,7 +80,7 @@ pub(crate) struct Shown {
 /// Writes the smallest trial, and says how small it is.
 pub(crate) fn run(args: &ShrinkArgs, console: &Console) -> Result<u8, Refused> {
     let (trial, place) = trial(args)?;
-    if !trial.system.is_simulated() {
+    if !trial.system.kind().is_simulated() {
         return on_hosts(args, trial, &place, console);
     }
     console.print(&plain(&simulated(args, &trial, &place)?, console.charset));
@@ -89,7 +89,7 @@ pub(crate) fn run(args: &ShrinkArgs, console: &Console) -> Result<u8, Refused> {
 
 fn on_hosts(
     args: &ShrinkArgs,
-    trial: Plan,
+    trial: Scenario,
     place: &Path,
     console: &Console,
 ) -> Result<u8, Refused> {
@@ -104,7 +104,7 @@ fn on_hosts(
         )?;
     }
     let (images, mut plans) = (ImagesArgs::of_environment(), [trial]);
-    image::equip(&mut plans, &images, console.stderr)?;
+    image::equip_clients(&mut plans, &images, console.stderr)?;
     let [trial] = &plans;
     let directory =
         store::new_run(&args.runs, &format!("{}-smallest", trial.name)).map_err(Refused::failed)?;
@@ -161,7 +161,7 @@ fn on_hosts(
     })
 }
 
-fn simulated(args: &ShrinkArgs, trial: &Plan, place: &Path) -> Result<String, Refused> {
+fn simulated(args: &ShrinkArgs, trial: &Scenario, place: &Path) -> Result<String, Refused> {
     let seeds = args.seeds.0.clone();
     // The seed of the run first: it showed something once.
     let seeds = std::iter::once(trial.seed).chain(seeds.filter(|seed| *seed != trial.seed));
@@ -202,7 +202,7 @@ impl Shown {
     pub(super) fn smallest(
         &self,
         tries: usize,
-        mut shows: impl FnMut(&Plan) -> Result<Option<Self>, Refused>,
+        mut shows: impl FnMut(&Scenario) -> Result<Option<Self>, Refused>,
     ) -> Result<Self, Refused> {
         let (mut tries, mut least) = (0..tries, Ok(self.clone()));
         smallest(&self.plan, |plan| {
@@ -223,7 +223,7 @@ impl Shown {
         least.expect = [(claim, Expected::Violated)].into();
         store::write_file(place, least.to_toml().as_bytes()).map_err(Refused::failed)?;
         let place = place.display();
-        let again = match least.system.is_simulated() {
+        let again = match least.system.kind().is_simulated() {
             true => format!("schism sim {place} --seeds {0}..{0}", least.seed),
             false => format!("schism run {place}"),
         };
@@ -235,7 +235,7 @@ impl Shown {
     }
 }
 
-fn trial(args: &ShrinkArgs) -> Result<(Plan, PathBuf), Refused> {
+fn trial(args: &ShrinkArgs) -> Result<(Scenario, PathBuf), Refused> {
     let here = || args.out.clone().unwrap_or_else(|| PathBuf::from(SMALLEST));
     if let Ok(mut directory) = run_directory(&args.what, &args.runs) {
         // Of a search, its only finding.
@@ -250,7 +250,7 @@ fn trial(args: &ShrinkArgs) -> Result<(Plan, PathBuf), Refused> {
             directory = directory.canonicalize().unwrap_or(directory);
         }
         if directory.join(PLAN).exists() {
-            let plan = Plan::load(&directory.join(PLAN))
+            let plan = Scenario::load(&directory.join(PLAN))
                 .map_err(|error| Refused::usage(error.to_string()))?;
             let place = args.out.clone();
             return Ok((plan, place.unwrap_or_else(|| directory.join(SMALLEST))));
@@ -266,7 +266,7 @@ fn trial(args: &ShrinkArgs) -> Result<(Plan, PathBuf), Refused> {
     }
     let word = args.what.to_string_lossy();
     let plans = named(&word).map_err(Refused::usage)?;
-    match <[Plan; 1]>::try_from(plans) {
+    match <[Scenario; 1]>::try_from(plans) {
         Ok([plan]) => Ok((plan, here())),
         Err(plans) => {
             let names: Vec<&str> = plans.iter().map(|plan| plan.name.as_str()).collect();
@@ -279,12 +279,12 @@ fn trial(args: &ShrinkArgs) -> Result<(Plan, PathBuf), Refused> {
 }
 
 /// The first of these seeds with which the claim, or any, is refuted.
-fn shows(plan: &Plan, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> {
-    let with_seed = |&seed| Plan {
+fn shows(plan: &Scenario, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> {
+    let with_seed = |&seed| Scenario {
         seed,
         ..plan.clone()
     };
-    let plans: Vec<Plan> = seeds.iter().map(with_seed).collect();
+    let plans: Vec<Scenario> = seeds.iter().map(with_seed).collect();
     let verdicts = simulate_all(&plans);
     plans
         .into_iter()

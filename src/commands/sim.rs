@@ -12,14 +12,14 @@ use super::{Console, Refused};
 use crate::commands::ranges::{SeedRange, partition, seed_range};
 use crate::hosts::remote::quote;
 use crate::report::campaign::{Part, worse};
-use crate::report::results::{ClaimCount, Counts, Results, number, word};
+use crate::report::results::{ClaimCount, Counts, TrialRuns, number, word};
 use crate::report::table::plain;
 use crate::report::verdict::Status;
-use crate::run::simulate::{judge, simulate};
+use crate::run::simulate::{self, in_memory};
 use crate::settings;
 use crate::store;
-use crate::suites::named;
-use crate::trial::{Plan, digest};
+use crate::suites::selection::named;
+use crate::trial::{Scenario, digest};
 
 /// Flags of `schism sim`.
 #[derive(Debug, Args)]
@@ -134,25 +134,25 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
 /// Runs a trial with each of its seeds; none if it has none in this part.
 fn count(
     args: &SimArgs,
-    plan: &Plan,
+    plan: &Scenario,
     seeds: impl Iterator<Item = u64>,
 ) -> Result<Option<Counts>, Refused> {
     let mut counts: Option<Counts> = None;
     let mut kept: Option<(bool, u64)> = None;
     let mut all = seeds
-        .map(|seed| Plan {
+        .map(|seed| Scenario {
             seed,
             ..plan.clone()
         })
         .peekable();
     while all.peek().is_some() {
-        let plans: Vec<Plan> = all.by_ref().take(BATCH).collect();
+        let plans: Vec<Scenario> = all.by_ref().take(BATCH).collect();
         let verdicts = checkers::on_cores(plans.iter().collect(), |plan| {
-            let verdict = judge(plan, simulate(plan));
+            let verdict = simulate::verdict(plan, in_memory(plan));
             (verdict.operations(), verdict.row())
         });
         let operations = verdicts.iter().map(|(operations, _)| operations).sum();
-        let results = Results::group(&plans, verdicts.iter().map(|(_, run)| run));
+        let results = TrialRuns::group(&plans, verdicts.iter().map(|(_, run)| run));
         let results = &results[0];
         let telling = results.most_telling().map(|run| (run.refutes(), run.seed));
         kept = match kept {

@@ -7,47 +7,44 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::inventory::{Host, Via};
+pub use crate::compat::system::Group;
 
-/// Several hosts, by the name of what runs them: services of a compose file, or a StatefulSet.
+/// Several hosts, by the name of what runs them: services of a Compose file, or pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-#[schemars(extend("patternProperties" = {"^(selector|project|net_image)$": {"type": "string"}}))]
-pub struct Group {
-    /// The compose file.
-    #[serde(skip_serializing_if = "Option::is_none")]
+#[schemars(extend("patternProperties" = {"^net_image$": {"type": "string"}}))]
+pub(crate) struct Workload {
+    /// The Compose file.
     pub compose: Option<PathBuf>,
     /// Its services. Each of their containers is a node.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub services: Vec<String>,
-    /// The StatefulSet, whose pods are the nodes. Or `selector`, with labels such as `app=db`.
-    #[serde(alias = "selector")]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    services: Vec<String>,
+    /// The name of its project.
+    pub project: Option<String>,
+    /// The StatefulSet whose pods are the nodes.
     pub statefulset: Option<String>,
-    /// Its namespace. Or `project`, the name of a compose project.
-    #[serde(alias = "project")]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The labels of the pods that are the nodes, such as `app=db`.
+    pub selector: Option<String>,
+    /// Their namespace.
     pub namespace: Option<String>,
     /// The context of `kubectl`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub context: Option<String>,
+    context: Option<String>,
     /// The container in each pod.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub container: Option<String>,
+    container: Option<String>,
     /// An image with `nft` and `bash`, for partitions.
-    #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(alias = "net_image")]
-    pub net_image: Option<String>,
+    net_image: Option<String>,
 }
 
-impl Group {
+impl Workload {
     /// The hosts of the group; a compose file is relative to `directory`.
     ///
     /// # Errors
     ///
     /// Why they are not known, in words.
     pub(crate) fn hosts(&self, directory: &Path) -> Result<Vec<Host>, String> {
-        match (&self.compose, &self.statefulset) {
-            (Some(file), None) if !self.services.is_empty() => {
+        match (&self.compose, &self.statefulset, &self.selector) {
+            (Some(file), None, None) if !self.services.is_empty() => {
                 let file = directory.join(file);
                 let service = |service: &String| self.service(&file, service);
                 Ok(self
@@ -57,7 +54,7 @@ impl Group {
                     .collect::<Result<Vec<_>, _>>()?
                     .concat())
             }
-            (None, Some(set)) => self.pods(set),
+            (None, Some(set), None) | (None, None, Some(set)) => self.pods(set),
             _ => Err("hosts needs compose and services, statefulset or selector".into()),
         }
     }
@@ -65,7 +62,7 @@ impl Group {
     /// By name, which outlasts `compose down`.
     fn service(&self, file: &Path, service: &str) -> Result<Vec<Host>, String> {
         let file = file.to_string_lossy();
-        let project = self.namespace.iter().flat_map(|project| ["-p", project]);
+        let project = self.project.iter().flat_map(|project| ["-p", project]);
         let asked = ["docker", "compose", "-f", &file]
             .into_iter()
             .chain(project)
@@ -91,7 +88,7 @@ impl Group {
 
     fn pods(&self, set: &str) -> Result<Vec<Host>, String> {
         let ask = |words: &[&str]| printed_words(&kubectl(&self.host(set), words));
-        let names = if set.contains(['=', ' ', '/']) {
+        let names = if self.selector.is_some() {
             let names = ask(&[
                 "get",
                 "pods",

@@ -31,8 +31,8 @@ use crate::report::timeline::{self, Bar};
 use crate::report::verdict::{Environment, Recovery, RunVerdict, Status};
 use crate::report::words::many;
 use crate::store::{self, Loaded, Recording};
-use crate::systems::own::Statements;
-use crate::trial::Plan;
+use crate::systems::clients::statements::Statements;
+use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::{Evidence, Source};
 use workload::Workload;
@@ -193,7 +193,7 @@ impl Check {
                 ..not_valid(not_a_run(what))
             });
         }
-        let mut plan = Plan::load(&plan).map_err(|error| not_valid(error.to_string()))?;
+        let mut plan = Scenario::load(&plan).map_err(|error| not_valid(error.to_string()))?;
         let recording = Recording::File(what.join(store::HISTORY));
         let loaded = Loaded {
             format: None,
@@ -220,7 +220,7 @@ impl Check {
     }
 
     fn judge_file(&self, what: &Path) -> Result<CheckResult, Refusal> {
-        let mut plan = Plan::parse("name = \"history\"\n", what).expect("this plan is right");
+        let mut plan = Scenario::parse("name = \"history\"\n", what).expect("this plan is right");
         plan.name = what.display().to_string();
         let recording = Recording::named(what).map_err(|error| failed(&error))?;
         let loaded = self.load(&recording)?;
@@ -233,7 +233,7 @@ impl Check {
 
     fn judge(
         &self,
-        plan: &Plan,
+        plan: &Scenario,
         what: &Path,
         loaded: Loaded,
         recovery: Recovery,
@@ -324,7 +324,7 @@ impl Check {
         let why: Vec<String> = verdict.why.take().into_iter().chain(warnings).collect();
         verdict.why = (!why.is_empty()).then(|| why.join("; "));
         let findings = verdict.findings.iter();
-        let sql = Statements::of(&plan.own);
+        let sql = plan.system.described().and_then(Statements::of);
         let bars = findings.map(|finding| {
             (
                 finding.id.clone(),

@@ -9,13 +9,13 @@ use workloads::generator::Invocation;
 pub(crate) use super::board::Spot;
 use super::effects::Effect;
 use super::partition::Grudge;
-use super::schedule::AtStep;
+
 use super::{Nemesis, NemesisError};
 use crate::hosts::DbError;
 
 /// How long a fault that needs the leader waits for an election.
-pub(super) const ELECTION_LIMIT: Duration = Duration::from_secs(3);
-pub(super) const POLL: Duration = Duration::from_millis(50);
+pub(crate) const ELECTION_LIMIT: Duration = Duration::from_secs(3);
+pub(crate) const POLL: Duration = Duration::from_millis(50);
 
 /// What shows that a fault has started or ended, in words.
 pub(crate) type Proof = Result<String, Failure>;
@@ -44,6 +44,14 @@ impl From<DbError> for Failure {
     fn from(error: DbError) -> Self {
         Self::Failed(format!("failed to {error}"))
     }
+}
+
+/// A step of its protocol at which a reference node is to fail.
+#[derive(Clone, Debug)]
+pub(crate) struct AtStep {
+    pub step: String,
+    /// How long it may take until a node comes there.
+    pub within: Duration,
 }
 
 /// A partition that is in force.

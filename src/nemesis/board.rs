@@ -16,7 +16,7 @@ use crate::hosts::footprint::MARGIN;
 /// The lock of the faults that signal or start a node's process.
 pub(super) const PROCESS: &str = "process";
 
-pub(super) struct Board(Mutex<State>);
+pub(crate) struct Board(Mutex<State>);
 
 /// Times count from the start of the load.
 #[derive(Default)]
@@ -159,7 +159,7 @@ impl State {
 }
 
 impl Board {
-    pub(super) fn new(nodes: usize) -> Self {
+    pub(crate) fn new(nodes: usize) -> Self {
         let nodes = std::iter::repeat_with(NodeState::default)
             .take(nodes)
             .collect();
@@ -214,15 +214,15 @@ impl Board {
 /// One fault on one node, as the code that injects or heals it sees it.
 #[derive(Clone, Copy)]
 pub(crate) struct Spot<'a> {
-    pub(super) board: &'a Board,
+    pub(crate) board: &'a Board,
     pub id: usize,
     pub node: usize,
     pub lasts: Duration,
-    pub(super) role: Role,
+    pub(crate) role: Role,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(crate) enum Role {
     Starts,
     Ends,
     /// It makes room for another fault of its kind, or takes over from one.

@@ -3,62 +3,41 @@
 use std::fmt;
 use std::time::Duration;
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 use super::effects::{Effect, Outage};
+use super::table::FaultTable;
 use super::target::Target;
+use crate::settings::Pattern;
 use crate::suggest;
 
 /// The target that names the node on which a trigger fired.
 pub(crate) const THAT_NODE: &str = "that-node";
 
-/// One `[[fault]]` of a trial. [`FaultPlan`](super::schedule::FaultPlan) describes the keys.
-#[derive(Clone, Debug, PartialEq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+/// One `[[fault]]` of a trial. [`FaultTable`] describes the keys.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "FaultTable", into = "FaultTable")]
 pub(crate) struct Fault {
     /// None for [`THAT_NODE`].
-    #[serde(deserialize_with = "target")]
     pub target: Option<Target>,
-    #[serde(with = "humantime_serde")]
     pub at: Duration,
     /// Zero for an action.
-    #[serde(rename = "for", default, with = "humantime_serde")]
     pub lasts: Duration,
-    #[serde(default, with = "humantime_serde")]
     pub every: Option<Duration>,
-    #[serde(default)]
     pub irregular: bool,
-    #[serde(default, with = "humantime_serde")]
     pub until: Option<Duration>,
     pub group: Option<String>,
     pub weight: Option<u32>,
-    #[serde(default, with = "humantime_serde")]
     pub promote_after: Option<Duration>,
-    #[serde(flatten)]
     pub reaction: Reaction,
-    #[serde(flatten)]
     pub effect: Effect,
 }
 
-/// The keys by which faults react to the system, and to each other.
-#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+/// How a fault reacts to the system, and to other faults.
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Reaction {
-    /// What the triggers `start-of` and `end-of` call this fault.
     pub name: Option<String>,
-    /// The trigger: `"new-leader"`, `"starting"`, `{ log = "REGEX" }`, `{ start-of = "NAME" }` or
-    /// `{ end-of = "NAME" }`. It is armed from `at` on.
-    #[serde(default, deserialize_with = "trigger")]
-    #[schemars(with = "serde_json::Value", extend("type" = ["string", "object"]))]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub when: Option<Trigger>,
-    /// With `when`: the time from the trigger to the fault.
-    #[serde(
-        default,
-        with = "humantime_serde",
-        skip_serializing_if = "Option::is_none"
-    )]
-    #[schemars(with = "Option<String>")]
     pub delay: Option<Duration>,
 }
 
@@ -83,22 +62,6 @@ impl fmt::Display for Trigger {
             Self::EndOf(name) => write!(f, "the end of {name}"),
         }
     }
-}
-
-fn target<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Target>, D::Error> {
-    let written = serde_json::Value::deserialize(from)?;
-    let target = (written != THAT_NODE).then(|| Target::deserialize(written));
-    target.transpose().map_err(serde::de::Error::custom)
-}
-
-fn trigger<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Trigger>, D::Error> {
-    let written = serde_json::Value::deserialize(from)?;
-    Trigger::deserialize(&written).map(Some).map_err(|_| {
-        serde::de::Error::custom(format!(
-            "{written} is not a trigger; write when = \"new-leader\", \"starting\", \
-             {{ log = \"REGEX\" }}, {{ start-of = \"NAME\" }} or {{ end-of = \"NAME\" }}"
-        ))
-    })
 }
 
 impl Fault {
@@ -133,15 +96,59 @@ impl Fault {
         self.until.is_none_or(|until| at < until)
     }
 
-    /// Checks what the released keys alone do not say.
-    pub(super) fn validate(&self) -> Result<(), String> {
+    /// Checks that it can happen, within a load of that length.
+    pub(crate) fn validate(&self, load: Duration) -> Result<(), String> {
         self.effect.validate()?;
+        self.validate_trigger()?;
+        let (row, target) = (
+            self.effect.row(),
+            self.target.as_ref().unwrap_or(&Target::Random).as_str(),
+        );
+        if !row.targets.contains(&target) {
+            return Err(format!(
+                "a {} cannot hit the target {target:?}; choose {}",
+                row.name,
+                row.targets.join(", ")
+            ));
+        }
+        if self.irregular && self.every.is_none() {
+            return Err("irregular is for faults that come again: give every, too".into());
+        }
+        if self.every.is_none()
+            && self.trigger().is_none()
+            && (self.until.is_some() || self.group.is_some())
+        {
+            return Err("until and group are for faults that come again: give every, too".into());
+        }
+        if self
+            .weight
+            .is_some_and(|weight| weight == 0 || self.group.is_none())
+        {
+            return Err("weight is for a fault with a group, and at least 1".into());
+        }
+        if self.lasts.is_zero() && !self.effect.is_instant()
+            || self.every.is_some_and(|every| every <= self.lasts)
+        {
+            return Err("a fault must last longer than 0s, and end before it comes again".into());
+        }
+        let promotion = self.promote_after.map(|wait| ("promotion", self.at + wait));
+        let mut times = [(row.name, self.at)].into_iter().chain(promotion);
+        if let Some((what, at)) = times.find(|(_, at)| *at >= load) {
+            return Err(format!(
+                "the {what} would come at {at:?}, after the load, which ends at {load:?}; let it come \
+                 earlier, or give a longer time under [load]"
+            ));
+        }
         if self.effect.is_instant() && !self.lasts.is_zero() {
             return Err("this fault is not undone; remove for, or use the fault command".into());
         }
         if !self.is_before_end(self.at) {
             return Err("until must be later than at".into());
         }
+        Ok(())
+    }
+
+    fn validate_trigger(&self) -> Result<(), String> {
         match self.trigger() {
             None if self.target.is_none() || self.reaction.delay.is_some() => Err(format!(
                 "delay and {THAT_NODE} need a trigger, such as when = \"new-leader\""
@@ -149,9 +156,7 @@ impl Fault {
             Some(_) if self.irregular || self.group.is_some() => {
                 Err("a trigger sets the time; remove irregular and group, or when".into())
             }
-            Some(Trigger::Log(pattern)) => regex_lite::Regex::new(pattern).map(drop).map_err(|error| {
-                format!("the log pattern /{pattern}/ does not parse: {error}; escape special characters with \\")
-            }),
+            Some(Trigger::Log(pattern)) => Pattern::try_from(pattern.clone()).map(drop),
             _ => Ok(()),
         }
     }

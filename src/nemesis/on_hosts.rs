@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use checkers::history::Value;
 
+use super::backend::AtStep;
 use super::backend::{Backend, Failure, Partition, Proof, Spot};
 use super::effects::Effect;
 use super::net::Cut;
-use super::schedule::AtStep;
 use super::witness::Witness;
 use crate::hosts::remote::{Command, RemoteError, ask_all, on_all};
 use crate::hosts::{self, Cluster, DbError, Node, Processes, agent};
@@ -18,7 +18,7 @@ use crate::hosts::{self, Cluster, DbError, Node, Processes, agent};
 /// The hosts of a cluster, and who observes them.
 #[derive(Clone)]
 pub(crate) struct OnHosts {
-    pub(super) cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<Cluster>,
     witness: Arc<Witness>,
     names: Vec<Arc<str>>,
 }

@@ -92,7 +92,7 @@ impl Grudge {
 }
 
 /// The groups of a partition. Of two, the second is the operator's.
-pub(super) fn sides(target: &Target, nodes: usize, chosen: Vec<usize>) -> Vec<Vec<usize>> {
+pub(crate) fn sides(target: &Target, nodes: usize, chosen: Vec<usize>) -> Vec<Vec<usize>> {
     match target {
         Target::Ring => vec![chosen],
         Target::Bridge => {

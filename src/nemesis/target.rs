@@ -106,8 +106,12 @@ impl From<Target> for Written {
     }
 }
 
+pub(super) fn words() -> impl Iterator<Item = &'static str> {
+    WORDS.into_iter().map(|(word, _)| word)
+}
+
 /// The form of a target in the schema of trial files.
-pub(super) fn schema(_: &mut SchemaGenerator) -> Schema {
+pub(crate) fn schema(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "anyOf": [
         { "type": "string", "enum": WORDS.map(|(name, _)| name) },
         { "type": "array", "items": { "type": "string" }, "description": "The names of nodes." },
@@ -226,7 +230,7 @@ impl Target {
 }
 
 /// Of these nodes, the follower with the newest end of its log: its epoch, and its position.
-pub(super) fn ahead(names: &[Arc<str>], statuses: &Value, nodes: &[usize]) -> Option<usize> {
+pub(crate) fn ahead(names: &[Arc<str>], statuses: &Value, nodes: &[usize]) -> Option<usize> {
     let follower_end = |node: &usize| {
         let status = statuses.get(&names[*node])?;
         let end = status.get("last")?.as_list()?.iter().map(Value::as_int);

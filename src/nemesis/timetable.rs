@@ -41,7 +41,7 @@ impl Fault {
     }
 
     /// What the history says when it is ordered.
-    pub(super) fn order(&self) -> Vec<(String, Value)> {
+    pub(crate) fn order(&self) -> Vec<(String, Value)> {
         let lasts = i64::try_from(self.lasts.as_millis()).unwrap_or(i64::MAX);
         let target = self
             .target

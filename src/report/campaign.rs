@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::verdict::{RunVerdict, Status};
 use crate::settings;
 use crate::store::{self, PLAN, StoreError, VERDICT};
-use crate::trial::{self, Plan};
+use crate::trial::{self, Scenario};
 
 /// The version of the schema.
 pub(crate) const SCHEMA: &str = "schism.campaign/1";
@@ -78,7 +78,7 @@ pub(crate) fn directory_of(name: &str, seed: u64) -> String {
 
 impl RunList {
     /// The list of these runs, undivided.
-    pub(crate) fn new(plans: &[Plan], command: &str, digest: String) -> Self {
+    pub(crate) fn new(plans: &[Scenario], command: &str, digest: String) -> Self {
         let mut trials: Vec<Seeds> = Vec::new();
         for plan in plans {
             match trials.last_mut() {
@@ -244,13 +244,17 @@ pub(crate) enum Earlier {
 }
 
 /// Looks for an earlier run of a plan in the directory of its campaign.
-pub(crate) fn earlier(campaign: &Path, plan: &Plan) -> Earlier {
+pub(crate) fn earlier(campaign: &Path, plan: &Scenario) -> Earlier {
     let place = campaign.join(directory_of(&plan.name, plan.seed));
     if std::fs::read_dir(&place).is_ok_and(|mut files| files.next().is_none()) || !place.exists() {
         return Earlier::Unfinished;
     }
     match store::read_file(&place.join(PLAN)) {
         Ok(text) if text == plan.to_toml().as_bytes() => {}
+        // An earlier release wrote the same keys in another order.
+        Ok(_)
+            if Scenario::load(&place.join(PLAN))
+                .is_ok_and(|stored| stored.to_toml() == plan.to_toml()) => {}
         Ok(_) | Err(_) => return Earlier::Other,
     }
     match read(&place) {

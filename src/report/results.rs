@@ -8,14 +8,15 @@ use serde_json::Value;
 
 use super::table::thousands;
 use super::verdict::{RunVerdict, Status};
-use crate::trial::Plan;
+pub use crate::compat::functions::Results;
+use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
 /// A trial and its runs, each with a seed of its own.
 #[derive(Clone, Debug)]
-pub struct Results<'a> {
+pub(crate) struct TrialRuns<'a> {
     /// The trial, with the first seed.
-    pub plan: &'a Plan,
+    pub plan: &'a Scenario,
     /// The runs.
     pub runs: Vec<&'a RunVerdict>,
 }
@@ -122,11 +123,11 @@ impl ClaimCount {
     }
 }
 
-impl<'a> Results<'a> {
+impl<'a> TrialRuns<'a> {
     /// Puts the runs of each trial together. `runs` are those of `plans`, in the same order; a
     /// campaign that ended early has fewer.
     pub(crate) fn group(
-        plans: &'a [Plan],
+        plans: &'a [Scenario],
         runs: impl IntoIterator<Item = &'a RunVerdict>,
     ) -> Vec<Self> {
         let mut trials: Vec<Self> = Vec::new();
@@ -144,8 +145,7 @@ impl<'a> Results<'a> {
 
     /// Counts the verdicts on each claim of which the trial expects something. Without expectations
     /// every claim must hold.
-    #[must_use]
-    pub fn claims(&self) -> Vec<ClaimCount> {
+    pub(crate) fn claims(&self) -> Vec<ClaimCount> {
         let count = |claim, verdict| {
             let runs = self.runs.iter().filter_map(|run| run.claim(claim));
             runs.filter(|claim| claim.verdict == verdict).count()
@@ -214,13 +214,6 @@ impl<'a> Results<'a> {
         }
     }
 
-    /// Whether every run proves something and every claim is as expected.
-    #[must_use]
-    pub fn as_expected(&self) -> bool {
-        self.runs.iter().all(|run| run.is_sound())
-            && self.claims().iter().all(|claim| claim.as_expected)
-    }
-
     /// The runs that prove nothing.
     pub(crate) fn not_valid(&self) -> impl Iterator<Item = &'a RunVerdict> {
         let runs = self.runs.iter().copied();
@@ -272,7 +265,7 @@ pub const COLUMNS: [&str; 10] = [
 ];
 
 /// A row for each claim of which a trial expects something.
-pub(crate) fn rows(trials: &[Results<'_>]) -> Vec<Vec<String>> {
+pub(crate) fn rows(trials: &[TrialRuns<'_>]) -> Vec<Vec<String>> {
     let mut rows = Vec::new();
     for trial in trials {
         let all = trial.runs.len();
@@ -312,13 +305,13 @@ pub(crate) fn rows(trials: &[Results<'_>]) -> Vec<Vec<String>> {
 }
 
 /// The columns about the trial itself.
-fn about(trial: &Results<'_>) -> Vec<String> {
+fn about(trial: &TrialRuns<'_>) -> Vec<String> {
     let plan = trial.plan;
     let version = trial
         .runs
         .iter()
         .find_map(|run| run.environment.version.as_deref());
-    let system = format!("{} {}", plan.system_name(), version.unwrap_or_default());
+    let system = format!("{} {}", plan.system.name(), version.unwrap_or_default());
     vec![
         plan.name.clone(),
         system.trim().to_owned(),
@@ -329,7 +322,7 @@ fn about(trial: &Results<'_>) -> Vec<String> {
 }
 
 /// How many entries of the history it takes to refute a claim: the median of the runs.
-fn entries_until(trial: &Results<'_>, claim: Claim) -> Option<usize> {
+fn entries_until(trial: &TrialRuns<'_>, claim: Claim) -> Option<usize> {
     let until = trial.runs.iter().filter_map(|run| {
         let findings = run.findings.iter().filter(|finding| finding.claim == claim);
         let last = findings.filter_map(|finding| finding.ops.iter().max());
@@ -350,10 +343,10 @@ pub(crate) fn word(expected: Expected) -> &'static str {
 }
 
 /// The options that do not have their default.
-fn configuration(plan: &Plan) -> String {
-    let named = Plan::of_named(plan.system_name());
-    let default = named.map_or(Value::Null, |plan| plan.configuration());
-    let own = plan.configuration();
+fn configuration(plan: &Scenario) -> String {
+    let named = Scenario::of_named(plan.system.name());
+    let default = named.map_or(Value::Null, |plan| plan.system.configuration());
+    let own = plan.system.configuration();
     let changed = own.as_object().into_iter().flatten();
     let changed = changed.filter(|(name, value)| default.get(*name) != Some(*value));
     let changed: Vec<String> = changed.map(setting).collect();
@@ -372,8 +365,8 @@ fn setting((name, value): (&String, &Value)) -> String {
 }
 
 /// The kinds of faults of a trial.
-pub(crate) fn faults(plan: &Plan) -> String {
-    let faults = plan.typed_faults().into_iter().map(|fault| {
+pub(crate) fn faults(plan: &Scenario) -> String {
+    let faults = plan.faults.iter().map(|fault| {
         let again = if fault.every.is_some() {
             ", again and again"
         } else {
@@ -410,7 +403,7 @@ mod tests {
     fn seeds_of_a_trial_are_counted_together() {
         let text = "name = \"x\"\nsystem = \"redis\"\n[options]\nwait = 2\n[[fault]]\nkind = \"kill\"\n\
                     target = \"leader\"\nat = \"1s\"\nfor = \"1s\"\n[expect]\nlinearizable = \"violated\"\n";
-        let plan = Plan::parse(text, Path::new("x")).unwrap();
+        let plan = Scenario::parse(text, Path::new("x")).unwrap();
         let run = |refuted: bool| {
             let mut run = RunVerdict::unjudged(&plan, Status::Violated, None, Recovery::default());
             run.claims.push(ClaimVerdict {
@@ -438,9 +431,11 @@ mod tests {
         };
         let plans = [plan.clone(), plan.clone()];
         let mut runs = [run(true), run(false)];
-        let tallied = |runs: &[RunVerdict]| rows(&Results::group(&plans, runs));
-        let as_expected = |plans: &[Plan], runs: &[RunVerdict]| {
-            Results::group(plans, runs).iter().all(Results::as_expected)
+        let tallied = |runs: &[RunVerdict]| rows(&TrialRuns::group(&plans, runs));
+        let as_expected = |plans: &[Scenario], runs: &[RunVerdict]| {
+            TrialRuns::group(plans, runs)
+                .iter()
+                .all(|trial| trial.claims().iter().all(|claim| claim.as_expected))
         };
         let expected = [
             "x",

@@ -12,7 +12,7 @@ use super::isolation::transactions::{self, Transaction};
 use super::recorded::Recorded;
 use super::table::Charset;
 use super::verdict::Finding;
-use crate::systems::own::Statements;
+use crate::systems::clients::statements::Statements;
 
 /// One operation.
 #[derive(Clone, Debug, PartialEq, Eq)]

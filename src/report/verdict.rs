@@ -22,7 +22,8 @@ use crate::settings;
 use crate::systems::Promise;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::evidence::{Doubt, EVIDENCE, Evidence, replicas};
-use crate::trial::{Label, Plan};
+use crate::trial::scenario::Purpose;
+use crate::trial::{Label, Scenario};
 
 /// The version of the schema; it changes when a reader of the old one would go wrong.
 pub const SCHEMA: &str = "schism.verdict/1";
@@ -105,18 +106,22 @@ pub struct Environment {
 }
 
 impl Environment {
-    fn of(plan: &Plan) -> Self {
+    fn of(plan: &Scenario) -> Self {
         let word = |definite| if definite { "fail" } else { "info" };
-        let declared = plan.own.newer().refusal.into_iter().flatten();
+        let described = plan.system.described();
+        let declared = described
+            .iter()
+            .flat_map(|system| system.refusals.iter().flatten());
         let errors = plan
             .system
+            .kind()
             .errors()
             .into_iter()
-            .chain(declared.map(|refusal| (refusal.error, true)));
+            .chain(declared.map(|refusal| (refusal.error.0.to_string(), true)));
         Self {
-            system: plan.system_name().into(),
-            promise: plan.promise(),
-            configuration: plan.configuration(),
+            system: plan.system.name().into(),
+            promise: described.and_then(|system| system.promise()),
+            configuration: plan.system.configuration(),
             errors: errors
                 .map(|(error, definite)| (error, word(definite).into()))
                 .collect(),
@@ -421,7 +426,7 @@ impl RunVerdict {
 
     /// The verdict on a history, from the reports of the checkers. Only here a claim becomes held.
     pub(crate) fn new(
-        plan: &Plan,
+        plan: &Scenario,
         calls: &Calls,
         reports: &[Report],
         recovery: Recovery,
@@ -450,8 +455,7 @@ impl RunVerdict {
             let figures = figures.expect("figures have a form in JSON");
             verdict.figures.insert(report.checker.clone(), figures);
         }
-        let drill = plan
-            .is_drill()
+        let drill = (plan.purpose == Purpose::Drill)
             .then(|| super::drill::figures(calls))
             .flatten();
         verdict
@@ -485,7 +489,7 @@ impl RunVerdict {
 
     /// The verdict on a run on which no claim can be judged.
     pub(crate) fn unjudged(
-        plan: &Plan,
+        plan: &Scenario,
         status: Status,
         why: Option<String>,
         recovery: Recovery,
@@ -506,7 +510,7 @@ impl RunVerdict {
 
     /// What stands in the place of a verdict until there is one. If memory ends while a run is judged, its
     /// history can be judged again, with what only the run could see of its nodes.
-    pub(crate) fn unfinished(plan: &Plan, recovery: Recovery) -> Self {
+    pub(crate) fn unfinished(plan: &Scenario, recovery: Recovery) -> Self {
         let why = Some("it was ended before it had a result".to_owned());
         Self {
             cut_short: true,
@@ -747,7 +751,7 @@ impl RunVerdict {
         self.figures.get(checker)?.get(name)?.as_i64()
     }
 
-    fn add_claim(&mut self, plan: &Plan, claim: Claim, report: &Report) {
+    fn add_claim(&mut self, plan: &Scenario, claim: Claim, report: &Report) {
         let expected = plan.expect.get(&claim).copied();
         // What refutes several levels of isolation is one finding.
         let mut ids = Vec::new();
@@ -869,7 +873,7 @@ mod tests {
 
     #[test]
     fn a_run_that_was_stopped_for_nothing_is_not_held() {
-        let plan = Plan::parse("name = \"x\"\n", std::path::Path::new("x")).expect("a plan");
+        let plan = Scenario::parse("name = \"x\"\n", std::path::Path::new("x")).expect("a plan");
         let with = |status| {
             let mut verdict = RunVerdict::unjudged(&plan, status, None, Recovery::default());
             verdict.note_stopped(Some("seen".to_owned()));

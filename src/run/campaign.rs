@@ -10,7 +10,7 @@ use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::episodes::Episodes;
 use crate::run::{self, RunContext};
 use crate::store::{self, PLAN, StoreError, VERDICT};
-use crate::trial::Plan;
+use crate::trial::Scenario;
 
 /// Why a campaign stopped.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +32,7 @@ pub(crate) enum CampaignError {
 /// run is never taken for this one, however the program ends.
 pub(crate) struct Campaign<'a> {
     /// The plans, in order.
-    pub plans: &'a [Plan],
+    pub plans: &'a [Scenario],
     /// The campaign's directory.
     pub directory: &'a Path,
     /// Whether it is one run, which lives in the directory itself.
@@ -88,12 +88,7 @@ impl Campaign<'_> {
             if context.stop.load(Ordering::Relaxed) {
                 break;
             }
-            let hosts = if plan.uses_lab() {
-                &lab_hosts[..plan.node_count().min(lab_hosts.len())]
-            } else {
-                &plan.hosts[..]
-            };
-            let nodes = connect::nodes(hosts).map_err(CampaignError::Hosts)?;
+            let nodes = connect::nodes(&plan.hosts(lab_hosts)).map_err(CampaignError::Hosts)?;
             drop(episodes.take_if(|episodes| !episodes.can_run(plan)));
             let verdict = match self.reuses_cluster && Episodes::suit(plan) {
                 false => run::run(plan, nodes, &place, context).await?,
@@ -123,7 +118,7 @@ impl Campaign<'_> {
 
     /// The directory of a run; a single run lives in the campaign's. What a run left there that was
     /// ended early is removed.
-    fn place_of(&self, plan: &Plan) -> Result<Place, CampaignError> {
+    fn place_of(&self, plan: &Scenario) -> Result<Place, CampaignError> {
         if self.is_single {
             return Ok(Place::Free(self.directory.to_owned()));
         }

@@ -12,8 +12,8 @@ use crate::hosts::{DbError, Node};
 use crate::nemesis::fault::Fault;
 use crate::report::verdict::RunVerdict;
 use crate::store::{self, HISTORY, PLAN, Recording, StoreError};
-use crate::systems::own::Tenure;
-use crate::trial::Plan;
+use crate::systems::described::Tenure;
+use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
 /// Its methods block. The cluster is wiped when it is dropped.
@@ -24,7 +24,7 @@ pub(crate) struct Episodes {
     pub tested: Duration,
     run: Run,
     /// The trial that started the cluster, if one runs.
-    started_by: Option<Plan>,
+    started_by: Option<Scenario>,
 }
 
 pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
@@ -39,16 +39,19 @@ impl Drop for Episodes {
 
 impl Episodes {
     /// Whether a trial of the user's means the same as an episode. Accounts are opened only once.
-    pub(crate) fn suit(plan: &Plan) -> bool {
+    pub(crate) fn suit(plan: &Scenario) -> bool {
         let is_plain =
             |fault: &Fault| fault.trigger().is_none() && fault.effect.options().is_empty();
-        plan.own.deploy && plan.load.workload != "bank" && plan.typed_faults().iter().all(is_plain)
+        plan.system.is(|system| system.deploy)
+            && plan.load.workload != "bank"
+            && plan.faults.iter().all(is_plain)
     }
 
-    pub(crate) fn can_run(&self, plan: &Plan) -> bool {
+    pub(crate) fn can_run(&self, plan: &Scenario) -> bool {
         Self::suit(plan)
             && self.started_by.as_ref().is_some_and(|first| {
-                (&first.own, &first.lab, &first.hosts) == (&plan.own, &plan.lab, &plan.hosts)
+                (&first.system, &first.lab_image, &first.nodes)
+                    == (&plan.system, &plan.lab_image, &plan.nodes)
             })
     }
 
@@ -66,7 +69,7 @@ impl Episodes {
     /// not fire, it is removed from the plan.
     pub(crate) fn run(
         &mut self,
-        plan: &mut Plan,
+        plan: &mut Scenario,
         directory: &Path,
     ) -> Result<RunVerdict, StoreError> {
         let tenure = match &self.started_by {
@@ -99,7 +102,7 @@ impl Episodes {
                 })
         };
         if plan
-            .typed_faults()
+            .faults
             .last()
             .is_some_and(|fault| fault.trigger().is_some())
             && !has_fired()
@@ -126,7 +129,9 @@ impl Episodes {
         };
         let nodes = &self.nodes[..plan.node_count()];
         let wiped: Result<(), DbError> = block_on(async {
-            let db = plan.own.system(nodes, plan.clientele(), Tenure::Whole)?.db;
+            let db = plan
+                .build(nodes, &self.context.node_binary, Tenure::Whole)?
+                .db;
             let wiped = on_all(nodes, |node| db.wipe(node)).await;
             if nodes.iter().all(|node| node.is_taken) {
                 self.run.leave(nodes).await?;

@@ -24,7 +24,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant, SystemTime};
 
 use checkers::calls::Calls;
-use checkers::faults::FaultKind;
+
 use checkers::history::Value;
 
 use crate::hosts::facts::{self, HostFacts};
@@ -32,6 +32,7 @@ use crate::hosts::footprint::{self, Run};
 use crate::hosts::remote::{Command, on_all, quote};
 use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent};
 use crate::nemesis::backend::Roles;
+use crate::nemesis::effects::Kind;
 use crate::nemesis::on_hosts::OnHosts;
 use crate::nemesis::scheduler::proven;
 use crate::nemesis::witness::{Seen, Witness};
@@ -48,8 +49,10 @@ use crate::run::real_time::RealTime;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
 use crate::systems::System;
 use crate::systems::client::{AnyConnect, Connect};
-use crate::systems::own::{LEFT, Tenure, UNFINISHED};
-use crate::trial::Plan;
+use crate::systems::clients::left::{LEFT, UNFINISHED};
+use crate::systems::clients::statements::Statements;
+use crate::systems::described::Tenure;
+use crate::trial::Scenario;
 
 /// What a run needs besides its plan.
 #[derive(Clone)]
@@ -66,7 +69,7 @@ pub struct RunContext {
 
 /// Runs a trial on `nodes` and writes everything into `directory`, which exists and is empty.
 pub(crate) async fn run(
-    plan: &Plan,
+    plan: &Scenario,
     nodes: Vec<Node>,
     directory: &Path,
     context: &RunContext,
@@ -98,7 +101,7 @@ struct Record {
 }
 
 async fn record(
-    plan: &Plan,
+    plan: &Scenario,
     nodes: Vec<Node>,
     directory: &Path,
     context: &RunContext,
@@ -110,10 +113,7 @@ async fn record(
     let began = store::utc_time(SystemTime::now());
     let (mut version, mut hosts) = (None, BTreeMap::new());
     let (mut tested, mut has_hosts) = (Duration::ZERO, false);
-    let system = match tenure {
-        Tenure::Whole => plan.system(&nodes, &context.node_binary),
-        _ => plan.own.system(&nodes, plan.clientele(), tenure),
-    };
+    let system = plan.build(&nodes, &context.node_binary, tenure);
     let system = system.and_then(|system| {
         system
             .db
@@ -141,9 +141,9 @@ async fn record(
                 ready_at: None,
                 is_in_place: false,
                 facts: BTreeMap::new(),
-                has_partitions: plan.has_fault(FaultKind::Partition),
+                has_partitions: plan.has_fault(Kind::Partition),
                 has_disks: plan.needs_disks(),
-                moves_clocks: plan.has_fault(FaultKind::Clock),
+                moves_clocks: plan.has_fault(Kind::Clock),
                 shares_clock: plan.uses_lab() || plan.has_only_endpoints(),
                 has_hosts: !plan.has_only_endpoints(),
                 offsets: None,
@@ -180,7 +180,7 @@ async fn record(
 impl Record {
     fn judge(
         self,
-        plan: &Plan,
+        plan: &Scenario,
         directory: &Path,
         context: &RunContext,
     ) -> Result<RunVerdict, StoreError> {
@@ -451,9 +451,9 @@ pub(crate) fn json(value: &Value) -> serde_json::Value {
 }
 
 /// Writes every finding into a file of its own. An error is only a warning.
-fn draw(plan: &Plan, verdict: &RunVerdict, calls: &Calls, directory: &Path) {
+fn draw(plan: &Scenario, verdict: &RunVerdict, calls: &Calls, directory: &Path) {
     let place = directory.join("findings");
-    let sql = crate::systems::own::Statements::of(&plan.own);
+    let sql = plan.system.described().and_then(Statements::of);
     for finding in &verdict.findings {
         let bars = timeline::bars(calls, finding, sql.as_ref());
         let text = terminal::describe(verdict, finding, &bars, 120, Charset::Unicode);

@@ -28,7 +28,7 @@ use crate::run::interpreter::{
 use crate::run::json;
 use crate::run::progress::Display;
 use crate::settings;
-use crate::trial::Plan;
+use crate::trial::Scenario;
 use crate::trial::evidence::{DONE, EVIDENCE, Evidence, INTERRUPTED, Observed, Source};
 use checkers::Budget;
 
@@ -120,7 +120,7 @@ pub struct Recorded {
 
 /// Runs a trial. Faults are undone after any error; the history is in `recorder`.
 pub(crate) async fn run<T: Observable>(
-    plan: &Plan,
+    plan: &Scenario,
     testbed: &mut T,
     recorder: &mut Recorder,
     display: &mut Display,
@@ -168,7 +168,7 @@ impl Recorded {
 }
 
 struct Phases<'a, T> {
-    plan: &'a Plan,
+    plan: &'a Scenario,
     testbed: &'a mut T,
     recorder: &'a mut Recorder,
     display: &'a mut Display,
@@ -188,7 +188,7 @@ impl<T: Observable> Phases<'_, T> {
         self.begin("load");
         let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
         let schedule = Schedule {
-            faults: self.plan.typed_faults(),
+            faults: self.plan.faults.clone(),
             seed: self.plan.seed,
             rng: Seeds::new(self.plan.seed).source("targets"),
             origin,
@@ -200,7 +200,7 @@ impl<T: Observable> Phases<'_, T> {
             self.recorder.watch();
         }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
-        let mut workload = self.plan.workload().generator;
+        let mut workload = self.plan.load.build().generator;
         let awaited = self
             .faults
             .as_ref()
@@ -233,7 +233,7 @@ impl<T: Observable> Phases<'_, T> {
         let healed_at = self.testbed.world().now();
         // A load that reached nothing leaves nothing to wait for.
         let patience = if loaded.ok > 0 {
-            load.recovery
+            load.recovery()
         } else {
             Duration::ZERO
         };
@@ -375,7 +375,7 @@ impl<T: Observable> Phases<'_, T> {
 }
 
 /// The plan's operations, at its rate and for its time.
-fn paced<'g>(plan: &Plan, operations: Load<'g>) -> Box<dyn Generator + 'g> {
+fn paced<'g>(plan: &Scenario, operations: Load<'g>) -> Box<dyn Generator + 'g> {
     let limit = operations.limit;
     match plan.load.rate {
         Some(per_s) => Box::new(time_limit(limit, rate(per_s, operations))),
@@ -384,7 +384,7 @@ fn paced<'g>(plan: &Plan, operations: Load<'g>) -> Box<dyn Generator + 'g> {
 }
 
 /// What the nodes are asked for in the end because a claim of the plan needs it.
-fn wanted_node_states(plan: &Plan) -> Vec<&'static str> {
+fn wanted_node_states(plan: &Scenario) -> Vec<&'static str> {
     let mut claims = plan.claims();
     claims.extend(plan.expect.keys());
     let needs = [
@@ -409,7 +409,11 @@ impl Generator for NoFaults {
 }
 
 /// Judges what a run left: `calls` is its history, or why that cannot be used.
-pub(crate) fn judge(plan: &Plan, recorded: Recorded, calls: Result<&Calls, String>) -> RunVerdict {
+pub(crate) fn judge(
+    plan: &Scenario,
+    recorded: Recorded,
+    calls: Result<&Calls, String>,
+) -> RunVerdict {
     let Recorded {
         recovery,
         trouble,

@@ -18,13 +18,15 @@ use fixtures::failpoint::{Action, Failpoint};
 use rand::RngExt;
 use workloads::generator::Invocation;
 
+pub use crate::compat::functions::{judge, simulate};
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
+use crate::nemesis::backend::AtStep;
 use crate::nemesis::backend::{Backend, Partition, Proof, Spot};
 use crate::nemesis::effects::Effect;
+use crate::nemesis::effects::network::Delay;
 use crate::nemesis::effects::network::Loss;
 use crate::nemesis::partition::Grudge;
-use crate::nemesis::schedule::{AtStep, Delay};
 use crate::nemesis::scheduler::proven;
 use crate::nemesis::witness::{Crash, Seen};
 use crate::report::verdict::RunVerdict;
@@ -32,38 +34,34 @@ use crate::run::interpreter::{Event, InterpretError, Recorder, Seeds, World, nan
 use crate::run::phases::{self, Observable, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::systems::reference::{Ended, NETWORK, Simulated};
-use crate::trial::Plan;
+use crate::trial::Scenario;
 use crate::trial::evidence::SIMULATED;
+use crate::trial::scenario::Subject;
 
 /// Starting an operation takes this long, so no two begin at the same time.
 const START_TAKES: Nanos = 5_000;
 /// How often statuses are asked for while the nodes are waited for.
 const POLL: Nanos = 10_000_000;
 
-/// Carries out a plan in memory.
-///
-/// # Panics
-///
-/// If the plan was not validated.
-#[must_use]
-pub fn simulate(plan: &Plan) -> Recorded {
+/// Carries out a scenario in memory.
+pub(crate) fn in_memory(plan: &Scenario) -> Recorded {
     record(plan, Recorder::new(None))
 }
 
 /// The same, with a history that the recorder keeps.
-pub(crate) fn record(plan: &Plan, mut recorder: Recorder) -> Recorded {
-    let Some(mode) = plan.replication() else {
+pub(crate) fn record(plan: &Scenario, mut recorder: Recorder) -> Recorded {
+    let Subject::Reference(mode) = &plan.system else {
         return Recorded {
             trouble: Some(format!(
                 "{} runs on hosts only: use schism run",
-                plan.system.as_str()
+                plan.system.name()
             )),
             ..Recorded::default()
         };
     };
     let seeds = Seeds::new(plan.seed);
     let node_seed = seeds.source("simulation").random();
-    let cluster = Simulated::new(plan.node_count(), &mode, plan.clientele(), node_seed);
+    let cluster = Simulated::new(plan.node_count(), mode, plan.clientele(), node_seed);
     let nodes = Rc::new(Nodes {
         names: cluster.names().to_vec(),
         cluster: RefCell::new(cluster),
@@ -94,12 +92,7 @@ pub(crate) fn record(plan: &Plan, mut recorder: Recorder) -> Recorded {
 }
 
 /// Judges a simulated run as a run on hosts is judged.
-///
-/// # Panics
-///
-/// If the plan was not validated.
-#[must_use]
-pub fn judge(plan: &Plan, mut recorded: Recorded) -> RunVerdict {
+pub(crate) fn verdict(plan: &Scenario, mut recorded: Recorded) -> RunVerdict {
     let calls = Calls::of_columns(std::mem::take(&mut recorded.history));
     let irregular = calls.irregular().map(|(_, why)| why.to_owned());
     phases::judge(plan, recorded, irregular.map_or(Ok(&calls), Err))

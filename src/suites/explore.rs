@@ -13,19 +13,22 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use checkers::faults::{FAULTS, Fault, Meaning};
+use checkers::faults::{FAULTS, Meaning};
 use checkers::history::{Kind, Op, Process, Value};
 use fixtures::failpoint::Failpoint;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+use serde_json::json;
 
-use crate::nemesis::schedule::FaultPlan;
+pub use crate::compat::functions::Explorer;
+use crate::nemesis::fault::Fault;
 use crate::nemesis::target::Target;
 use crate::report::verdict::RunVerdict;
 use crate::run::interpreter::STATUS;
-use crate::run::simulate::{judge, simulate};
-use crate::trial::{Plan, SystemName};
+use crate::run::simulate::{self, in_memory};
+use crate::settings;
+use crate::trial::Scenario;
 
 /// So many trials are run before the next are drawn.
 const TOGETHER: usize = 16;
@@ -43,12 +46,12 @@ const DRAWS: usize = 50;
 
 /// Trials of one system, by chance.
 #[derive(Debug)]
-pub struct Explorer {
-    base: Plan,
+pub(crate) struct Sampler {
+    base: Scenario,
     rng: ChaCha8Rng,
     /// Whether trials that reach new states are kept, and most are short.
     learns: bool,
-    kept: Vec<Plan>,
+    kept: Vec<Scenario>,
     /// What is known of a system on hosts.
     pub(crate) swarm: Option<swarm::Swarm>,
     seen: HashSet<u64>,
@@ -58,11 +61,10 @@ pub struct Explorer {
     pub operations: u64,
 }
 
-impl Explorer {
+impl Sampler {
     /// Varies the load and the faults of `base`. If it does not learn, every trial is drawn anew, and
     /// has the whole load.
-    #[must_use]
-    pub fn new(base: &Plan, seed: u64, learns: bool) -> Self {
+    pub(crate) fn new(base: &Scenario, seed: u64, learns: bool) -> Self {
         let mut base = base.clone();
         base.faults.clear();
         base.load.time = base.load.time.min(LOAD);
@@ -79,22 +81,17 @@ impl Explorer {
     }
 
     /// How many different states of the nodes were reached.
-    #[must_use]
-    pub fn states(&self) -> usize {
+    pub(crate) fn states(&self) -> usize {
         self.seen.len()
     }
 
     /// Runs some more trials on all cores, and returns them with their verdicts.
-    ///
-    /// # Panics
-    ///
-    /// As [`simulate`].
-    pub fn step(&mut self) -> Vec<(Plan, RunVerdict)> {
-        let plans: Vec<Plan> = (0..TOGETHER).map(|_| self.draw()).collect();
+    pub(crate) fn step(&mut self) -> Vec<(Scenario, RunVerdict)> {
+        let plans: Vec<Scenario> = (0..TOGETHER).map(|_| self.draw()).collect();
         let done = checkers::on_cores(plans.iter().collect(), |plan| {
-            let recorded = simulate(plan);
+            let recorded = in_memory(plan);
             let states = states(&recorded.ops());
-            (states, judge(plan, recorded))
+            (states, simulate::verdict(plan, recorded))
         });
         let mut verdicts = Vec::new();
         for (plan, (states, verdict)) in plans.into_iter().zip(done) {
@@ -110,7 +107,7 @@ impl Explorer {
         verdicts
     }
 
-    pub(crate) fn draw(&mut self) -> Plan {
+    pub(crate) fn draw(&mut self) -> Scenario {
         for _ in 0..DRAWS {
             let mut plan = match &mut self.swarm {
                 Some(swarm) => swarm.episode(&self.base, &mut self.rng),
@@ -131,7 +128,7 @@ impl Explorer {
         }
     }
 
-    fn simulated(&mut self) -> Plan {
+    fn simulated(&mut self) -> Scenario {
         let is_change = self.rng.random_range(0..10) < CHANGED;
         // What was kept last reached furthest.
         let recent = &self.kept[self.kept.len().saturating_sub(64)..];
@@ -143,7 +140,7 @@ impl Explorer {
         plan
     }
 
-    fn fresh(&mut self) -> Plan {
+    fn fresh(&mut self) -> Scenario {
         let mut plan = self.base.clone();
         if self.learns {
             plan.load.time /= *SHORTER.choose(&mut self.rng).expect("there are some");
@@ -155,7 +152,7 @@ impl Explorer {
     }
 
     /// Changes one to three things.
-    fn change(&mut self, plan: &mut Plan) {
+    fn change(&mut self, plan: &mut Scenario) {
         for _ in 0..self.rng.random_range(1..4) {
             let count = plan.faults.len();
             let place = self.rng.random_range(0..count.max(1));
@@ -179,12 +176,11 @@ impl Explorer {
         Duration::from_millis(self.rng.random_range(2..hundredths.max(3)) * 10)
     }
 
-    fn fault(&mut self, plan: &Plan) -> FaultPlan {
+    fn fault(&mut self, plan: &Scenario) -> Fault {
         let rng = &mut self.rng;
         // Not those that only a simulation can have: of a repeated request the first copy may be refused, and the
         // second take effect at a node that leads by then. No mode promises anything about that.
-        let is_possible = |fault: &&Fault| fault.in_memory && fault.on_hosts;
-        let possible: Vec<_> = FAULTS.iter().filter(is_possible).collect();
+        let possible = Vec::from_iter(FAULTS.iter().filter(|row| row.in_memory && row.on_hosts));
         let row = *possible.choose(rng).expect("some faults are simulated");
         let words = if row.is_of_network() {
             &["all"]
@@ -207,20 +203,24 @@ impl Explorer {
         let mut number = |name, least: i64, most: i64| {
             (parameter == Some(name)).then(|| rng.random_range(least..=most))
         };
-        let by_ms = number("by-ms", -2_000, 2_000);
-        let rate_percent = number("rate-percent", -80, 200);
-        let up_to_ms = number("up-to-ms", 1, 100).map(i64::unsigned_abs);
-        let percent = number("percent", 1, 50).and_then(|percent| u8::try_from(percent).ok());
-        let promotes = plan.system == SystemName::LeaderFollower && self.rng.random_ratio(1, 2);
+        let numbers = [
+            ("by-ms", -2_000, 2_000),
+            ("rate-percent", -80, 200),
+            ("up-to-ms", 1, 100),
+            ("percent", 1, 50),
+        ];
+        let mut table =
+            json!({"kind": row.name, "target": target, "step": step, "at": "0s", "for": "0s"});
+        for (name, least, most) in numbers {
+            table[name] = json!(number(name, least, most));
+        }
+        let promotes = plan.system.is_promoted() && self.rng.random_ratio(1, 2);
         let (at, lasts) = (self.time(plan.load.time), self.time(plan.load.time / 2));
-        FaultPlan {
-            step,
+        Fault {
+            at,
+            lasts,
             promote_after: promotes.then(|| self.time(plan.load.time / 5)),
-            by_ms,
-            rate_percent,
-            up_to_ms,
-            percent,
-            ..FaultPlan::new(row.kind, target, at, lasts)
+            ..settings::of_data(table).expect("it has the keys of a fault")
         }
     }
 }

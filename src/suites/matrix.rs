@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use crate::report::document::{Document, Table};
 use crate::report::html::grid::{self, Colour, Square};
 use crate::report::html::pages;
-use crate::report::results::{ClaimCount, Results, word};
+use crate::report::results::{ClaimCount, TrialRuns, word};
 use crate::report::table::{Charset, render, thousands};
+use crate::trial::catalog::Trial;
 use crate::trial::claim::Claim;
-use crate::trial::family::Trial;
 
 /// The results of a mode under a fault.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ pub(crate) struct Cell {
 
 impl Cell {
     /// Sums up the runs of a trial.
-    pub(crate) fn new(trial: &Trial, results: &Results<'_>) -> Self {
+    pub(crate) fn new(trial: &Trial, results: &TrialRuns<'_>) -> Self {
         let claims = results.claims();
         let mean = |name| {
             let figures = results.figures("availability", name);

@@ -1,17 +1,18 @@
 //! What each pair of read and write quorums costs, and how many old values it returns.
 
 use checkers::Verdict;
-use fixtures::config::Switch;
+use fixtures::config::{Replication, Switch};
 use serde::Serialize;
 
-use crate::report::results::Results;
+use crate::report::results::TrialRuns;
 use crate::report::surface::{Square, squares};
 use crate::report::table::{Charset, render};
 use crate::report::verdict::Outcomes;
 use crate::suites::matrix::ms;
-use crate::trial::Plan;
+use crate::trial::Scenario;
+use crate::trial::catalog::built_in;
 use crate::trial::claim::Claim;
-use crate::trial::family::built_in;
+use crate::trial::scenario::Subject;
 
 /// Nodes beyond the replicas of a key, which can stand in for them.
 pub(crate) const SPARE: usize = 2;
@@ -53,22 +54,25 @@ pub(crate) struct Point {
 }
 
 /// The trial of a pair, with `n` replicas of each key.
-pub(crate) fn plan(n: usize, r: usize, w: usize, sloppy: bool) -> Plan {
+pub(crate) fn plan(n: usize, r: usize, w: usize, sloppy: bool) -> Scenario {
     let trials = built_in("quorum/quorum.toml").into_iter();
     let mut plans = trials.map(|trial| trial.plan);
     let plan = plans.nth(usize::from(sloppy));
     let mut plan = plan.expect("there is a strict and a sloppy trial");
     plan.name = format!("{}-r{r}-w{w}", plan.name);
-    plan.lab.nodes = u8::try_from(n + SPARE).unwrap_or(u8::MAX);
-    let mode = &mut plan.leaderless.0;
-    (mode.n, mode.r, mode.w) = (n, r, w);
+    plan.resize(u8::try_from(n + SPARE).unwrap_or(u8::MAX));
+    if let Subject::Reference(Replication::Leaderless(mode)) = &mut plan.system {
+        (mode.n, mode.r, mode.w) = (n, r, w);
+    }
     plan
 }
 
 impl Point {
     /// Sums up the runs of a pair.
-    pub(crate) fn new(results: &Results<'_>) -> Self {
-        let mode = &results.plan.leaderless.0;
+    pub(crate) fn new(results: &TrialRuns<'_>) -> Self {
+        let Subject::Reference(Replication::Leaderless(mode)) = &results.plan.system else {
+            unreachable!("the trials of quorums are leaderless")
+        };
         let runs = &results.runs;
         let outcomes = || runs.iter().flat_map(|run| run.coverage.values());
         let violated = runs.iter().filter_map(|run| run.claim(Claim::LINEARIZABLE));

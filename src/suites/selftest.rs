@@ -4,12 +4,14 @@
 use checkers::Verdict;
 use checkers::history::{Kind, Process};
 use fixtures::bugs::{Bug, Bugs};
+use fixtures::config::Replication;
 
 use crate::report::verdict::Status;
-use crate::run::simulate::{judge, simulate};
+use crate::run::simulate::{self, in_memory};
+use crate::trial::Scenario;
+use crate::trial::catalog::built_in;
 use crate::trial::claim::{Claim, Expected};
-use crate::trial::family::built_in;
-use crate::trial::{Plan, SystemName};
+use crate::trial::scenario::Subject;
 
 /// Of a hundred seeds, a bug must be found with so many.
 pub(crate) const PERCENT: usize = 95;
@@ -22,9 +24,9 @@ pub(crate) struct BugTrial {
     /// The claim that it breaks.
     pub claim: Claim,
     /// The trial.
-    pub plan: Plan,
+    pub plan: Scenario,
     /// The same trial without the bug: the claim holds.
-    pub twin: Plan,
+    pub twin: Scenario,
 }
 
 /// The files of `trials/bugs`, by name.
@@ -46,12 +48,13 @@ pub(crate) fn trials() -> Vec<BugTrial> {
     trials.collect()
 }
 
-fn bugs_of(plan: &mut Plan) -> &mut Bugs {
-    match plan.system {
-        SystemName::Raft => &mut plan.raft.0.bugs,
-        SystemName::MultiLeader => &mut plan.multi_leader.0.bugs,
-        SystemName::Leaderless => &mut plan.leaderless.0.bugs,
-        SystemName::LeaderFollower | SystemName::Own => &mut plan.leader_follower.0.bugs,
+fn bugs_of(plan: &mut Scenario) -> &mut Bugs {
+    match &mut plan.system {
+        Subject::Reference(Replication::Raft(mode)) => &mut mode.bugs,
+        Subject::Reference(Replication::MultiLeader(mode)) => &mut mode.bugs,
+        Subject::Reference(Replication::Leaderless(mode)) => &mut mode.bugs,
+        Subject::Reference(Replication::LeaderFollower(mode)) => &mut mode.bugs,
+        Subject::Described(_) => unreachable!("only reference nodes have deliberate bugs"),
     }
 }
 
@@ -71,14 +74,14 @@ pub(crate) struct ClaimResult {
 }
 
 /// Simulates a trial and judges one claim.
-pub(crate) fn judge_claim(plan: &Plan, claim: Claim) -> ClaimResult {
-    let recorded = simulate(plan);
+pub(crate) fn judge_claim(plan: &Scenario, claim: Claim) -> ClaimResult {
+    let recorded = in_memory(plan);
     let calls = recorded.ops().into_iter().filter(|op| {
         let is_load = !op.f.as_str().starts_with("final-read");
         op.kind == Kind::Invoke && op.process != Process::Nemesis && is_load
     });
     let begun: Vec<usize> = calls.map(|op| op.index).collect();
-    let verdict = judge(plan, recorded);
+    let verdict = simulate::verdict(plan, recorded);
     let findings = verdict
         .findings
         .iter()

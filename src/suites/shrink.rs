@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::trial::Plan;
+use crate::trial::Scenario;
 
 /// No load is made shorter than this.
 const SHORTEST: Duration = Duration::from_millis(50);
@@ -21,7 +21,10 @@ const PACED: u32 = 1_000;
 /// **Cost**: each step halves or removes something, so the number of trials grows with the
 /// logarithm of each number in the trial, times how often removing one thing makes another
 /// removable; `shows` may answer none to everything to end it.
-pub(crate) fn smallest(trial: &Plan, mut shows: impl FnMut(&Plan) -> Option<u64>) -> Plan {
+pub(crate) fn smallest(
+    trial: &Scenario,
+    mut shows: impl FnMut(&Scenario) -> Option<u64>,
+) -> Scenario {
     let mut smallest = trial.clone();
     loop {
         let mut progressed = false;
@@ -36,7 +39,7 @@ pub(crate) fn smallest(trial: &Plan, mut shows: impl FnMut(&Plan) -> Option<u64>
                 let is_trial = smaller.validate().is_ok();
                 match is_trial.then(|| shows(&smaller)).flatten() {
                     Some(seed) => {
-                        smallest = Plan { seed, ..smaller };
+                        smallest = Scenario { seed, ..smaller };
                         progressed = true;
                     }
                     None => place += 1,
@@ -51,7 +54,7 @@ pub(crate) fn smallest(trial: &Plan, mut shows: impl FnMut(&Plan) -> Option<u64>
 
 /// A trial made smaller at some place: the first, the second and so on; none if there is no
 /// such place.
-type Change = fn(&Plan, usize) -> Option<Plan>;
+type Change = fn(&Scenario, usize) -> Option<Scenario>;
 
 /// What matters most to a reader first.
 const CHANGES: [Change; 12] = [
@@ -69,31 +72,31 @@ const CHANGES: [Change; 12] = [
     without_cas,
 ];
 
-fn changed(plan: &Plan, change: impl FnOnce(&mut Plan)) -> Plan {
+fn changed(plan: &Scenario, change: impl FnOnce(&mut Scenario)) -> Scenario {
     let mut smaller = plan.clone();
     change(&mut smaller);
     smaller
 }
 
 /// The only place there is.
-fn once(place: usize, smaller: Option<Plan>) -> Option<Plan> {
+fn once(place: usize, smaller: Option<Scenario>) -> Option<Scenario> {
     smaller.filter(|_| place == 0)
 }
 
-fn without_fault(plan: &Plan, place: usize) -> Option<Plan> {
+fn without_fault(plan: &Scenario, place: usize) -> Option<Scenario> {
     plan.faults.get(place)?;
     Some(changed(plan, |smaller| {
         smaller.faults.remove(place);
     }))
 }
 
-fn fault_once(plan: &Plan, place: usize) -> Option<Plan> {
+fn fault_once(plan: &Scenario, place: usize) -> Option<Scenario> {
     let mut repeated = (0..plan.faults.len()).filter(|&at| plan.faults[at].every.is_some());
     let at = repeated.nth(place)?;
     Some(changed(plan, |smaller| smaller.faults[at].every = None))
 }
 
-fn fault_without_promotion(plan: &Plan, place: usize) -> Option<Plan> {
+fn fault_without_promotion(plan: &Scenario, place: usize) -> Option<Scenario> {
     let mut promoted = (0..plan.faults.len()).filter(|&at| plan.faults[at].promote_after.is_some());
     let at = promoted.nth(place)?;
     Some(changed(plan, |smaller| {
@@ -101,10 +104,10 @@ fn fault_without_promotion(plan: &Plan, place: usize) -> Option<Plan> {
     }))
 }
 
-fn fewer_nodes(plan: &Plan, place: usize) -> Option<Plan> {
+fn fewer_nodes(plan: &Scenario, place: usize) -> Option<Scenario> {
     // Those that switches name may be needed.
-    let nodes = (2..plan.lab.nodes).nth(place).filter(|_| plan.uses_lab())?;
-    Some(changed(plan, |smaller| smaller.lab.nodes = nodes))
+    let nodes = (2..plan.lab_size()?).nth(place)?;
+    Some(changed(plan, |smaller| smaller.resize(nodes)))
 }
 
 /// Smaller numbers: one, then halfway there, a quarter off, one less.
@@ -116,19 +119,19 @@ fn less(number: u64, place: usize) -> Option<u64> {
     all.get(place).copied()
 }
 
-fn fewer_clients(plan: &Plan, place: usize) -> Option<Plan> {
+fn fewer_clients(plan: &Scenario, place: usize) -> Option<Scenario> {
     let clients = less(plan.load.clients.into(), place)?;
     let clients = u32::try_from(clients).ok()?;
     Some(changed(plan, |smaller| smaller.load.clients = clients))
 }
 
-fn fewer_keys(plan: &Plan, place: usize) -> Option<Plan> {
+fn fewer_keys(plan: &Scenario, place: usize) -> Option<Scenario> {
     let keys = less(plan.load.keys as u64, place)?;
     let keys = usize::try_from(keys).ok()?;
     Some(changed(plan, |smaller| smaller.load.keys = keys))
 }
 
-fn shorter(plan: &Plan, place: usize) -> Option<Plan> {
+fn shorter(plan: &Scenario, place: usize) -> Option<Scenario> {
     let time = plan.load.time;
     let shares = [time / 4, time / 2, time - time / 4, time - time / 10];
     let shorter = rounded(*shares.get(place)?);
@@ -136,7 +139,7 @@ fn shorter(plan: &Plan, place: usize) -> Option<Plan> {
     Some(changed(plan, |smaller| smaller.load.time = shorter))
 }
 
-fn no_longer_than_faults(plan: &Plan, place: usize) -> Option<Plan> {
+fn no_longer_than_faults(plan: &Scenario, place: usize) -> Option<Scenario> {
     let ends = plan.faults.iter().map(|fault| fault.at + fault.lasts);
     let end = ends.max()?;
     let shorter = (end < plan.load.time).then_some(end);
@@ -146,7 +149,7 @@ fn no_longer_than_faults(plan: &Plan, place: usize) -> Option<Plan> {
     )
 }
 
-fn slower(plan: &Plan, place: usize) -> Option<Plan> {
+fn slower(plan: &Scenario, place: usize) -> Option<Scenario> {
     let rate = match plan.load.rate {
         None => PACED,
         Some(rate) => rate / 2,
@@ -159,7 +162,7 @@ fn slower(plan: &Plan, place: usize) -> Option<Plan> {
 }
 
 /// All that happens after some moment happens earlier, and the load ends as much earlier.
-fn sooner(plan: &Plan, place: usize) -> Option<Plan> {
+fn sooner(plan: &Scenario, place: usize) -> Option<Scenario> {
     let fault = plan.faults.get(place)?;
     let by = rounded(fault.at / 2);
     (!by.is_zero()).then_some(())?;
@@ -172,7 +175,7 @@ fn sooner(plan: &Plan, place: usize) -> Option<Plan> {
     }))
 }
 
-fn fault_shorter(plan: &Plan, place: usize) -> Option<Plan> {
+fn fault_shorter(plan: &Scenario, place: usize) -> Option<Scenario> {
     let fault = plan.faults.get(place)?;
     let lasts = rounded(fault.lasts / 2);
     // An operator who promotes does so while the fault lasts.
@@ -184,13 +187,13 @@ fn fault_shorter(plan: &Plan, place: usize) -> Option<Plan> {
     Some(changed(plan, |smaller| smaller.faults[place].lasts = lasts))
 }
 
-fn fault_shorter_after(plan: &Plan, place: usize) -> Option<Plan> {
+fn fault_shorter_after(plan: &Scenario, place: usize) -> Option<Scenario> {
     (place < plan.faults.len())
         .then(|| fault_shorter(plan, place))
         .flatten()
 }
 
-fn without_cas(plan: &Plan, place: usize) -> Option<Plan> {
+fn without_cas(plan: &Scenario, place: usize) -> Option<Scenario> {
     let has = plan.load.cas_percent > 0;
     let without = has.then(|| changed(plan, |smaller| smaller.load.cas_percent = 0));
     once(place, without)
@@ -212,19 +215,19 @@ mod tests {
 
     use super::*;
 
-    fn trial() -> Plan {
+    fn trial() -> Scenario {
         let text = "name = \"large\"\nseed = 3\n[load]\nworkload = \"register\"\nclients = 20\n\
                     time = \"10s\"\n[[fault]]\nkind = \"pause\"\ntarget = \"random\"\nat = \"1s\"\n\
                     for = \"1s\"\nevery = \"3s\"\n[[fault]]\nkind = \"kill\"\ntarget = \"leader\"\n\
                     at = \"4s\"\nfor = \"2s\"\npromote-after = \"500ms\"\n";
-        Plan::parse(text, Path::new("large.toml")).expect("it is a trial")
+        Scenario::parse(text, Path::new("large.toml")).expect("it is a trial")
     }
 
     #[test]
     fn what_matters_is_left_and_nothing_else() {
         // It takes a kill with a promotion, three clients and a load of at least two seconds.
         let mut tried = 0;
-        let shows = |plan: &Plan| {
+        let shows = |plan: &Scenario| {
             tried += 1;
             let kill = plan.faults.iter().any(|f| f.promote_after.is_some());
             let enough = plan.load.clients >= 3 && plan.load.time >= Duration::from_secs(2);
@@ -234,7 +237,7 @@ mod tests {
         assert_eq!(least.faults.len(), 1, "{}", least.to_toml());
         assert_eq!(least.load.clients, 3);
         assert_eq!(least.load.keys, 1);
-        assert_eq!(least.lab.nodes, 2);
+        assert_eq!(least.node_count(), 2);
         assert!(least.load.rate.is_some_and(|rate| rate < 2 * SLOWEST));
         assert!(
             least.load.time < Duration::from_millis(2_500),
@@ -249,7 +252,7 @@ mod tests {
         assert!(least.seed > 3, "the seed is the one that showed it");
         assert!(tried < 200, "{tried}");
         // It is a trial that can be read again.
-        let again = Plan::parse(&least.to_toml(), Path::new("least.toml"));
+        let again = Scenario::parse(&least.to_toml(), Path::new("least.toml"));
         assert_eq!(again.expect("it is a trial"), least);
     }
 

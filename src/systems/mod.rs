@@ -1,30 +1,32 @@
-//! The systems that can be tested, one directory each. The list `systems!` below names them all.
+//! The systems that can be tested: the `reference` nodes, and those that a file describes.
+//!
+//! Of the latter, `description` is the file, `operator` runs its steps and `clients` its requests; `described` puts
+//! them together. `attach` makes a description from a URL, and `probe` tests one.
 
 mod arguments;
+pub(crate) mod attach;
 pub mod client;
+pub(crate) mod clients;
+pub(crate) mod described;
+pub(crate) mod description;
 mod host;
 mod http;
-pub mod own;
+mod operator;
+pub(crate) mod probe;
 pub mod reference;
 pub mod routing;
 mod tls;
 
-/// Moved to `hosts::daemon`.
-#[deprecated(note = "moved to `hosts::daemon`")]
-pub mod daemon {
-    pub use crate::hosts::daemon::*;
-}
+pub use crate::compat::moved::of_systems::*;
+pub use crate::compat::system::{AnyOptions, SystemOptions};
 
-use std::path::Path;
 use std::sync::Arc;
 
-use fixtures::config::Replication;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::hosts::image::Recipe;
-use crate::hosts::{Db, DbError, Node};
-use crate::systems::client::{AnyConnect, Clientele};
+use crate::hosts::Db;
+use crate::systems::client::AnyConnect;
 
 /// A system under test, ready to be deployed and asked.
 pub struct System {
@@ -57,67 +59,6 @@ pub struct Promise {
     pub quote: String,
     /// Where they say it.
     pub source: String,
-}
-
-/// The options of a system, as its table in a trial file gives them.
-pub trait SystemOptions: AnyOptions {
-    /// Checks that the options go together, for a cluster of `nodes`.
-    ///
-    /// # Errors
-    ///
-    /// The first contradiction, in words.
-    fn validate(&self, nodes: usize) -> Result<(), String>;
-
-    /// The software that hosts need besides the machine's own.
-    fn recipe(&self) -> Recipe {
-        Recipe::default()
-    }
-
-    /// The operations that clients offer with these options; none if all of [`About::operations`].
-    fn operations(&self) -> Option<Vec<&'static str>> {
-        None
-    }
-
-    /// What its makers promise with these options; none if they say nothing that fits.
-    fn promise(&self) -> Option<Promise> {
-        None
-    }
-
-    /// How reference nodes replicate; none for other systems.
-    fn replication(&self) -> Option<Replication> {
-        None
-    }
-
-    /// The system on these nodes. `node_binary` is the program of the reference nodes.
-    ///
-    /// # Errors
-    ///
-    /// [`DbError`] when a file that it needs on this machine is missing or wrong.
-    fn build(
-        &self,
-        nodes: &[Node],
-        clientele: Clientele,
-        node_binary: &Path,
-    ) -> Result<System, DbError>;
-}
-
-/// What every type of options can do.
-pub trait AnyOptions {
-    /// Whether nothing differs from the defaults.
-    fn are_default(&self) -> bool;
-
-    /// The options in JSON.
-    fn to_json(&self) -> serde_json::Value;
-}
-
-impl<O: Default + PartialEq + Serialize> AnyOptions for O {
-    fn are_default(&self) -> bool {
-        *self == O::default()
-    }
-
-    fn to_json(&self) -> serde_json::Value {
-        serde_json::to_value(self).expect("options have a form in JSON")
-    }
 }
 
 /// Makes the list of systems: what each is, in one sentence, its variant, and its [`About`].
@@ -162,7 +103,7 @@ systems! {
     /// the reference node for replication without leaders
     Leaderless = reference::LEADERLESS,
     /// a system of your own, which a file describes
-    Own = own::ABOUT,
+    Own = described::ABOUT,
 }
 
 impl Default for SystemName {
@@ -178,8 +119,7 @@ impl SystemName {
         self.row().name
     }
 
-    /// The operations of workloads that its clients offer, with some choice of its options;
-    /// [`Plan::operations`](crate::trial::Plan::operations) has those of a trial.
+    /// The operations of workloads that its clients offer, with some choice of its options.
     #[must_use]
     pub fn operations(self) -> &'static [&'static str] {
         self.row().operations

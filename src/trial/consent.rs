@@ -2,23 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Plan, SystemName};
+use super::Scenario;
 use crate::hosts::footprint::MARGIN;
 use crate::hosts::inventory::{Host, Via};
-use crate::nemesis::effects::Effect;
+use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::Fault;
-use crate::nemesis::schedule::FaultKind;
 use crate::nemesis::target::Target;
 use crate::nemesis::timetable::occurrences;
+use crate::systems::description::{Permission, SystemFile};
 
-impl Plan {
+impl Scenario {
     /// What a run does to a system that is attached, for its owner; none for other systems.
     pub(crate) fn intent(&self) -> Option<String> {
-        if !self.is_attached() {
-            return None;
-        }
-        let (own, load) = (&self.own, &self.load);
-        let names: Vec<&str> = self.hosts.iter().map(|host| host.name.as_str()).collect();
+        let (own, load) = (
+            self.system.described().filter(|system| !system.deploy)?,
+            &self.load,
+        );
+        let names = self.node_names();
         let rate = load
             .rate
             .map_or("as many operations as it answers".into(), |rate| {
@@ -36,7 +36,7 @@ impl Plan {
                 load.time, load.clients
             ),
         ];
-        let faults = self.typed_faults();
+        let faults = &self.faults;
         let all = occurrences(&faults, load.time, self.seed);
         for (entry, fault) in faults.iter().enumerate() {
             let times = all
@@ -64,7 +64,7 @@ impl Plan {
             .faults
             .iter()
             .any(|fault| fault.promote_after.is_some());
-        let (steps, newer) = (&own.steps, own.newer());
+        let steps = &own.steps;
         for (name, step, runs, place) in [
             (
                 "prepare",
@@ -72,11 +72,11 @@ impl Plan {
                 true,
                 "on the leader, before the load",
             ),
-            ("before-load", &newer.before_load, true, "on the leader"),
+            ("before-load", &steps.before_load, true, "on the leader"),
             (
                 "start",
                 &steps.start,
-                self.has_fault(FaultKind::Kill),
+                self.has_fault(Kind::Kill),
                 "on each killed node",
             ),
             ("promote", &steps.promote, promotes, "on the new leader"),
@@ -94,7 +94,7 @@ impl Plan {
             ),
             (
                 "before-final-reads",
-                &newer.before_final_reads,
+                &steps.before_final_reads,
                 true,
                 "on the leader, after the faults",
             ),
@@ -122,20 +122,19 @@ impl Plan {
     }
 
     /// An attached system needs hosts, and its owner's word for each kind of fault.
-    pub(super) fn validate_attached(&self) -> Result<(), String> {
-        if self.system != SystemName::Own {
-            return Ok(());
-        }
-        let name = &self.own.name;
-        if self.is_attached() && self.hosts.is_empty() && self.inventory.is_none() {
+    pub(super) fn validate_consent(&self, own: &SystemFile) -> Result<(), String> {
+        let name = &own.name;
+        if self.is_attached() && self.uses_lab() {
             return Err(format!(
                 "{name} is attached, and has no hosts; write at least one [[host]] in its file, or \
                  deploy = true to try it in a lab on this machine"
             ));
         }
-        let faults = self.typed_faults();
-        faults.iter().try_for_each(|fault| self.permits(fault))?;
-        match self.is_attached() && !self.own.allow.iter().any(|word| word == "majority") {
+        let faults = &self.faults;
+        faults
+            .iter()
+            .try_for_each(|fault| self.permits(own, fault))?;
+        match self.is_attached() && !own.allow.contains(&Permission::Majority) {
             true => self.spares_majority(&faults),
             false => Ok(()),
         }
@@ -190,7 +189,7 @@ impl Plan {
              \"majority\" to allow in the file of {}",
                     kinds.join(" and "),
                     hit.min(nodes),
-                    self.own.name
+                    self.system.name()
                 ));
             }
         }
@@ -198,11 +197,11 @@ impl Plan {
     }
 
     fn in_docker(&self) -> bool {
-        self.hosts.iter().any(|host| host.via == Via::Docker)
+        self.hosts(&[]).iter().any(|host| host.via == Via::Docker)
     }
 
-    fn permits(&self, fault: &Fault) -> Result<(), String> {
-        let (own, kind) = (&self.own, fault.kind());
+    fn permits(&self, own: &SystemFile, fault: &Fault) -> Result<(), String> {
+        let kind = fault.kind();
         let target = fault.target.as_ref().unwrap_or(&Target::Random);
         let name = &own.name;
         own.clone().choose(fault.effect.options())?;
@@ -232,11 +231,11 @@ impl Plan {
             | Effect::Slow(_)
             | Effect::Throttle(_)
             | Effect::Unreachable(_)
-                if self.hosts.iter().any(|host| host.via == Via::Local) =>
+                if self.hosts(&[]).iter().any(|host| host.via == Via::Local) =>
             {
                 return Err("nodes on this machine share its network, which cannot be cut".into());
             }
-            Effect::Partition(_) | Effect::Loss(_) if self.hosts.iter().any(lacks_tools) => {
+            Effect::Partition(_) | Effect::Loss(_) if self.hosts(&[]).iter().any(lacks_tools) => {
                 return Err(format!(
                     "the {kind} of the containers of {name} needs net_image at each host: an image with \
                      nft and bash"
@@ -264,12 +263,7 @@ impl Plan {
                 ));
             }
             Effect::Repeat(_) => return Err(format!("the fault {kind} cannot be done to {name}")),
-            Effect::Partition(_)
-            | Effect::Loss(_)
-            | Effect::Kill(_)
-            | Effect::Pause(_)
-            | Effect::Failover(_) => {}
-            _ if own.deploy => {}
+            _ if own.deploy || fault.effect.kind().permission().is_some() => {}
             _ => {
                 return Err(format!(
                     "the fault {kind} is only for nodes that schism deploys, and {name} is attached"
@@ -281,17 +275,17 @@ impl Plan {
         }
         let hits_most = target.hits_most(self.node_count());
         let needed = [
-            Some(kind),
-            fault.promote_after.map(|_| "promote"),
-            hits_most.then_some("majority"),
+            fault.effect.kind().permission(),
+            fault.promote_after.map(|_| Permission::Promote),
+            hits_most.then_some(Permission::Majority),
         ];
         let missing = needed
             .into_iter()
             .flatten()
-            .find(|word| !own.allow.iter().any(|other| other == word));
+            .find(|word| !own.allow.contains(word));
         missing.map_or(Ok(()), |word| {
             Err(format!(
-                "{name} is attached, and its file does not allow this {kind}; write allow = [{word:?}] \
+                "{name} is attached, and its file does not allow this {kind}; write allow = [\"{word}\"] \
                  there if it may happen"
             ))
         })

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
-use super::{Plan, SystemName};
+use super::Scenario;
+use crate::systems::description::SystemFile;
 use crate::{settings, store};
 
 /// A client can import any such file beside the system file or beside its program.
@@ -17,14 +18,18 @@ const SOURCES: [&str; 15] = [
 
 /// The digest of these trials without their seeds, and of the contents of their programs and uploads.
 /// `node` is the program of the reference nodes.
-pub(crate) fn of(plans: &[Plan], node: &Path) -> String {
+pub(crate) fn of(plans: &[Scenario], node: &Path) -> String {
     let (mut digest, mut names, mut files) = (Sha256::new(), BTreeSet::new(), Vec::new());
     for plan in plans.iter().filter(|plan| names.insert(&plan.name)) {
-        let mut portable = Plan {
+        let mut portable = Scenario {
             seed: 0,
             ..plan.clone()
         };
-        portable.own.directory.clear();
+        portable
+            .system
+            .described_mut()
+            .into_iter()
+            .for_each(|system| system.directory.clear());
         digest.update(portable.to_toml());
         for file in plan.files(node) {
             if !files.contains(&file) {
@@ -62,53 +67,52 @@ fn entries(directory: &Path) -> BTreeSet<PathBuf> {
     entries.map(|entry| entry.path()).collect()
 }
 
-impl Plan {
+impl Scenario {
     /// The files and directories of the control node that a run uses.
     fn files(&self, node: &Path) -> Vec<PathBuf> {
         let image = self.image();
         let of_image = image.directory.into_iter().chain(image.program);
-        match self.system {
-            SystemName::Own => of_image.chain(self.own_files()).collect(),
-            _ => of_image.chain([node.to_owned()]).collect(),
+        match self.system.described() {
+            Some(system) => of_image.chain(files_of(system)).collect(),
+            None => of_image.chain([node.to_owned()]).collect(),
         }
     }
+}
 
-    /// The uploads of a system file, its client's program and sources, and the scripts that its
-    /// steps run on the control node.
-    pub(crate) fn own_files(&self) -> BTreeSet<PathBuf> {
-        let (own, directory) = (&self.own, &self.own.directory);
-        let is_source = |file: &PathBuf| {
-            file.extension()
-                .is_some_and(|extension| SOURCES.iter().any(|source| extension == *source))
+/// The uploads of a system file, its client's program and sources, and the scripts that its
+/// steps run on the control node.
+pub(crate) fn files_of(own: &SystemFile) -> BTreeSet<PathBuf> {
+    let directory = &own.directory;
+    let is_source = |file: &PathBuf| {
+        file.extension()
+            .is_some_and(|extension| SOURCES.iter().any(|source| extension == *source))
+    };
+    let mut files: BTreeSet<PathBuf> = own.upload.keys().map(|from| directory.join(from)).collect();
+    for named in own.client.program.iter().map(|word| directory.join(word)) {
+        let beside = if named.is_dir() {
+            Some(&*named)
+        } else {
+            named.parent()
         };
-        let mut files: BTreeSet<PathBuf> =
-            own.upload.keys().map(|from| directory.join(from)).collect();
-        for named in own.client.program.iter().map(|word| directory.join(word)) {
-            let beside = if named.is_dir() {
-                Some(&*named)
-            } else {
-                named.parent()
-            };
-            files.extend(beside.into_iter().flat_map(entries).filter(is_source));
-            files.extend(named.is_file().then_some(named));
-        }
-        let steps = settings::to_data(&own.steps);
-        let steps = steps
-            .as_object()
-            .into_iter()
-            .flat_map(|steps| steps.values());
-        let texts = steps
-            .filter(|step| step["here"] == true)
-            .filter_map(|step| step["run"].as_str());
-        let words = texts
-            .chain(own.guard.iter().map(|guard| &*guard.run))
-            .flat_map(str::split_whitespace);
-        let scripts = words.filter(|word| word.starts_with("./") || is_source(&word.into()));
-        files.extend(
-            scripts
-                .map(|word| directory.join(word))
-                .filter(|file| file.is_file()),
-        );
-        files
+        files.extend(beside.into_iter().flat_map(entries).filter(is_source));
+        files.extend(named.is_file().then_some(named));
     }
+    let steps = settings::to_data(&own.steps);
+    let steps = steps
+        .as_object()
+        .into_iter()
+        .flat_map(|steps| steps.values());
+    let texts = steps
+        .filter(|step| step["here"] == true)
+        .filter_map(|step| step["run"].as_str());
+    let words = texts
+        .chain(own.guard.iter().map(|guard| &*guard.run))
+        .flat_map(str::split_whitespace);
+    let scripts = words.filter(|word| word.starts_with("./") || is_source(&word.into()));
+    files.extend(
+        scripts
+            .map(|word| directory.join(word))
+            .filter(|file| file.is_file()),
+    );
+    files
 }

@@ -2,98 +2,141 @@
 
 use std::time::Duration;
 
-use super::{Plan, SystemName};
-use crate::nemesis::effects::Effect;
+use fixtures::failpoint::Failpoint;
+
+use super::Scenario;
+use super::scenario::Subject;
+use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::{Fault, Trigger, validate_triggers};
-use crate::nemesis::schedule::FaultPlan;
+use crate::suggest;
+
 use crate::nemesis::target::Target;
 use crate::nemesis::timetable::{self, Occurrence, Step};
 
 /// A fault comes at most so often.
 const MOST_TIMES: u128 = 10_000;
 
-impl Plan {
-    /// # Panics
-    ///
-    /// If the plan was not validated.
-    pub(crate) fn typed_faults(&self) -> Vec<Fault> {
-        self.faults
-            .iter()
-            .map(|fault| fault.typed().expect("it was validated"))
-            .collect()
+impl Scenario {
+    pub(crate) fn has_fault(&self, kind: Kind) -> bool {
+        self.faults.iter().any(|fault| fault.effect.kind() == kind)
+    }
+
+    /// Whether hosts need disks of their own, which only a lab has.
+    pub(crate) fn needs_disks(&self) -> bool {
+        let kinds = [
+            Kind::PowerLoss,
+            Kind::DiskError,
+            Kind::DiskFull,
+            Kind::DiskOld,
+            Kind::DiskReadOnly,
+        ];
+        kinds.into_iter().any(|kind| self.has_fault(kind))
     }
 
     /// What the faults without a trigger do, and when.
     pub(crate) fn steps(&self) -> Vec<(Duration, Step, Occurrence)> {
-        timetable::steps(&self.typed_faults(), self.load.time, self.seed)
+        timetable::steps(&self.faults, self.load.time, self.seed)
     }
 
     pub(crate) fn has_concurrent_faults(&self) -> bool {
-        let faults = self.typed_faults();
+        let faults = &self.faults;
         let occurrences = timetable::occurrences(&faults, self.load.time, self.seed);
         !timetable::is_sequential(&faults, &occurrences)
             || faults.iter().any(|fault| fault.trigger().is_some())
     }
 
     pub(crate) fn has_failover(&self) -> bool {
-        self.is_attached()
-            && self
-                .typed_faults()
-                .iter()
-                .any(|fault| matches!(fault.effect, Effect::Failover(_)))
-    }
-
-    /// Whether it asks what a fault costs a cluster that was named by URL.
-    pub(crate) fn is_drill(&self) -> bool {
-        self.own.is_by_url() && !self.faults.is_empty() && self.load.workload == "set"
+        self.has_fault(Kind::Failover)
     }
 
     pub(crate) fn needs_agent(&self) -> bool {
         let needs = |fault: &Fault| fault.effect.nature().needs_agent || fault.watches_logs();
-        self.own.moves_clocks || self.typed_faults().iter().any(needs)
+        self.system.described().is_some() && self.has_fault(Kind::Clock)
+            || self.faults.iter().any(needs)
+    }
+
+    /// Checks that hosts can do what it asks for, and not simulated nodes alone.
+    pub(crate) fn on_hosts(&self) -> Result<(), String> {
+        self.is_bounded()?;
+        let is_reference = self.system.described().is_none();
+        let impossible = self.faults.iter().find_map(|fault| match fault.effect.kind() {
+            Kind::Leave if is_reference => Some("the fault leave is for systems whose file has the steps leave and join".to_owned()),
+            _ if is_reference && !fault.effect.options().is_empty() => {
+                Some("a fault can change the options of systems that a file describes, and of no others".to_owned())
+            }
+            kind => (!kind.row().on_hosts).then(|| format!("the fault {} is done to simulated nodes alone; try schism sim", fault.kind())),
+        });
+        impossible.map_or(Ok(()), |why| Err(format!("{}: {why}", self.name)))
+    }
+
+    /// A step must be one that the nodes come to.
+    fn validate_step(&self, word: &str) -> Result<(), String> {
+        let system = self.system.name();
+        let Subject::Reference(replication) = &self.system else {
+            return Err(format!(
+                "step is for the reference nodes: {system} cannot be made to fail at {word}; leave \
+                 it out"
+            ));
+        };
+        let steps = Failpoint::ALL.into_iter();
+        let steps = steps.filter(|step| step.is_step_of(replication));
+        let names: Vec<&str> = steps.map(Failpoint::name).collect();
+        if names.contains(&word) {
+            return Ok(());
+        }
+        match Failpoint::find(word) {
+            Some(_) => Err(format!(
+                "the nodes of {system} never come to the step {word}; choose {}",
+                names.join(", ")
+            )),
+            None => Err(suggest::unknown("step", word, names.iter().copied())),
+        }
     }
 
     pub(super) fn validate_faults(&self) -> Result<(), String> {
         for (number, fault) in (1..).zip(&self.faults) {
             let valid = self
                 .validate_fault(fault)
-                .and_then(|()| self.validate_needs(&fault.typed()?));
+                .and_then(|()| self.validate_needs(fault));
             valid.map_err(|why| format!("fault {number}: {why}"))?;
         }
-        validate_triggers(&self.typed_faults())
+        validate_triggers(&self.faults)
     }
 
-    fn validate_fault(&self, fault: &FaultPlan) -> Result<(), String> {
+    fn validate_fault(&self, fault: &Fault) -> Result<(), String> {
         fault.validate(self.load.time)?;
         let nodes = self.node_names();
-        fault.target.is_in(&nodes)?;
-        if !fault.from.is_empty() {
-            Target::Nodes(fault.from.clone()).is_in(&nodes)?;
+        fault
+            .target
+            .iter()
+            .try_for_each(|target| target.is_in(&nodes))?;
+        if let senders @ [_, ..] = fault.effect.senders() {
+            Target::Nodes(senders.iter().map(ToString::to_string).collect()).is_in(&nodes)?;
         }
         let every = fault.every.unwrap_or(Duration::MAX);
         let times = self.load.time.as_nanos() / every.as_nanos().max(1);
         if times > MOST_TIMES {
-            let f = fault.typed()?.kind();
+            let f = fault.kind();
             return Err(format!(
                 "the {f} comes every {every:?}, {times} times in the load; at most {MOST_TIMES} \
                      times are possible"
             ));
         }
-        if let Some(step) = &fault.step {
+        if let Some(step) = fault.effect.step() {
             self.validate_step(step)?;
         }
-        if fault.promote_after.is_some() && !self.system.is_promoted_by_operator() {
+        if fault.promote_after.is_some() && !self.system.kind().is_promoted_by_operator() {
             return Err(format!(
                 "promote-after is for systems whose leader an operator chooses; the nodes of {} \
                      choose it themselves",
-                self.system.as_str()
+                self.system.name()
             ));
         }
         Ok(())
     }
 
     fn validate_needs(&self, fault: &Fault) -> Result<(), String> {
-        let (system, is_own) = (self.system_name(), self.system == SystemName::Own);
+        let system = self.system.name();
         let needs_peers = fault.effect.nature().needs_peers
             || fault.promote_after.is_some()
             || matches!(
@@ -112,19 +155,17 @@ impl Plan {
                 "a failover is for attached clusters; use kill, partition or action".into(),
             );
         }
-        let has_leader = match self.system {
-            SystemName::Own => self.own.steps.leads.is_some(),
-            system => matches!(system, SystemName::LeaderFollower | SystemName::Raft),
-        };
         match fault.trigger() {
-            Some(Trigger::Log(_)) if is_own && self.own.logs.is_empty() => Err(format!(
-                "a log trigger needs logs, and {system} has none; write logs = [\"FILE\"] in its file"
-            )),
+            Some(Trigger::Log(_)) if self.system.is(|system| system.logs.is_empty()) => {
+                Err(format!(
+                    "a log trigger needs logs, and {system} has none; write logs = [\"FILE\"] in its file"
+                ))
+            }
             Some(Trigger::Log(_)) if self.is_attached() => Err(format!(
                 "a log trigger needs the agent, and nothing is uploaded to {system}, which is attached; \
                  choose another trigger"
             )),
-            Some(Trigger::NewLeader) if !has_leader => Err(format!(
+            Some(Trigger::NewLeader) if !self.system.has_leader() => Err(format!(
                 "{system} has no leader, or no step leads that finds it; choose another trigger"
             )),
             _ => Ok(()),

@@ -13,18 +13,18 @@ pub(super) const MODES: &str = "modes.md";
 
 /// Each table of the schema in order: its page, its definition and its heading.
 const TABLES: &[(&str, &str, &str)] = &[
-    (TRIAL, "Plan", "Top level"),
+    (TRIAL, "TrialFile", "Top level"),
     (TRIAL, "Load", "`[load]`"),
-    (TRIAL, "FaultPlan", "`[[fault]]`"),
-    (TRIAL, "LabPlan", "`[lab]`"),
+    (TRIAL, "FaultTable", "`[[fault]]`"),
+    (TRIAL, "Lab", "`[lab]`"),
     (TRIAL, "Label", "`[label]`"),
     (TRIAL, "Variant", "Variant"),
     (TRIAL, "Host", "`[[host]]`"),
-    (SYSTEM, "Options", "Top level"),
+    (SYSTEM, "SystemFile", "Top level"),
     (SYSTEM, "Steps", "`[steps]`"),
     (SYSTEM, "Step", "Step"),
     (SYSTEM, "Process", "`[process]`"),
-    (SYSTEM, "Group", "`[hosts]`"),
+    (SYSTEM, "Workload", "`[hosts]`"),
     (SYSTEM, "Recipe", "Image"),
     (SYSTEM, "Quote", "`[[promise]]`"),
     (SYSTEM, "ImageFor", "`[[image-for]]`"),
@@ -110,8 +110,9 @@ struct Schema {
 impl Schema {
     fn new() -> Self {
         let mut root = schema::trial();
-        root["$defs"]["Plan"] = json!({"properties": root["properties"], "required": ["name"]});
-        root["$defs"]["Options"]["required"] = schema::system()["required"].take();
+        root["$defs"]["TrialFile"] =
+            json!({"properties": root["properties"], "required": ["name"]});
+
         Self {
             root,
             examples: RefCell::default(),

@@ -18,12 +18,14 @@ use crate::hosts::remote::quote;
 use crate::report::campaign::{RunList, directory_of};
 use crate::report::verdict::RunVerdict;
 use crate::run::episodes::block_on;
+use crate::settings::Span;
 use crate::store;
-use crate::suites::explore::Explorer;
+use crate::suites::explore::Sampler;
 use crate::suites::explore::finding::{Rate, Signature};
 use crate::suites::explore::promises::Promises;
 use crate::suites::explore::swarm::Swarm;
-use crate::trial::{Load, Plan, digest};
+use crate::trial::scenario::Purpose;
+use crate::trial::{Scenario, digest, load};
 
 const CALIBRATION: &str = "calibration";
 /// How many episodes share a cluster, in turn. Some bugs need a new cluster, and others an old one.
@@ -35,12 +37,13 @@ const RECOVERY: Duration = Duration::from_secs(30);
 
 pub(super) fn on_hosts(
     args: &ExploreArgs,
-    mut base: Plan,
+    mut base: Scenario,
     console: &Console,
 ) -> Result<u8, Refused> {
-    (base.name, base.label) = (base.own.name.clone(), None);
-    if base.load.recovery == Load::default().recovery {
-        base.load.recovery = RECOVERY;
+    (base.name, base.label) = (base.system.name().to_owned(), None);
+    base.purpose = Purpose::Episode;
+    if base.load.recovery() == load::RECOVERY {
+        base.load.recovery = Some(Span(RECOVERY));
     }
     let mut swarm = Promises::of(&base, &args.claims)
         .and_then(|promises| Swarm::new(&base, promises))
@@ -65,11 +68,18 @@ pub(super) fn on_hosts(
         let faults = format!(
             "  search   many such runs for {:?} and more, with random faults that its file allows: [{}]",
             args.time,
-            base.own.allow.join(", ")
+            Vec::from_iter(
+                base.system
+                    .described()
+                    .iter()
+                    .flat_map(|system| &system.allow)
+                    .map(ToString::to_string)
+            )
+            .join(", ")
         );
         ask(&[intent, faults], console)?;
     }
-    image::equip(
+    image::equip_clients(
         std::slice::from_mut(&mut base),
         &args.images,
         console.stderr,
@@ -98,8 +108,7 @@ pub(super) fn on_hosts(
         )));
     }
     with_hosts(&plans, &args.images, &directory, console, |repeater| {
-        let speaks =
-            block_on(base.own.speaks(&repeater.episodes.nodes)).map_err(Refused::failed)?;
+        let speaks = block_on(base.speaks(&repeater.episodes.nodes)).map_err(Refused::failed)?;
         let (workloads, unchecked) = swarm.promises.workloads(&base, &speaks, &args.skip);
         let is_named = |claim| {
             args.claims.contains(claim)
@@ -122,7 +131,7 @@ pub(super) fn on_hosts(
             workloads,
             speaks.contains(&"cas") && speaks.contains(&"create"),
         );
-        let mut explorer = Explorer::new(&base, args.shard_seed(), false);
+        let mut explorer = Sampler::new(&base, args.shard_seed(), false);
         let summary = Summary::new(&base, &swarm, args);
         explorer.swarm = Some(swarm);
         Search {
@@ -137,9 +146,9 @@ pub(super) fn on_hosts(
     })
 }
 
-fn directory(args: &ExploreArgs, base: &Plan, console: &Console) -> Result<PathBuf, Refused> {
+fn directory(args: &ExploreArgs, base: &Scenario, console: &Console) -> Result<PathBuf, Refused> {
     let shards = args.partition.map_or(1, |part| part.of);
-    let calibrations = Vec::from_iter((0..shards as u64).map(|shard| Plan {
+    let calibrations = Vec::from_iter((0..shards as u64).map(|shard| Scenario {
         name: CALIBRATION.to_owned(),
         seed: args.seed.wrapping_add(shard),
         ..base.clone()
@@ -191,14 +200,14 @@ fn directory(args: &ExploreArgs, base: &Plan, console: &Console) -> Result<PathB
 struct Search<'s, 'c> {
     args: &'s ExploreArgs,
     repeater: &'s mut Repeater<'c>,
-    explorer: Explorer,
+    explorer: Sampler,
     directory: &'s Path,
     begun: Instant,
     summary: Summary,
 }
 
 impl Search<'_, '_> {
-    fn run(mut self, base: &Plan) -> Result<u8, Refused> {
+    fn run(mut self, base: &Scenario) -> Result<u8, Refused> {
         let searched = self.calibrate(base).and_then(|()| self.episodes());
         self.summary.seconds = self.begun.elapsed().as_secs();
         let mut findings = std::mem::take(&mut self.summary.findings);
@@ -261,16 +270,16 @@ impl Search<'_, '_> {
             || self.args.stop_on_first && self.summary.findings.iter().any(Found::is_confirmed)
     }
 
-    fn calibrate(&mut self, base: &Plan) -> Result<(), Refused> {
+    fn calibrate(&mut self, base: &Scenario) -> Result<(), Refused> {
         let (calm, failing) = self.swarm().calibration(base);
-        let calm = Plan {
+        let calm = Scenario {
             name: CALIBRATION.to_owned(),
             seed: self.args.shard_seed(),
             ..calm
         };
         let (mut outcome, mut verdict) = self.episode(calm.clone())?;
         // Some clusters fail to form now and then.
-        if outcome == Outcome::NotValid && base.own.deploy && !self.repeater.is_stopped() {
+        if outcome == Outcome::NotValid && !base.is_attached() && !self.repeater.is_stopped() {
             self.repeater.episodes.wipe();
             (outcome, verdict) = self.episode(calm)?;
         }
@@ -285,7 +294,7 @@ impl Search<'_, '_> {
             move_run(&self.repeater.last, &self.aside(CALIBRATION))?;
         }
         if let Some(failing) = failing.filter(|_| !self.is_over()) {
-            let (_, verdict) = self.episode(Plan {
+            let (_, verdict) = self.episode(Scenario {
                 seed: self.args.shard_seed(),
                 ..failing
             })?;
@@ -320,7 +329,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    fn episode(&mut self, mut plan: Plan) -> Result<(Outcome, RunVerdict), Refused> {
+    fn episode(&mut self, mut plan: Scenario) -> Result<(Outcome, RunVerdict), Refused> {
         let (begun, tested) = (Instant::now(), self.repeater.episodes.tested);
         let verdict = self.repeater.run(&mut plan)?;
         let last = self.repeater.last.clone();
@@ -357,7 +366,7 @@ impl Search<'_, '_> {
 
     fn found(
         &mut self,
-        plan: &Plan,
+        plan: &Scenario,
         verdict: &RunVerdict,
         signatures: Vec<Signature>,
     ) -> Result<(), Refused> {
@@ -400,7 +409,7 @@ impl Search<'_, '_> {
     fn repeat(
         &mut self,
         found: &mut Found,
-        plan: &Plan,
+        plan: &Scenario,
         is_enough: impl Fn(&Found) -> bool,
     ) -> Result<(), Refused> {
         while found.repeats < CONFIRMATIONS && !self.repeater.is_stopped() && !is_enough(found) {

@@ -18,7 +18,7 @@ use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::many;
 use crate::suites::explore::finding::{Rate, Signature};
 use crate::suites::explore::swarm::Swarm;
-use crate::trial::Plan;
+use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,10 +153,10 @@ fn list(counts: &BTreeMap<impl std::fmt::Display, u32>) -> String {
 }
 
 impl Summary {
-    pub(super) fn new(base: &Plan, swarm: &Swarm, args: &ExploreArgs) -> Self {
+    pub(super) fn new(base: &Scenario, swarm: &Swarm, args: &ExploreArgs) -> Self {
         Self {
             schema: "schism.search/1",
-            system: base.own.name.clone(),
+            system: base.system.name().to_owned(),
             against: Vec::from_iter(
                 args.against
                     .iter()
@@ -172,12 +172,12 @@ impl Summary {
     /// Counts an episode, and returns its line of progress.
     pub(super) fn count(
         &mut self,
-        plan: &Plan,
+        plan: &Scenario,
         verdict: &RunVerdict,
         outcome: Outcome,
         (now, templates): (Duration, usize),
     ) -> String {
-        let (faults, now) = (plan.typed_faults(), now.as_secs());
+        let (faults, now) = (&plan.faults, now.as_secs());
         *self.episodes.entry(outcome.name()).or_default() += 1;
         *self
             .workloads

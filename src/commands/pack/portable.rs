@@ -2,14 +2,15 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use crate::trial::Plan;
+use crate::trial::scenario::Control;
+use crate::trial::{Scenario, digest};
 
 /// The directory of the archive with the client and the uploads.
 pub(super) const SYSTEM: &str = "system";
 
 /// A trial for the archive.
 pub(super) struct Portable {
-    pub plan: Plan,
+    pub plan: Scenario,
     /// Files and directories to copy, each with its path in the archive.
     pub files: Vec<(PathBuf, PathBuf)>,
     /// The sender's paths, the longest first, and what stands for each.
@@ -18,9 +19,10 @@ pub(super) struct Portable {
 
 impl Portable {
     /// `private` has further directories of the sender.
-    pub(super) fn of(original: &Plan, private: Vec<(PathBuf, PathBuf)>) -> Self {
+    pub(super) fn of(original: &Scenario, private: Vec<(PathBuf, PathBuf)>) -> Self {
         let (mut plan, mut private, mut files) = (original.clone(), private, Vec::new());
-        let home = &original.own.directory;
+        let system = original.system.described().cloned().unwrap_or_default();
+        let (home, mut own) = (&system.directory, system.clone());
         // Takes a file along; returns its path below `SYSTEM`.
         let mut take = |file: &Path| {
             let is_plain = |path: &&Path| {
@@ -38,33 +40,32 @@ impl Portable {
             }
             below
         };
-        if original.own.is_unpacked() {
-            plan.own.directory.clear();
+        if system.is_unpacked() {
+            own.directory.clear();
             private.extend(
                 home.ancestors()
                     .nth(2)
                     .map(|images| (images.to_owned(), "images".into())),
             );
         } else if !home.as_os_str().is_empty() {
-            plan.own.directory = SYSTEM.into();
+            own.directory = SYSTEM.into();
             private.push((home.clone(), SYSTEM.into()));
             let is_installed = |file: &Path| {
                 ["/usr", "/bin"]
                     .iter()
                     .any(|top| file.starts_with(top) && !home.starts_with(top))
             };
-            for file in original
-                .own_files()
+            for file in digest::files_of(&system)
                 .iter()
                 .filter(|file| !is_installed(file))
             {
                 take(file);
             }
-            let uploads = original.own.upload.iter();
-            plan.own.upload = uploads
+            let uploads = system.upload.iter();
+            own.upload = uploads
                 .map(|(from, to)| (take(&home.join(from)), to.clone()))
                 .collect();
-            for word in &mut plan.own.client.program {
+            for word in &mut own.client.program {
                 let file = home.join(&*word);
                 if word.contains('/') && file.is_file() && !is_installed(&file) {
                     *word = format!("./{}", take(&file).display());
@@ -72,17 +73,22 @@ impl Portable {
             }
         }
         for image in plan
-            .lab
-            .image
+            .lab_image
             .iter_mut()
-            .chain([&mut plan.own.image, &mut plan.own.client.drivers])
+            .chain([&mut own.image, &mut own.client.drivers])
         {
             for path in image.directory.iter_mut().chain(&mut image.program) {
                 *path = Path::new(SYSTEM).join(take(path));
             }
         }
+        if let Some(system) = plan.system.described_mut() {
+            *system = own;
+        }
         // Keys stay with the sender.
-        for host in &mut plan.hosts {
+        for node in &mut plan.nodes {
+            let (Control::Shell(host) | Control::Endpoint(host)) = &mut node.control else {
+                continue;
+            };
             host.keeper = None;
             if let Some(key) = &mut host.key {
                 let name = PathBuf::from(key.file_name().unwrap_or_default());

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use checkers::faults::{Fault as Row, FaultKind};
-use schemars::JsonSchema;
+use checkers::faults::FaultKind;
 use serde::{Deserialize, Serialize};
 
-use super::{Injection, Nature, Overlap, released};
+use super::{Injection, Nature, Overlap, Row, released};
 use crate::hosts::remote::Command;
 use crate::hosts::{ClockOrder, Clocks, DbError, Node, Shown};
 use crate::nemesis::backend::Proof;
@@ -18,7 +17,7 @@ const BETWEEN: Duration = Duration::from_millis(60);
 const LOOKS: u32 = 8;
 const MS: i128 = 1_000_000;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Clock {
     pub by_ms: i64,
@@ -27,13 +26,23 @@ pub(crate) struct Clock {
 }
 
 impl Injection for Clock {
-    const ROW: &'static Row = released(FaultKind::Clock);
+    const ROW: &'static Row = &released(FaultKind::Clock);
     const NATURE: Nature = Nature {
         overlap: Overlap::Overwrites,
         asks_node: true,
         needs_process: true,
         ..Nature::PLAIN
     };
+
+    fn validate(&self) -> Result<(), String> {
+        if self.strobe_ms > 0 && self.by_ms == 0 {
+            return Err("strobe-ms needs by-ms: how far clocks jump".into());
+        }
+        match self.rate_percent <= -100 {
+            true => Err("rate-percent must be above -100: clocks never stand still".into()),
+            false => Ok(()),
+        }
+    }
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         let Self {

@@ -1,15 +1,14 @@
 //! Faults that the user writes as shell commands.
 
-use checkers::faults::{Fault as Row, FaultKind};
-use schemars::JsonSchema;
+use checkers::faults::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use super::script::Script;
-use super::{Injection, Nature, released, row};
+use super::{Injection, Nature, Row, released, row};
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::Site;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Command {
     pub run: String,
@@ -18,12 +17,26 @@ pub(crate) struct Command {
 }
 
 impl Injection for Command {
-    const ROW: &'static Row = released(FaultKind::Command);
+    const ROW: &'static Row = &released(FaultKind::Command);
     const NATURE: Nature = Nature {
         disturbs_network: true,
         is_slow: true,
         ..Nature::PLAIN
     };
+
+    fn validate(&self) -> Result<(), String> {
+        match [&self.run, &self.undo, &self.proof]
+            .iter()
+            .any(|text| text.is_empty())
+        {
+            true => Err(
+                "a command needs run, undo and proof: shell text for the hosts, and what succeeds \
+                         only as long as the fault is there"
+                    .into(),
+            ),
+            false => Ok(()),
+        }
+    }
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         let script = Script::new(site, Self::ROW.name);
@@ -48,8 +61,8 @@ impl Injection for Command {
 }
 
 /// What an operator does, such as a compaction. Unlike a [`Command`] it excuses no crash.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) struct Action {
     run: String,
     pub proof: Option<String>,

@@ -3,21 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use checkers::faults::{Fault as Row, FaultKind};
-use schemars::JsonSchema;
+use checkers::faults::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use super::process::{SIGNAL, take_down};
-use super::{Injection, Nature, Overlap, released};
+use super::{Injection, Nature, Overlap, Row, released};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node, Processes};
 use crate::nemesis::backend::Proof;
 use crate::nemesis::on_hosts::Site;
 
 /// What happens to files.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
-pub struct Damage {
+pub(crate) struct Damage {
     /// Their names, with wildcards.
     pub files: Arc<str>,
     /// So many bits of each flip, at places by chance.
@@ -48,12 +47,19 @@ const GONE: Duration = Duration::from_secs(3);
 const POLL: Duration = Duration::from_millis(300);
 
 impl Injection for Damage {
-    const ROW: &'static Row = released(FaultKind::Damage);
+    const ROW: &'static Row = &released(FaultKind::Damage);
     const NATURE: Nature = Nature {
         overlap: Overlap::Apart,
         is_slow: true,
         ..SIGNAL
     };
+
+    fn validate(&self) -> Result<(), String> {
+        match self.files.is_empty() {
+            true => Err("a damage needs files, such as files = \"/var/lib/x/data/*.log\"".into()),
+            false => Ok(()),
+        }
+    }
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         let done = take_down(site, Box::pin(self.inflict(site.processes()?, site.node()))).await;

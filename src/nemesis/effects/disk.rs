@@ -4,13 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use checkers::faults::{Fault as Row, FaultKind};
-use schemars::JsonSchema;
+use checkers::faults::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use super::process::restart;
 use super::script::Script;
-use super::{Injection, Nature, Outage, Overlap, released, row};
+use super::{Injection, Nature, Outage, Overlap, Row, released, row};
 use crate::hosts::lab::{self, LabError};
 use crate::hosts::{Node, agent};
 use crate::nemesis::backend::{Failure, Proof};
@@ -28,11 +27,11 @@ const NEWER: &str = "/var/lib/schism-newer";
 const IN_MEMORY: &str = "/run/schism-power";
 const PROBE: &str = "/var/lib/schism-probe";
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PowerLoss {}
 
 impl Injection for PowerLoss {
-    const ROW: &'static Row = released(FaultKind::PowerLoss);
+    const ROW: &'static Row = &released(FaultKind::PowerLoss);
     const NATURE: Nature = Nature {
         hits_frozen: true,
         ..FATAL
@@ -47,11 +46,11 @@ impl Injection for PowerLoss {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Error {}
 
 impl Injection for Error {
-    const ROW: &'static Row = released(FaultKind::DiskError);
+    const ROW: &'static Row = &released(FaultKind::DiskError);
     const NATURE: Nature = FATAL;
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
@@ -63,11 +62,11 @@ impl Injection for Error {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ReadOnly {}
 
 impl Injection for ReadOnly {
-    const ROW: &'static Row = released(FaultKind::DiskReadOnly);
+    const ROW: &'static Row = &released(FaultKind::DiskReadOnly);
     const NATURE: Nature = FATAL;
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
@@ -81,11 +80,11 @@ impl Injection for ReadOnly {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Old {}
 
 impl Injection for Old {
-    const ROW: &'static Row = released(FaultKind::DiskOld);
+    const ROW: &'static Row = &released(FaultKind::DiskOld);
     const NATURE: Nature = Nature {
         overlap: Overlap::Holds,
         is_slow: true,
@@ -105,7 +104,7 @@ impl Injection for Old {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Full {}
 
 impl Full {
@@ -117,7 +116,7 @@ impl Full {
 }
 
 impl Injection for Full {
-    const ROW: &'static Row = released(FaultKind::DiskFull);
+    const ROW: &'static Row = &released(FaultKind::DiskFull);
     const NATURE: Nature = Nature {
         overlap: Overlap::Replaces,
         is_slow: true,
@@ -142,11 +141,9 @@ impl Injection for Full {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) struct Slow {
-    /// With `kind = "disk-slow"`: the delay of each sync, in milliseconds. Without it, syncs stall until
-    /// the fault ends.
     sync_ms: Option<u32>,
 }
 

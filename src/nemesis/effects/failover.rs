@@ -3,37 +3,28 @@
 use std::io::Write;
 use std::time::Duration;
 
-use checkers::faults::Fault as Row;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Injection, Nature, row};
+use super::{Injection, Nature, Row, row};
 use crate::hosts::local;
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::{Site, offered};
 use crate::secrets::{reveal, scrub};
+use crate::settings::Span;
 
 const POLL: Duration = Duration::from_millis(200);
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Failover {
     pub run: Option<String>,
-    /// With `kind = "failover"`: how long it may take until a new or restarted primary is seen. Default: 2m.
-    #[serde(
-        default,
-        with = "humantime_serde",
-        skip_serializing_if = "Option::is_none"
-    )]
-    #[schemars(with = "Option<String>")]
-    timeout: Option<Duration>,
+    timeout: Option<Span>,
 }
 
 impl Failover {
     pub(crate) fn timeout(&self) -> Duration {
         self.timeout
-            .unwrap_or(Duration::from_secs(120))
+            .map_or(Duration::from_secs(120), |span| span.0)
             .min(Duration::from_secs(86_400))
     }
 

@@ -9,7 +9,7 @@ pub(crate) mod network;
 pub(crate) mod process;
 mod script;
 
-use checkers::faults::{FAULTS, Fault as Row, FaultKind};
+use checkers::faults::{FAULTS, FaultKind};
 use checkers::history::Value;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::backend::Proof;
 use super::on_hosts::Site;
 use crate::settings;
+use crate::systems::description::Permission;
 
 /// A kind of fault.
 trait Injection {
@@ -93,43 +94,87 @@ impl Nature {
     };
 }
 
-const fn released(kind: FaultKind) -> &'static Row {
-    &FAULTS[kind as usize]
+/// A kind of fault in the history, and in `schism list faults`.
+#[derive(Debug)]
+pub(crate) struct Row {
+    pub name: &'static str,
+    /// What the history calls its end; empty if it has none.
+    pub undone_by: &'static str,
+    pub targets: &'static [&'static str],
+    pub parameters: &'static [&'static str],
+    /// Whether one of the parameters must be given.
+    pub needs_parameter: bool,
+    pub on_hosts: bool,
+    pub in_memory: bool,
+    pub about: &'static str,
 }
 
-/// The row of a fault that `FaultKind` lacks. Its end must have a released name, or none, so that
-/// every reader of histories knows it for an end.
+/// The row of a fault that readers of histories know by name.
+const fn released(kind: FaultKind) -> Row {
+    let known = &FAULTS[kind as usize];
+    Row {
+        name: known.name,
+        undone_by: known.undone_by,
+        targets: known.targets,
+        parameters: known.parameters,
+        needs_parameter: !known.parameters.is_empty(),
+        on_hosts: known.on_hosts,
+        in_memory: known.in_memory,
+        about: known.about,
+    }
+}
+
+/// The row of any other fault. Its end must have a name that they know, or none.
 const fn row(
     name: &'static str,
     undone_by: &'static str,
     parameters: &'static [&'static str],
     about: &'static str,
 ) -> Row {
+    let targets = FAULTS[FaultKind::Kill as usize].targets;
     Row {
         name,
         undone_by,
+        targets,
         parameters,
-        about,
-        at_step: false,
+        needs_parameter: false,
+        on_hosts: true,
         in_memory: false,
-        ..*released(FaultKind::Kill)
+        about,
     }
 }
 
 macro_rules! effects {
     ($($name:ident($kind:ty),)*) => {
         /// What a fault does, with its parameters.
-        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(tag = "kind", rename_all = "kebab-case")]
         pub(crate) enum Effect {
             $($name($kind),)*
         }
 
-        impl Effect {
-            pub(crate) const ROWS: &[&Row] = &[$(<$kind>::ROW),*];
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+        #[serde(rename_all = "kebab-case")]
+        pub(crate) enum Kind {
+            $($name,)*
+        }
 
-            pub(crate) fn row(&self) -> &'static Row {
-                match self { $(Self::$name(_) => <$kind>::ROW,)* }
+        impl Kind {
+            pub(crate) const ALL: &[Self] = &[$(Self::$name),*];
+
+            pub(crate) fn row(self) -> &'static Row {
+                match self { $(Self::$name => <$kind>::ROW,)* }
+            }
+
+            /// The keys of a `[[fault]]` that are its own.
+            pub(crate) fn keys(self) -> &'static [&'static str] {
+                match self { $(Self::$name => settings::keys::<$kind>(),)* }
+            }
+        }
+
+        impl Effect {
+            pub(crate) fn kind(&self) -> Kind {
+                match self { $(Self::$name(_) => Kind::$name,)* }
             }
 
             pub(crate) fn nature(&self) -> Nature {
@@ -176,7 +221,23 @@ effects! {
     Unreachable(network::Unreachable),
 }
 
+impl Kind {
+    /// What the owner of an attached system must allow; none if it is only for deployed ones.
+    pub(crate) fn permission(self) -> Option<Permission> {
+        settings::of_data(self.row().name.into()).ok()
+    }
+
+    /// Whether it disturbs messages at random.
+    pub(crate) fn is_of_network(self) -> bool {
+        matches!(self, Self::Loss | Self::Slow)
+    }
+}
+
 impl Effect {
+    pub(crate) fn row(&self) -> &'static Row {
+        self.kind().row()
+    }
+
     /// Whether it has no end.
     pub(crate) fn is_instant(&self) -> bool {
         self.row().undone_by.is_empty()

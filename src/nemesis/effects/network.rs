@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use checkers::faults::{Fault as Row, FaultKind};
-use schemars::JsonSchema;
+use checkers::faults::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use super::script::Script;
-use super::{Injection, Nature, Outage, Overlap, released};
+use super::{Effect, Injection, Nature, Outage, Overlap, Row, released};
 use crate::hosts::agent;
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::Site;
@@ -29,11 +28,11 @@ const DEVICE: &str =
 pub type Senders = Vec<Arc<str>>;
 
 /// It concerns all nodes at once, so the scheduler gives it to [`net::Cut`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Partition {}
 
 impl Injection for Partition {
-    const ROW: &'static Row = released(FaultKind::Partition);
+    const ROW: &'static Row = &released(FaultKind::Partition);
     const NATURE: Nature = NETWORK;
 
     async fn inject(&self, _: &Site<'_>) -> Proof {
@@ -45,11 +44,11 @@ impl Injection for Partition {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Repeat {}
 
 impl Injection for Repeat {
-    const ROW: &'static Row = released(FaultKind::Repeat);
+    const ROW: &'static Row = &released(FaultKind::Repeat);
     const NATURE: Nature = Nature {
         overlap: Overlap::Overwrites,
         ..Nature::PLAIN
@@ -64,7 +63,7 @@ impl Injection for Repeat {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Loss {
     pub percent: u64,
@@ -72,7 +71,7 @@ pub(crate) struct Loss {
 }
 
 impl Injection for Loss {
-    const ROW: &'static Row = released(FaultKind::Loss);
+    const ROW: &'static Row = &released(FaultKind::Loss);
     const NATURE: Nature = Nature {
         overlap: Overlap::Overwrites,
         ..NETWORK
@@ -92,11 +91,11 @@ impl Injection for Loss {
 }
 
 /// Resets the connections to other nodes, but for those of SSH, by which other faults are proven.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reset {}
 
 impl Injection for Reset {
-    const ROW: &'static Row = released(FaultKind::Reset);
+    const ROW: &'static Row = &released(FaultKind::Reset);
     const NATURE: Nature = NETWORK;
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
@@ -133,11 +132,11 @@ nft list table inet schism_reset | grep -q 'packets [1-9]'"#;
 }
 
 /// Drops what clients send: all that may connect, and is not a node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Unreachable {}
 
 impl Injection for Unreachable {
-    const ROW: &'static Row = released(FaultKind::Unreachable);
+    const ROW: &'static Row = &released(FaultKind::Unreachable);
     const NATURE: Nature = Nature {
         outage: Outage::Unreachable,
         overlap: Overlap::Replaces,
@@ -185,15 +184,22 @@ exit 1"#;
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Throttle {
     pub kbit_per_s: i64,
 }
 
 impl Injection for Throttle {
-    const ROW: &'static Row = released(FaultKind::Throttle);
+    const ROW: &'static Row = &released(FaultKind::Throttle);
     const NATURE: Nature = NETWORK;
+
+    fn validate(&self) -> Result<(), String> {
+        match self.kbit_per_s {
+            0 => Err("kbit-per-s must be at least 1".into()),
+            _ => Ok(()),
+        }
+    }
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         let kbit_per_s = self.kbit_per_s;
@@ -229,9 +235,9 @@ impl Injection for Throttle {
 }
 
 /// What becomes of packets that come from other nodes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
-pub struct Delay {
+pub(crate) struct Delay {
     /// They take up to so many milliseconds longer.
     pub up_to_ms: u64,
     /// So many percent arrive twice.
@@ -246,11 +252,18 @@ pub struct Delay {
 const SLOW: &str = "netdev schism_slow";
 
 impl Injection for Delay {
-    const ROW: &'static Row = released(FaultKind::Slow);
+    const ROW: &'static Row = &released(FaultKind::Slow);
     const NATURE: Nature = Nature {
         needs_agent: true,
         ..NETWORK
     };
+
+    fn validate(&self) -> Result<(), String> {
+        match self.overtake_percent > 0 && self.up_to_ms == 0 {
+            true => Err("overtake-percent needs up-to-ms: packets overtake those that wait".into()),
+            false => Ok(()),
+        }
+    }
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         const DEVICES: &str = r#"
@@ -356,6 +369,16 @@ impl Delay {
             }
         }
         Ok(())
+    }
+}
+
+impl Effect {
+    /// The nodes whose packets it concerns; none for all.
+    pub(crate) fn senders(&self) -> &[Arc<str>] {
+        match self {
+            Self::Loss(Loss { from, .. }) | Self::Slow(Delay { from, .. }) => from,
+            _ => &[],
+        }
     }
 }
 

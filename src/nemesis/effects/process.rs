@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use checkers::faults::{Fault as Row, FaultKind};
+use checkers::faults::FaultKind;
 use checkers::history::Value;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Effect, Injection, Nature, Outage, Overlap, released, row};
+use super::{Effect, Injection, Nature, Outage, Overlap, Row, released, row};
 use crate::hosts::{Job, Members};
 use crate::nemesis::backend::Proof;
 use crate::nemesis::on_hosts::{Site, offered};
-use crate::systems::own::Word;
+use crate::settings::Span;
+use crate::systems::description::Word;
 
 const GRACE: Duration = Duration::from_secs(30);
 
@@ -26,7 +26,7 @@ pub(super) const SIGNAL: Nature = Nature {
 
 type Options = BTreeMap<String, Word>;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Kill {
     pub options: Options,
@@ -34,7 +34,7 @@ pub(crate) struct Kill {
 }
 
 impl Injection for Kill {
-    const ROW: &'static Row = released(FaultKind::Kill);
+    const ROW: &'static Row = &released(FaultKind::Kill);
     const NATURE: Nature = SIGNAL;
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
@@ -47,19 +47,12 @@ impl Injection for Kill {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) struct Stop {
     #[serde(default)]
     options: Options,
-    /// With `kind = "stop"`: how long the process may take to exit before it is killed. Default: 30s.
-    #[serde(
-        default,
-        with = "humantime_serde",
-        skip_serializing_if = "Option::is_none"
-    )]
-    #[schemars(with = "Option<String>")]
-    grace: Option<Duration>,
+    grace: Option<Span>,
 }
 
 impl Injection for Stop {
@@ -73,7 +66,7 @@ impl Injection for Stop {
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         change_options(site, &self.options)?;
-        let (node, grace) = (site.node(), self.grace.unwrap_or(GRACE));
+        let (node, grace) = (site.node(), self.grace.map_or(GRACE, |span| span.0));
         let daemon = site.processes()?.daemon(node);
         let stop = async {
             let processes = daemon.terminate(node).await?;
@@ -94,14 +87,14 @@ impl Injection for Stop {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Pause {
     step: Option<String>,
 }
 
 impl Injection for Pause {
-    const ROW: &'static Row = released(FaultKind::Pause);
+    const ROW: &'static Row = &released(FaultKind::Pause);
     const NATURE: Nature = Nature {
         outage: Outage::Paused,
         overlap: Overlap::Overwrites,
@@ -126,11 +119,11 @@ impl Injection for Pause {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Leave {}
 
 impl Injection for Leave {
-    const ROW: &'static Row = released(FaultKind::Leave);
+    const ROW: &'static Row = &released(FaultKind::Leave);
     const NATURE: Nature = Nature {
         outage: Outage::Down,
         is_slow: true,

@@ -5,12 +5,12 @@ use checkers::history::Value;
 use super::life::{Fields, Life};
 use crate::hosts::remote::ask_all;
 use crate::nemesis::NemesisError;
+use crate::nemesis::backend::AtStep;
 use crate::nemesis::backend::{Backend, Failure, Partition, Proof};
 use crate::nemesis::board::{Layer, PROCESS, Role, Spot, Stage};
 use crate::nemesis::effects::{Effect, Outage, Overlap};
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::partition::{Grudge, sides};
-use crate::nemesis::schedule::AtStep;
 use crate::nemesis::target::Target;
 
 impl<B: Backend> Life<'_, B> {
@@ -341,12 +341,7 @@ impl<B: Backend> Life<'_, B> {
                 .map(|(_, value)| value.clone());
             Some((
                 *name,
-                value.or(row
-                    .kind
-                    .row()
-                    .parameters
-                    .contains(name)
-                    .then_some(Value::Int(0)))?,
+                value.or(row.needs_parameter.then_some(Value::Int(0)))?,
             ))
         };
         row.parameters

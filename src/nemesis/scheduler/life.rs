@@ -318,7 +318,7 @@ impl<'a, B: Backend> Life<'a, B> {
     pub(super) fn described(&self, proof: Option<&str>) -> Fields {
         let (nodes, effect) = (self.nodes.borrow(), &self.fault.effect);
         let is_everywhere = matches!(effect, Effect::Partition(_))
-            || effect.row().is_of_network() && nodes.len() == self.backend.names().len();
+            || effect.kind().is_of_network() && nodes.len() == self.backend.names().len();
         let named = (!is_everywhere).then(|| ("nodes", Value::List(self.names(&nodes))));
         proof.into_iter().flat_map(proven).chain(named).collect()
     }

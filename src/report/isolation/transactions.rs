@@ -7,7 +7,7 @@ use checkers::history::{Call, Kind, Value};
 use crate::report::recorded::Recorded;
 use crate::report::verdict::Finding;
 use crate::settings;
-use crate::systems::own::Statements;
+use crate::systems::clients::statements::Statements;
 
 /// The most transactions shown of one finding.
 pub(crate) const MAX_TRANSACTIONS: usize = 24;
@@ -34,8 +34,8 @@ pub(crate) struct Statement {
 
 /// The SQL that the clients of a run sent, if its system file has it.
 pub(crate) fn sql_of(recorded: &Recorded) -> Option<Statements> {
-    let mut system = serde_json::to_value(recorded.plan.as_ref()?.get("own")?).ok()?;
-    crate::trial::pack(&mut system);
+    let system = serde_json::to_value(recorded.plan.as_ref()?.get("own")?).ok()?;
+
     Statements::of(&settings::of_data(system).ok()?)
 }
 

@@ -8,7 +8,7 @@ use checkers::history::Op;
 use workloads::generator::{Context, Generator, Next};
 
 use crate::nemesis::scheduler::Scheduler;
-use crate::trial::Plan;
+use crate::trial::Scenario;
 
 /// After a late last fault the load goes on for half of the planned time, and at most for this long.
 const TAIL: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ pub(super) struct Load<'a> {
 impl<'a> Load<'a> {
     /// `faults` are those that it may wait for.
     pub(super) fn new(
-        plan: &Plan,
+        plan: &Scenario,
         operations: &'a mut dyn Generator,
         begun: Duration,
         faults: Option<&Scheduler>,

@@ -9,7 +9,6 @@ use workloads::generator::{Context, Generator, Invocation, Next, from_fn, rate, 
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::Interpreter;
-use crate::trial::SystemName;
 use crate::trial::evidence::load::most_frequent;
 use crate::trial::evidence::{Settling, Writes};
 
@@ -43,7 +42,7 @@ impl<T: Observable> Phases<'_, T> {
         );
         // A client that times out connects anew. If that is slow, as on a busy machine, short timeouts keep every
         // write from succeeding. So the second half of the time has few writes, and patient ones.
-        let rounds = match self.plan.system == SystemName::Own && left / 4 > timeout {
+        let rounds = match self.plan.system.described().is_some() && left / 4 > timeout {
             true => vec![(left / 2, per_s, timeout), (left / 2, 1, left / 4)],
             false => vec![(left.max(GRACE), per_s, timeout)],
         };
@@ -61,7 +60,7 @@ impl<T: Observable> Phases<'_, T> {
         ends.retain(|op| op.kind != Kind::Invoke && is_write(op));
         let success = ends.iter().find(|op| op.kind == Kind::Ok);
         let error = most_frequent(ends.iter().filter_map(|op| op.error.as_deref()));
-        let is_misdirected = self.plan.own.steps.leads.is_some()
+        let is_misdirected = self.plan.system.is(|system| system.steps.leads.is_some())
             && !settling.leaders.is_empty()
             && error == Some("not the leader");
         Ok(Writes {

@@ -14,7 +14,7 @@ use workloads::generator::{self, Invocation};
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::{Interpreter, World, nanos};
-use crate::systems::own::ANY_NODE;
+use crate::systems::clients::ANY_NODE;
 use crate::trial::evidence::Settling;
 use crate::trial::evidence::replicas::Replicas;
 
@@ -34,7 +34,7 @@ impl<T: Observable> Phases<'_, T> {
         interpreter: &mut Interpreter,
         limit: Duration,
     ) -> Result<Settling, RunError> {
-        let nodes = match self.plan.own.newer().forwards {
+        let nodes = match self.plan.system.is(|system| system.client.forwards) {
             true => vec![ANY_NODE.into()],
             false => self.testbed.names(),
         };
@@ -43,7 +43,7 @@ impl<T: Observable> Phases<'_, T> {
             all.into_iter().partition(|read| read.node.is_some());
         let deadline = self.now().saturating_add(nanos(limit));
         // The logs and states of the reference nodes have been compared already.
-        let is_compared = self.plan.replication().is_some();
+        let is_compared = self.plan.system.described().is_none();
         let mut last: Option<(Nanos, Replicas, Settling)> = None;
         let (events, settling) = loop {
             let began = self.now();
@@ -131,7 +131,7 @@ impl<T: Observable> Phases<'_, T> {
             roles.silent = all.filter(|_| roles.leaders.is_empty()).collect();
         }
         // Where every node takes writes, none can be deposed.
-        if self.plan.own.equals {
+        if self.plan.system.is(|system| system.equals) {
             Settling::default()
         } else {
             roles

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use checkers::Level;
 
-use crate::trial::Plan;
+use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
 /// What a system promises if nobody says.
@@ -27,7 +27,7 @@ pub(crate) struct Promises(pub BTreeSet<Claim>);
 
 impl Promises {
     /// Those that are asked for, or else those of the trial, or else those of the system file.
-    pub(crate) fn of(base: &Plan, asked: &[Claim]) -> Result<Self, String> {
+    pub(crate) fn of(base: &Scenario, asked: &[Claim]) -> Result<Self, String> {
         let mut claims = BTreeSet::from_iter(asked.iter().copied());
         if claims.is_empty() {
             claims.extend(
@@ -38,7 +38,11 @@ impl Promises {
             );
         }
         if claims.is_empty() {
-            let listed = Some(base.own.newer().explore.claims).filter(|listed| !listed.is_empty());
+            let listed = base
+                .system
+                .described()
+                .map(|system| system.explore.claims.clone())
+                .filter(|listed| !listed.is_empty());
             let level = isolation(base).or(listed.is_none().then_some("serializable"));
             let words = listed.unwrap_or_else(|| USUAL.map(String::from).into());
             let words = words.iter().map(String::as_str).chain(level);
@@ -63,7 +67,7 @@ impl Promises {
     }
 
     /// Lets the trial expect all that its workload checks.
-    pub(crate) fn expect(&self, plan: &mut Plan) {
+    pub(crate) fn expect(&self, plan: &mut Scenario) {
         let has_final_reads = matches!(&*plan.load.workload, "register" | "set");
         let checked = plan
             .claims()
@@ -83,7 +87,7 @@ impl Promises {
     /// The workloads that the client speaks and that check a promise, and the promises that none checks.
     pub(crate) fn workloads(
         &self,
-        base: &Plan,
+        base: &Scenario,
         speaks: &[&str],
         skipped: &[String],
     ) -> (Vec<&'static str>, Vec<Claim>) {
@@ -125,8 +129,14 @@ impl Promises {
 }
 
 /// What the option `isolation` promises in every database. "Repeatable read" means too many things.
-fn isolation(plan: &Plan) -> Option<&'static str> {
-    let level = match &*plan.own.chosen().get("isolation")?.to_lowercase() {
+fn isolation(plan: &Scenario) -> Option<&'static str> {
+    let level = match &*plan
+        .system
+        .described()?
+        .chosen()
+        .get("isolation")?
+        .to_lowercase()
+    {
         "serializable" => Level::Serializable,
         "snapshot" => Level::Snapshot,
         "read uncommitted" => Level::ReadUncommitted,

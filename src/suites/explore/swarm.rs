@@ -13,11 +13,11 @@ use serde_json::{Value as Data, json};
 use super::deck::Decks;
 use super::promises::Promises;
 use super::templates::Templates;
-use crate::nemesis::schedule::FaultPlan;
-use crate::nemesis::written;
+use crate::nemesis::fault::Fault;
+
 use crate::report::verdict::RunVerdict;
-use crate::systems::own::newer::Exploring;
-use crate::trial::Plan;
+use crate::systems::description::Exploring;
+use crate::trial::Scenario;
 use crate::{settings, suggest};
 
 /// What every replicated system should survive, with how often it is drawn.
@@ -68,18 +68,20 @@ fn text(seconds: f64) -> String {
 }
 
 /// A `[[fault]]` table with the keys of all.
-fn fault(mut table: Data, more: &[&Data]) -> FaultPlan {
+fn fault(mut table: Data, more: &[&Data]) -> Fault {
     for (key, value) in more.iter().filter_map(|more| more.as_object()).flatten() {
         table[key] = value.clone();
     }
-    let mut trial = json!({"fault": [table]});
-    written::pack(&mut trial);
-    settings::of_data(trial["fault"][0].take()).expect("it has the keys of a fault")
+    settings::of_data(table).expect("it has the keys of a fault")
 }
 
 impl Swarm {
-    pub(crate) fn new(base: &Plan, promises: Promises) -> Result<Self, String> {
-        let facts = base.own.newer().explore;
+    pub(crate) fn new(base: &Scenario, promises: Promises) -> Result<Self, String> {
+        let system = base
+            .system
+            .described()
+            .ok_or("the reference nodes are searched in memory")?;
+        let facts = system.explore.clone();
         if let Some(kind) = facts
             .survives
             .iter()
@@ -93,7 +95,7 @@ impl Swarm {
         let mut kinds = Vec::from_iter(KINDS.into_iter().chain(harsher.map(|kind| (kind, 3))));
         kinds.retain(|(kind, _)| {
             (*kind != "action" || !facts.actions.is_empty())
-                && (base.own.deploy || base.own.allow.iter().any(|word| word == kind))
+                && (system.deploy || system.allow.iter().any(|word| word.to_string() == *kind))
         });
         Ok(Self {
             promises,
@@ -136,14 +138,17 @@ impl Swarm {
     }
 
     /// A trial that needs the largest lab of all episodes.
-    pub(crate) fn largest(&self, base: &Plan) -> Plan {
+    pub(crate) fn largest(&self, base: &Scenario) -> Scenario {
         let mut plan = base.clone();
-        plan.lab.nodes = self
-            .facts
-            .nodes
-            .iter()
-            .copied()
-            .fold(base.lab.nodes, u8::max);
+        plan.resize(
+            self.facts
+                .nodes
+                .iter()
+                .copied()
+                .chain(base.lab_size())
+                .max()
+                .unwrap_or(0),
+        );
         plan.faults.extend(
             self.kinds()
                 .filter(|kind| *kind == "power-loss")
@@ -158,7 +163,7 @@ impl Swarm {
     }
 
     /// A trial without faults that runs each action once, and if possible one in which the leader fails.
-    pub(crate) fn calibration(&self, base: &Plan) -> (Plan, Option<Plan>) {
+    pub(crate) fn calibration(&self, base: &Scenario) -> (Scenario, Option<Scenario>) {
         let mut calm = base.clone();
         self.workloads[0].clone_into(&mut calm.load.workload);
         let load = &mut calm.load;
@@ -168,15 +173,15 @@ impl Swarm {
         self.promises.expect(&mut calm);
         let lasts = if base.node_count() > 2 { 6.0 } else { 0.3 };
         // If the leader is unknown, each node fails in turn.
-        let (whom, turns) = match base.own.steps.leads {
-            Some(_) => (json!({"target": "leader"}), 1),
-            None => (
+        let (whom, turns) = match base.system.has_leader() {
+            true => (json!({"target": "leader"}), 1),
+            false => (
                 json!({"target": "in-turn", "every": text(lasts + 3.0)}),
                 base.node_count(),
             ),
         };
         let with = |(kind, more): (&str, Data)| {
-            let mut plan = Plan {
+            let mut plan = Scenario {
                 faults: vec![fault(
                     json!({"kind": kind, "at": "1s", "for": text(lasts)}),
                     &[&whom, &more],
@@ -193,7 +198,7 @@ impl Swarm {
             ]
         });
         let failing = choices.filter(|(kind, _)| self.has(kind)).find_map(with);
-        let actions = self.facts.actions.values().filter(|_| base.own.deploy);
+        let actions = self.facts.actions.values().filter(|_| !base.is_attached());
         calm.faults.extend(actions.map(|run| {
             fault(
                 json!({"kind": "action", "target": "random", "at": "1s", "run": run}),
@@ -221,16 +226,13 @@ impl Swarm {
         self.restart = restart.map_or(self.unit, |time| time.as_secs_f64().clamp(UNIT.0, UNIT.1));
     }
 
-    pub(crate) fn learn(&mut self, plan: &Plan, verdict: &RunVerdict, run: &Path) {
+    pub(crate) fn learn(&mut self, plan: &Scenario, verdict: &RunVerdict, run: &Path) {
         let timed = plan
-            .typed_faults()
+            .faults
             .iter()
             .take_while(|fault| fault.trigger().is_none())
             .count();
-        let has_maintenance = plan
-            .typed_faults()
-            .iter()
-            .any(|fault| fault.kind() == "action");
+        let has_maintenance = plan.faults.iter().any(|fault| fault.kind() == "action");
         self.templates
             .learn(run, &plan.faults[..timed], has_maintenance);
         // A system that never syncs cannot feel a slow disk.
@@ -264,21 +266,18 @@ impl Swarm {
         };
     }
 
-    pub(super) fn vary(&self, base: &mut Plan, rng: &mut ChaCha8Rng) {
-        if base.own.deploy {
+    pub(super) fn vary(&self, base: &mut Scenario, rng: &mut ChaCha8Rng) {
+        if !base.is_attached() {
             let options = self
                 .facts
                 .vary
                 .iter()
                 .filter_map(|(name, values)| Some((name.clone(), values.choose(rng)?.clone())));
-            base.own
-                .choose(options.collect())
+            base.choose(options.collect())
                 .expect("the system file was checked");
-            base.lab.nodes = self
-                .facts
-                .nodes
-                .choose(rng)
-                .map_or(base.lab.nodes, |nodes| (*nodes).max(1));
+            if let Some(nodes) = self.facts.nodes.choose(rng) {
+                base.resize((*nodes).max(1));
+            }
         }
     }
 }
@@ -287,24 +286,24 @@ impl Swarm {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::Explorer;
+    use super::super::Sampler;
     use super::*;
 
-    fn drawn(base: &Plan, skipped: &[&str]) -> Vec<Plan> {
+    fn drawn(base: &Scenario, skipped: &[&str]) -> Vec<Scenario> {
         let mut swarm = Swarm::new(base, Promises::of(base, &[]).unwrap()).unwrap();
         swarm.workloads = vec!["register", "set", "watch"];
         for name in skipped {
             swarm.skip(name).unwrap();
         }
-        let mut explorer = Explorer::new(base, 1, false);
+        let mut explorer = Sampler::new(base, 1, false);
         explorer.swarm = Some(swarm);
         (0..150).map(|_| explorer.draw()).collect()
     }
 
-    fn kinds(plans: &[Plan]) -> BTreeSet<&'static str> {
+    fn kinds(plans: &[Scenario]) -> BTreeSet<&'static str> {
         plans
             .iter()
-            .flat_map(Plan::typed_faults)
+            .flat_map(|plan| &plan.faults)
             .map(|fault| fault.kind())
             .collect()
     }
@@ -312,7 +311,7 @@ mod tests {
     #[test]
     fn every_kind_is_drawn_for_a_deployed_system() {
         assert_eq!(
-            kinds(&drawn(&Plan::of_named("etcd").unwrap(), &[])),
+            kinds(&drawn(&Scenario::of_named("etcd").unwrap(), &[])),
             KINDS
                 .map(|(kind, _)| kind)
                 .into_iter()
@@ -323,13 +322,13 @@ mod tests {
 
     #[test]
     fn calibration_reaches_a_leader_that_is_unknown() {
-        let base = Plan::of_named("nats").unwrap();
+        let base = Scenario::of_named("nats").unwrap();
         let mut swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
         swarm.workloads = vec!["set"];
         let failing = swarm.calibration(&base).1.unwrap();
         assert_eq!(
             failing.faults[0].target,
-            crate::nemesis::target::Target::InTurn
+            Some(crate::nemesis::target::Target::InTurn)
         );
         assert_eq!(failing.load.time, time(27.0));
     }
@@ -339,7 +338,7 @@ mod tests {
         for system in ["etcd", "postgresql"] {
             for (kind, _) in KINDS {
                 assert!(
-                    !kinds(&drawn(&Plan::of_named(system).unwrap(), &[kind])).contains(kind),
+                    !kinds(&drawn(&Scenario::of_named(system).unwrap(), &[kind])).contains(kind),
                     "{system} {kind}"
                 );
             }
@@ -348,7 +347,7 @@ mod tests {
 
     #[test]
     fn the_workloads_that_suit_a_long_outage_soon_meet_one() {
-        let plans = drawn(&Plan::of_named("etcd").unwrap(), &[]);
+        let plans = drawn(&Scenario::of_named("etcd").unwrap(), &[]);
         let outages = plans[..17]
             .iter()
             .filter(|plan| plan.faults.iter().any(|fault| fault.lasts > time(10.0)));
@@ -367,15 +366,12 @@ mod tests {
             "name = 't'\nsystem = 'own'\nload.rate = 30\n[own]\nname = 'x'\nport = 1\nallow = ['pause']\nprocess.unit = 'x'\n\
              client.program = ['x']\nsteps = {{ leads = 'x', promote = 'x' }}\nexplore.actions.x = 'x'\n{hosts}"
         );
-        let plans = drawn(&Plan::parse(&text, Path::new("t")).unwrap(), &[]);
+        let plans = drawn(&Scenario::parse(&text, Path::new("t")).unwrap(), &[]);
         assert_eq!(kinds(&plans), ["pause"].into());
         for plan in plans {
             assert!(plan.load.rate == Some(30) && plan.faults.len() < 2);
-            assert!(
-                plan.faults
-                    .iter()
-                    .all(|fault| fault.promote_after.is_none() && !fault.target.hits_most(3))
-            );
+            assert!(plan.faults.iter().all(|fault| fault.promote_after.is_none()
+                && !fault.target.as_ref().unwrap().hits_most(3)));
         }
     }
 }

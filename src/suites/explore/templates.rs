@@ -6,7 +6,7 @@ use std::path::Path;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 
-use crate::nemesis::schedule::FaultPlan;
+use crate::nemesis::fault::Fault;
 use crate::store;
 
 const MOST: usize = 1_000;
@@ -20,7 +20,7 @@ pub(super) struct Templates(BTreeMap<String, Seen>);
 struct Seen {
     episodes: u32,
     /// Those of the last episode that had it.
-    faults: Vec<FaultPlan>,
+    faults: Vec<Fault>,
     /// Whether an episode without maintenance had it.
     is_ordinary: bool,
 }
@@ -50,7 +50,7 @@ impl Templates {
         self.0.len()
     }
 
-    pub(super) fn learn(&mut self, run: &Path, faults: &[FaultPlan], has_maintenance: bool) {
+    pub(super) fn learn(&mut self, run: &Path, faults: &[Fault], has_maintenance: bool) {
         let mut seen = BTreeSet::new();
         for (log, _) in store::files_below(&run.join("nodes"), Path::new("")).unwrap_or_default() {
             let text = store::read_file(&log).unwrap_or_default();
@@ -71,7 +71,7 @@ impl Templates {
     }
 
     /// A template, and faults that have caused it. One that takes long to cause is drawn less often.
-    pub(super) fn rare(&self, rng: &mut ChaCha8Rng) -> Option<(&str, &[FaultPlan])> {
+    pub(super) fn rare(&self, rng: &mut ChaCha8Rng) -> Option<(&str, &[Fault])> {
         let all = Vec::from_iter(self.0.iter().filter(|(_, seen)| !seen.faults.is_empty()));
         let (template, seen) = all
             .choose_weighted(rng, |(_, seen)| {

@@ -19,11 +19,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use fixtures::config::{self, Conflict, Member, Mode, NodeConfig, Replication};
-use serde::{Deserialize, Serialize};
+use fixtures::config::{Conflict, Member, Mode, NodeConfig, Replication};
 
 use super::http::http;
-use super::{About, System, SystemOptions};
+use super::{About, System};
 use crate::hosts::daemon::{Daemon, Found};
 use crate::hosts::footprint::{self, HOME, UNPRIVILEGED};
 use crate::hosts::remote::Command;
@@ -31,47 +30,31 @@ use crate::hosts::{DbError, Node};
 use crate::systems::client::{AnyConnect, Clientele};
 
 pub use super::routing::Directory;
+pub use crate::compat::system::Switches;
 pub use client::{Clients, ReferenceClient};
 pub use simulated::{Ended, NETWORK, Simulated};
 
-/// The switches of the nodes, as trial files give them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Switches<M>(pub M);
+/// The operations of clients in this mode, if they are not all that the system has.
+pub(crate) fn operations(mode: &Replication) -> Option<Vec<&'static str>> {
+    let last_wins =
+        matches!(mode, Replication::MultiLeader(mode) if mode.conflict == Conflict::Lww);
+    last_wins.then(|| LAST_WINS.to_vec())
+}
 
-impl<M: config::Switches + Default + Into<Replication>> SystemOptions for Switches<M> {
-    fn validate(&self, nodes: usize) -> Result<(), String> {
-        let valid = self.0.validate(nodes);
-        valid.map_err(|error| format!("{}: {error}", M::NAME))
-    }
-
-    fn operations(&self) -> Option<Vec<&'static str>> {
-        match self.0.clone().into() {
-            Replication::MultiLeader(mode) if mode.conflict == Conflict::Lww => {
-                Some(LAST_WINS.to_vec())
-            }
-            _ => None,
-        }
-    }
-
-    fn replication(&self) -> Option<Replication> {
-        Some(self.0.clone().into())
-    }
-
-    fn build(
-        &self,
-        nodes: &[Node],
-        clientele: Clientele,
-        node_binary: &Path,
-    ) -> Result<System, DbError> {
-        let db = Nodes::new(self.0.clone(), node_binary)?;
-        let kind = ClusterKind::of(&db.mode, nodes.len());
-        let clients = Clients::new(nodes, clientele, db.directory(), kind);
-        Ok(System {
-            db: Arc::new(db),
-            clients: AnyConnect::new(clients),
-        })
-    }
+/// The system on these nodes. `binary` is their program.
+pub(crate) fn system(
+    mode: Replication,
+    nodes: &[Node],
+    clientele: Clientele,
+    binary: &Path,
+) -> Result<System, DbError> {
+    let db = Nodes::new(mode, binary)?;
+    let kind = ClusterKind::of(&db.mode, nodes.len());
+    let clients = Clients::new(nodes, clientele, db.directory(), kind);
+    Ok(System {
+        db: Arc::new(db),
+        clients: AnyConnect::new(clients),
+    })
 }
 
 const fn about(name: &'static str, operations: &'static [&'static str]) -> About {

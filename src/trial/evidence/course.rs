@@ -10,10 +10,10 @@ use checkers::history::{Kind, Nanos, Value};
 use super::planned::Planned;
 use super::{DONE, INTERRUPTED, SIMULATED};
 use crate::nemesis::effects::Effect;
-use crate::trial::Plan;
+use crate::trial::Scenario;
 
 pub(super) struct Run<'a> {
-    plan: &'a Plan,
+    plan: &'a Scenario,
     calls: &'a Calls,
     events: &'a [Event<'a>],
     /// The first and the last entry of the load, by index.
@@ -22,7 +22,7 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(plan: &'a Plan, calls: &'a Calls, events: &'a [Event<'a>]) -> Self {
+    pub(super) fn new(plan: &'a Scenario, calls: &'a Calls, events: &'a [Event<'a>]) -> Self {
         let phases = events.iter().filter(|event| event.f == "phase");
         let mut phases = phases.skip_while(|phase| phase.value.as_str() != Some("load"));
         let from = phases.next().map_or(0, |phase| phase.index);

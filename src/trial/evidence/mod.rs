@@ -20,8 +20,9 @@ use self::replicas::Replicas;
 use crate::nemesis::witness::{Seen, Service};
 use crate::settings;
 use crate::systems::reference::{CLIENT_PORT, ClusterKind};
+use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
-use crate::trial::{Plan, SystemName};
+use crate::trial::scenario::{Purpose, Subject, Waiver};
 
 /// The phase with which a run ends that nothing cut short.
 pub(crate) const DONE: &str = "done";
@@ -31,11 +32,6 @@ pub(crate) const INTERRUPTED: &str = "interrupted";
 pub(crate) const SIMULATED: &str = "simulated";
 /// The event of the history that has what a run [`Observed`].
 pub(crate) const EVIDENCE: &str = "evidence";
-
-const MAY_DIFFER: &str = "may-differ";
-const MAY_RESTART: &str = "may-restart";
-/// Options that every system has. Each waives a part of the evidence.
-pub(super) const WAIVERS: [&str; 2] = [MAY_DIFFER, MAY_RESTART];
 
 /// What a run observed besides the operations of its clients.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -143,7 +139,7 @@ impl Evidence {
     /// `trouble` is an error of the run that its history may lack. `unequal` names the nodes whose own
     /// states differed in the end.
     pub(crate) fn of(
-        plan: &Plan,
+        plan: &Scenario,
         calls: &Calls,
         source: Source,
         trouble: Option<String>,
@@ -190,10 +186,9 @@ impl Evidence {
             format!("the cluster did not settle: {why}; raise load.recovery if it needs more time")
         });
         let forbidden = forbidden.map(|_| {
-            format!(
-                "the replicas did not become equal; raise load.recovery, or set \
-                 options.{MAY_DIFFER} = true if they need not"
-            )
+            "the replicas did not become equal; raise load.recovery, or set \
+             options.may-differ = true if they need not"
+                .to_owned()
         });
         let untested = run.unanswered().or_else(|| load.lack());
         let without_process = observed.map(|observed| observed.seen.without_process.join(", "));
@@ -270,15 +265,14 @@ fn unchecked_survival(calls: &Calls) -> Option<String> {
     claims.find_map(|claim| claim.judge().judge(calls, &Budget::unlimited()).why)
 }
 
-impl Plan {
+impl Scenario {
     /// Checks the history of a run for the claims of its workload, those that it expects, and those
     /// of every run.
     pub(crate) fn check(&self, calls: &Calls, budget: &Budget) -> Vec<Report> {
         let observed = Observed::of(calls);
         // Where no operator steps in, replicas that stay apart are the system's fault.
-        let heals_itself = self.system == SystemName::Own
-            && self.own.steps.promote.is_none()
-            && !self.has_failover();
+        let heals_itself =
+            self.system.is(|system| system.steps.promote.is_none()) && !self.has_failover();
         let is_at_rest = (observed.as_ref())
             .and_then(|observed| observed.settling.as_ref())
             .is_some_and(|end| end.stable && end.leadership().is_ok());
@@ -287,14 +281,14 @@ impl Plan {
         let convergence = (expects_convergence || heals_itself && is_at_rest && !self.may_differ())
             .then(|| Claim::CONVERGENCE.judge().judge(calls, budget))
             .filter(|report| expects_convergence || report.verdict != Verdict::Undecided);
-        let mut reports = self.workload().checker.judge(calls, budget).flatten();
+        let mut reports = self.load.build().checker.judge(calls, budget).flatten();
         let is_checked = |reports: &[Report], claim: Claim| {
             reports
                 .iter()
                 .any(|report| report.checker == claim.reported_as())
         };
         let mut expected: Vec<Claim> = self.expect.keys().copied().collect();
-        if self.is_drill() {
+        if self.purpose == Purpose::Drill {
             // An operator asks about loss. A read of a write that is rolled back later is no failure.
             reports.retain(|report| report.checker != Claim::LINEARIZABLE.reported_as());
         }
@@ -321,49 +315,41 @@ impl Plan {
     /// Whether the trial or the system file says that replicas may differ in the end.
     pub(crate) fn may_differ(&self) -> bool {
         let convergence = self.expect.get(&Claim::CONVERGENCE);
-        self.waives(MAY_DIFFER) || convergence.is_some_and(|expected| *expected != Expected::Held)
+        self.waives(Waiver::MayDiffer)
+            || convergence.is_some_and(|expected| *expected != Expected::Held)
     }
 
     /// Whether each node holds only a part of the keys.
     fn is_sharded(&self) -> bool {
-        let kind = self
-            .replication()
-            .map(|mode| ClusterKind::of(&mode, self.node_count()));
-        kind == Some(ClusterKind::Sharded)
+        matches!(&self.system, Subject::Reference(mode) if ClusterKind::of(mode, self.node_count()) == ClusterKind::Sharded)
     }
 
     /// How the system is observed from outside.
     pub(crate) fn service(&self) -> Service {
-        let is_own = self.system == SystemName::Own;
+        let may_restart = self.waives(Waiver::MayRestart);
+        let Some(system) = self.system.described() else {
+            return Service {
+                port: CLIENT_PORT,
+                may_restart,
+                ..Service::default()
+            };
+        };
         Service {
-            port: if is_own { self.own.port } else { CLIENT_PORT },
-            logs: self.own.logs.clone(),
-            fatal: self.own.newer().explore.fatal,
-            may_restart: self.waives(MAY_RESTART),
-            is_promoted_by_steps: is_own
-                && self
-                    .faults
-                    .iter()
-                    .any(|fault| fault.promote_after.is_some()),
+            port: system.port,
+            logs: system.logs.clone(),
+            fatal: system
+                .explore
+                .fatal
+                .iter()
+                .cloned()
+                .map(String::from)
+                .collect(),
+            may_restart,
+            is_promoted_by_steps: self
+                .faults
+                .iter()
+                .any(|fault| fault.promote_after.is_some()),
         }
-    }
-
-    fn waiver(&self, name: &str) -> Option<String> {
-        let of_trial = self.options.get(name).map(ToString::to_string);
-        of_trial.or_else(|| self.own.chosen().remove(name))
-    }
-
-    fn waives(&self, name: &str) -> bool {
-        self.waiver(name).is_some_and(|value| value == "true")
-    }
-
-    pub(super) fn validate_waivers(&self) -> Result<(), String> {
-        WAIVERS
-            .into_iter()
-            .try_for_each(|name| match self.waiver(name).as_deref() {
-                None | Some("true" | "false") => Ok(()),
-                Some(other) => Err(format!("options.{name} is {other:?}; write true or false")),
-            })
     }
 }
 
@@ -394,7 +380,7 @@ mod tests {
             op.error = Some("mismatch".into());
         }
         let trial = "name = 't'\nsystem = 'etcd'\nload = { workload = 'register', cas-percent = 30 }\nexpect.convergence = 'held'";
-        let plan = Plan::parse(trial, std::path::Path::new("t")).unwrap();
+        let plan = Scenario::parse(trial, std::path::Path::new("t")).unwrap();
         let (calls, budget) = (Calls::of(&History::new(ops).unwrap()), Budget::unlimited());
         let reports = budget.run_for(std::time::Duration::from_secs(3), |budget| {
             plan.check(&calls, budget)

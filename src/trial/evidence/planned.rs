@@ -9,7 +9,7 @@ use checkers::history::{Nanos, Value};
 
 use crate::nemesis::fault::Fault;
 use crate::nemesis::timetable::Step;
-use crate::trial::Plan;
+use crate::trial::Scenario;
 
 /// An occurrence of a fault. A trigger that never fired has one, without events.
 pub(super) struct Planned<'a> {
@@ -36,8 +36,8 @@ impl fmt::Display for Planned<'_> {
 
 impl<'a> Planned<'a> {
     /// `events` are those from the start of the load on.
-    pub(super) fn all(plan: &Plan, events: &'a [Event<'a>]) -> Vec<Self> {
-        let faults = plan.typed_faults();
+    pub(super) fn all(plan: &Scenario, events: &'a [Event<'a>]) -> Vec<Self> {
+        let faults = &plan.faults;
         let new = |entry: usize, at, is_first| Self {
             fault: faults[entry].clone(),
             entry,

@@ -1,15 +1,15 @@
 //! Draws one episode: its style, its load and its faults.
 
-use checkers::faults::FaultKind;
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value as Data, json};
 
 use super::{FULL_RATE, Swarm, fault, text, time};
-use crate::nemesis::schedule::FaultPlan;
+use crate::nemesis::fault::Fault;
 use crate::systems::client::Route;
-use crate::trial::Plan;
+use crate::systems::description::Permission;
+use crate::trial::Scenario;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Style {
@@ -81,8 +81,12 @@ fn log_uniform(rng: &mut ChaCha8Rng, least: f64, most: f64) -> f64 {
 }
 
 /// The leader, if the system file can find it.
-fn leader(plan: &Plan) -> &'static str {
-    plan.own.steps.leads.as_ref().map_or("random", |_| "leader")
+fn leader(plan: &Scenario) -> &'static str {
+    if plan.system.has_leader() {
+        "leader"
+    } else {
+        "random"
+    }
 }
 
 /// The calibration has shown that an action works. A cluster under faults may refuse it.
@@ -92,7 +96,7 @@ fn tolerant(action: &str) -> String {
 
 impl Swarm {
     /// It may be one that the system cannot have.
-    pub(crate) fn episode(&mut self, base: &Plan, rng: &mut ChaCha8Rng) -> Plan {
+    pub(crate) fn episode(&mut self, base: &Scenario, rng: &mut ChaCha8Rng) -> Scenario {
         let style = match self.decks.deal("style", &STYLES, rng) {
             Style::Restarts | Style::Outage | Style::Failovers if base.node_count() == 1 => self
                 .decks
@@ -124,7 +128,7 @@ impl Swarm {
         if style == Style::Trigger {
             self.add_trigger(&mut plan, rng);
         }
-        plan.own.moves_clocks = plan.has_fault(FaultKind::Clock);
+
         plan
     }
 
@@ -134,7 +138,7 @@ impl Swarm {
         (!kinds.is_empty()).then(|| self.decks.deal(&kinds.join(" "), &kinds, rng))
     }
 
-    fn mix(&self, plan: &Plan, rng: &mut ChaCha8Rng) -> Vec<FaultPlan> {
+    fn mix(&self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Vec<Fault> {
         let count = one_of(rng, &[1, 2, 2, 3]);
         let kinds = self
             .kinds
@@ -146,7 +150,7 @@ impl Swarm {
             .collect()
     }
 
-    fn crashes(&mut self, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+    fn crashes(&mut self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         let kind = self.kind(&["kill", "power-loss"], rng)?;
         let pause = self.unit * self.slack.max(1.0);
         if kind == "kill" || !self.has("disk-slow") {
@@ -168,13 +172,13 @@ impl Swarm {
         ])
     }
 
-    fn restarts(&mut self, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+    fn restarts(&mut self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         let kind = self.kind(&["kill", "kill", "stop"], rng)?;
-        let target = match plan.own.steps.leads {
-            Some(_) => self
+        let target = match plan.system.has_leader() {
+            true => self
                 .decks
                 .deal("restarted", &["follower", "followers"], rng),
-            None => "random",
+            false => "random",
         };
         let pause = self.restart * rng.random_range(1.0..2.0);
         Some(vec![self.repeatedly(kind, target, pause, plan, rng)])
@@ -186,9 +190,9 @@ impl Swarm {
         kind: &str,
         target: &str,
         pause: f64,
-        plan: &Plan,
+        plan: &Scenario,
         rng: &mut ChaCha8Rng,
-    ) -> FaultPlan {
+    ) -> Fault {
         let table = json!({
             "kind": kind, "target": target, "at": "1s", "for": "100ms", "every": text(0.1 + pause), "irregular": true,
             "until": text((plan.load.time.as_secs_f64() - pause).max(1.1)),
@@ -197,7 +201,7 @@ impl Swarm {
     }
 
     /// All actions run often, and a node is killed when its log shows one.
-    fn maintenance(&mut self, plan: &Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+    fn maintenance(&mut self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         let kind = self.kind(&["kill"], rng)?;
         let times =
             json!({"at": "1s", "until": text((plan.load.time.as_secs_f64() - self.unit).max(1.1))});
@@ -215,14 +219,14 @@ impl Swarm {
         Some(faults)
     }
 
-    fn outage(&mut self, plan: &mut Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+    fn outage(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         let kind = self.kind(&["partition", "pause"], rng)?;
         let lasts = (FAR_BEHIND / self.throughput)
             .min(LONGEST_OUTAGE)
             .max(3.0 * self.unit);
         plan.load.time = time((1.0 + lasts + 3.0 * self.unit).ceil());
         // Without an election, nobody would take the writes.
-        let target = if plan.own.steps.promote.is_some() {
+        let target = if plan.system.is_promoted() {
             "follower"
         } else {
             leader(plan)
@@ -233,9 +237,9 @@ impl Swarm {
         )])
     }
 
-    fn failovers(&mut self, plan: &mut Plan, rng: &mut ChaCha8Rng) -> Option<Vec<FaultPlan>> {
+    fn failovers(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         // An operator promotes only once, since the old leader rejoins after the load.
-        if plan.own.steps.promote.is_some() && plan.own.deploy {
+        if plan.system.is_promoted() && !plan.is_attached() {
             let kind = self.kind(&["kill", "partition", "pause"], rng)?;
             return Some(vec![fault(
                 json!({
@@ -264,7 +268,7 @@ impl Swarm {
         })
     }
 
-    fn load(&mut self, style: Style, plan: &mut Plan, rng: &mut ChaCha8Rng) {
+    fn load(&mut self, style: Style, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
         let mut workloads = self.workloads.clone();
         if workloads.iter().any(|workload| style.suits(workload)) {
             workloads.retain(|workload| style.suits(workload));
@@ -284,7 +288,7 @@ impl Swarm {
         let rate = rate.min(load.rate.unwrap_or(u32::MAX));
         workload.clone_into(&mut load.workload);
         load.rate = Some(rate);
-        load.clients = if plan.own.deploy {
+        load.clients = if !plan.system.is_attached() {
             clients
         } else {
             clients.min(load.clients)
@@ -323,7 +327,7 @@ impl Swarm {
                 one_of(rng, reads)
             }),
         );
-        if plan.own.equals {
+        if plan.system.is(|system| system.equals) {
             load.clients_ask = match style {
                 // Some clients stay with the node that is away.
                 Style::Outage | Style::Failovers => Route::Pinned,
@@ -333,7 +337,7 @@ impl Swarm {
     }
 
     /// One of `count` kinds, repeated until shortly before the end.
-    fn repeated(&self, kind: &str, count: usize, plan: &Plan, rng: &mut ChaCha8Rng) -> FaultPlan {
+    fn repeated(&self, kind: &str, count: usize, plan: &Scenario, rng: &mut ChaCha8Rng) -> Fault {
         let length = plan.load.time.as_secs_f64();
         let lasts = (log_uniform(rng, 0.1, 4.0).min(log_uniform(rng, 0.1, 4.0)) * self.unit)
             .min(length / 3.0);
@@ -358,14 +362,16 @@ impl Swarm {
         fault(table, &[&self.parameters(kind, rng)])
     }
 
-    fn spares_majority(&self, plan: &Plan) -> bool {
+    fn spares_majority(&self, plan: &Scenario) -> bool {
         self.facts.needs_majority
-            || plan.is_attached() && !plan.own.allow.iter().any(|word| word == "majority")
+            || plan
+                .system
+                .is(|system| !system.deploy && !system.allow.contains(&Permission::Majority))
     }
 
-    fn target(&self, kind: &str, plan: &Plan, rng: &mut ChaCha8Rng) -> &'static str {
+    fn target(&self, kind: &str, plan: &Scenario, rng: &mut ChaCha8Rng) -> &'static str {
         let mut targets = vec!["random"];
-        if plan.node_count() > 1 && plan.own.steps.leads.is_some() {
+        if plan.node_count() > 1 && plan.system.has_leader() {
             targets.extend(["leader", "follower"]);
         }
         if plan.node_count() > 1 && !self.spares_majority(plan) {
@@ -392,7 +398,7 @@ impl Swarm {
         }
     }
 
-    fn add_trigger(&mut self, plan: &mut Plan, rng: &mut ChaCha8Rng) {
+    fn add_trigger(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
         let Some(kind) = self.kind(&["kill", "kill", "stop", "pause"], rng) else {
             return;
         };

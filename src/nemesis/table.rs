@@ -1,0 +1,252 @@
+//! A `[[fault]]` table as it is written, and its way to a typed [`Fault`] and back.
+
+use std::collections::BTreeMap;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Value as Data, json};
+
+use super::effects::Kind;
+use super::fault::{Fault, Reaction, THAT_NODE, Trigger};
+use super::target::{self, Target};
+use crate::settings::{self, Span};
+use crate::systems::description::Word;
+
+/// A fault in a trial file.
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[schemars(extend("allOf" = required()))]
+pub(crate) struct FaultTable {
+    /// The fault.
+    kind: Kind,
+    /// The nodes that it hits.
+    target: Aim,
+    /// When, since the load began. Required without `when`.
+    at: Option<Span>,
+    /// With kill and pause: not at once, but when the node next comes to this step of its
+    /// protocol; of several targets the first that comes there.
+    step: Option<String>,
+    /// For how long; with a step, also how long it may take until a node comes there. Required, except for an action.
+    #[serde(rename = "for")]
+    lasts: Option<Span>,
+    /// Repeats the fault at this interval, from start to start.
+    every: Option<Span>,
+    /// Draws each interval at random, from 0.5 to 1.5 times `every`. An injection that would
+    /// overlap another of its kind is skipped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    irregular: bool,
+    /// It does not come again after this time, since the load began.
+    until: Option<Span>,
+    /// Faults of one group take turns: one is chosen at random, and the next after its `every`.
+    group: Option<String>,
+    /// Its relative probability within its group. Default: 1.
+    weight: Option<u32>,
+    /// The operator promotes a follower this long after the fault began.
+    promote_after: Option<Span>,
+    /// With `kind = "kill"` and `"stop"`: options of the system that are others from then on, on the nodes that are hit. With the
+    /// target `in-turn` and another version this is a rolling upgrade.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
+    options: BTreeMap<String, Word>,
+    /// With `kind = "clock"`: the jump of the wall clock in milliseconds; negative is backwards.
+    by_ms: Option<i64>,
+    /// With `kind = "clock"`: the clock drift in percent; negative is slower.
+    rate_percent: Option<i64>,
+    /// With `by-ms`: the clock jumps back and forth at this interval, in milliseconds.
+    strobe_ms: Option<u32>,
+    /// With `kind = "slow"`: the maximum of the random delay, in milliseconds.
+    up_to_ms: Option<u64>,
+    /// With `kind = "slow"` and `"loss"`: only packets that come from these nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    from: Vec<String>,
+    /// With `kind = "slow"`: the percentage of packets that are duplicated.
+    again_percent: Option<u8>,
+    /// With `up-to-ms`: the percentage of packets that skip the delay, and so are reordered.
+    overtake_percent: Option<u8>,
+    /// With `kind = "throttle"`: all that a node sends to the others, in kilobits a second.
+    kbit_per_s: Option<u32>,
+    /// With `kind = "damage"`: names of files on each host that is hit, with wildcards.
+    files: Option<String>,
+    /// With `files`: the number of random bits flipped in each file.
+    flip_bits: Option<u32>,
+    /// With `files`: the number of bytes truncated from each file.
+    cut_bytes: Option<u32>,
+    /// With `kind = "loss"`: the percentage of packets that are dropped.
+    percent: Option<u8>,
+    /// With `kind = "failover"`: a shell command on the control node.
+    /// With `kind = "command"` and `"action"`: a shell command that runs as root on each target. `$NODE` is its
+    /// name, `$ADDRESS` its address, `$PORT` its port, and `$OTHERS` has those of the other nodes.
+    run: Option<String>,
+    /// With `run`: the command that heals the fault. The host runs it itself if schism has exited.
+    undo: Option<String>,
+    /// With `run`: a command that succeeds while the fault is active, and fails before and after.
+    /// For an action it is optional, and must succeed afterwards.
+    proof: Option<String>,
+    /// With `kind = "stop"`: how long the process may take to exit before it is killed. Default: 30s.
+    grace: Option<Span>,
+    /// With `kind = "disk-slow"`: the delay of each sync, in milliseconds. Without it, syncs stall until
+    /// the fault ends.
+    sync_ms: Option<u32>,
+    /// With `kind = "failover"`: how long it may take until a new or restarted primary is seen. Default: 2m.
+    timeout: Option<Span>,
+    /// What the triggers `start-of` and `end-of` call this fault.
+    name: Option<String>,
+    /// The trigger: `"new-leader"`, `"starting"`, `{ log = "REGEX" }`, `{ start-of = "NAME" }` or
+    /// `{ end-of = "NAME" }`. It is armed from `at` on.
+    #[serde(
+        default,
+        deserialize_with = "trigger",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schemars(with = "serde_json::Value", extend("type" = ["string", "object"]))]
+    when: Option<Trigger>,
+    /// With `when`: the time from the trigger to the fault.
+    delay: Option<Span>,
+}
+
+/// What the schema says of `at` and `for`.
+fn required() -> Data {
+    let instant = Kind::ALL
+        .iter()
+        .filter(|kind| kind.row().undone_by.is_empty());
+    json!([
+        {"anyOf": [{"required": ["at"]}, {"required": ["when"]}]},
+        {"anyOf": [{"required": ["for"]}, {"properties": {"kind": {"enum": Vec::from_iter(instant)}}}]},
+    ])
+}
+
+// A target, or none for the node of the trigger.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(try_from = "Data", into = "Data")]
+#[schemars(inline, transform = targets)]
+struct Aim(Option<Target>);
+
+fn targets(schema: &mut Schema) {
+    let words = Vec::from_iter(target::words().chain([THAT_NODE]));
+    *schema = target::schema(&mut SchemaGenerator::default());
+    *schema
+        .pointer_mut("/anyOf/0/enum")
+        .expect("the words come first") = words.into();
+}
+
+impl TryFrom<Data> for Aim {
+    type Error = String;
+
+    fn try_from(written: Data) -> Result<Self, String> {
+        let words = Vec::from_iter(target::words().chain([THAT_NODE]));
+        match written.as_str() {
+            Some(word) if words.contains(&word) => Ok(Self(Target::named(word))),
+            Some(word) => Err(crate::suggest::unknown("target", word, words)),
+            None => Target::deserialize(&written)
+                .map(|target| Self(Some(target)))
+                .map_err(|_| {
+                    format!("{written} is not a target; write, for example, \"leader\" or [\"n1\"]")
+                }),
+        }
+    }
+}
+
+impl From<Aim> for Data {
+    fn from(aim: Aim) -> Self {
+        aim.0.map_or(THAT_NODE.into(), |target| json!(target))
+    }
+}
+
+fn trigger<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Trigger>, D::Error> {
+    let written = serde_json::Value::deserialize(from)?;
+    Trigger::deserialize(&written).map(Some).map_err(|_| {
+        serde::de::Error::custom(format!(
+            "{written} is not a trigger; write when = \"new-leader\", \"starting\", \
+             {{ log = \"REGEX\" }}, {{ start-of = \"NAME\" }} or {{ end-of = \"NAME\" }}"
+        ))
+    })
+}
+
+impl TryFrom<FaultTable> for Fault {
+    type Error = String;
+
+    fn try_from(table: FaultTable) -> Result<Self, String> {
+        let (keys, row) = (settings::to_data(&table), table.kind.row());
+        let is_given = |key: &&str| keys.get(key).is_some();
+        let of_any_kind = Kind::ALL
+            .iter()
+            .flat_map(|kind| kind.keys().iter().copied());
+        if let Some(key) = of_any_kind
+            .filter(is_given)
+            .find(|key| !table.kind.keys().contains(key))
+        {
+            let kinds = Kind::ALL.iter().filter(|kind| kind.keys().contains(&key));
+            let kinds = Vec::from_iter(kinds.map(|kind| kind.row().name)).join(" and ");
+            return Err(format!(
+                "{key} is for {kinds}, and not for a {}; remove it",
+                row.name
+            ));
+        }
+        if row.needs_parameter && !row.parameters.iter().any(is_given) {
+            return Err(format!(
+                "a {} needs {}",
+                row.name,
+                row.parameters.join(" or ")
+            ));
+        }
+        let shares = [table.percent, table.again_percent, table.overtake_percent];
+        if shares
+            .iter()
+            .flatten()
+            .any(|percent| !(1..=100).contains(percent))
+        {
+            return Err("shares in percent must be from 1 to 100".into());
+        }
+        let time = |span: Option<Span>| span.map(|span| span.0);
+        let needed = |key, span: Option<Span>, is_optional: bool| match span {
+            None if !is_optional => Err(format!("missing field `{key}`")),
+            span => Ok(time(span).unwrap_or_default()),
+        };
+        Ok(Self {
+            target: table.target.0,
+            at: needed("at", table.at, table.when.is_some())?,
+            lasts: needed("for", table.lasts, row.undone_by.is_empty())?,
+            every: time(table.every),
+            irregular: table.irregular,
+            until: time(table.until),
+            group: table.group,
+            weight: table.weight,
+            promote_after: time(table.promote_after),
+            reaction: Reaction {
+                name: table.name,
+                when: table.when,
+                delay: time(table.delay),
+            },
+            effect: serde_json::from_value(keys).map_err(|error| error.to_string())?,
+        })
+    }
+}
+
+impl From<Fault> for FaultTable {
+    fn from(fault: Fault) -> Self {
+        let (row, parameters) = (fault.effect.row(), fault.effect.parameters());
+        let mut keys = json!({"kind": row.name, "target": THAT_NODE});
+        for (key, value) in parameters {
+            keys[key] = json!(value);
+        }
+        // Zeros are left out, unless that leaves none.
+        if row.needs_parameter && row.parameters.iter().all(|key| keys.get(key).is_none()) {
+            keys[row.parameters[0]] = 0.into();
+        }
+        Self {
+            target: Aim(fault.target),
+            at: Some(Span(fault.at)),
+            lasts: (!row.undone_by.is_empty()).then_some(Span(fault.lasts)),
+            every: fault.every.map(Span),
+            irregular: fault.irregular,
+            until: fault.until.map(Span),
+            group: fault.group,
+            weight: fault.weight,
+            promote_after: fault.promote_after.map(Span),
+            name: fault.reaction.name,
+            when: fault.reaction.when,
+            delay: fault.reaction.delay.map(Span),
+            ..settings::of_data(keys).expect("the parameters of an effect are keys of the table")
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! How clients log in: from a URL or a connection string, and else from the database's usual variables.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+use super::url::Url;
+use crate::secrets;
+use crate::systems::tls::{Tls, TlsMode};
+
+/// Each setting by its name in libpq, and by its other names in lower case and without `-` and `_`.
+const NAMES: [&[&str]; 7] = [
+    &["user", "username"],
+    &["password"],
+    &["dbname"],
+    &["sslmode", "tls", "ssl"],
+    &["sslrootcert", "sslca", "sslcacerts", "tlscafile", "cacert"],
+    &["sslcert", "sslcertfile", "tlscertificatekeyfile", "cert"],
+    &["sslkey", "sslkeyfile", "key"],
+];
+
+/// The variables of each database, in the order of [`NAMES`].
+const VARIABLES: [(&str, [&str; 7]); 5] = [
+    (
+        "postgresql",
+        [
+            "PGUSER",
+            "PGPASSWORD",
+            "PGDATABASE",
+            "PGSSLMODE",
+            "PGSSLROOTCERT",
+            "PGSSLCERT",
+            "PGSSLKEY",
+        ],
+    ),
+    ("mariadb", ["", "MYSQL_PWD", "", "", "", "", ""]),
+    ("redis", ["", "REDISCLI_AUTH", "", "", "", "", ""]),
+    (
+        "etcd",
+        [
+            "ETCDCTL_USER",
+            "ETCDCTL_PASSWORD",
+            "",
+            "",
+            "ETCDCTL_CACERT",
+            "ETCDCTL_CERT",
+            "ETCDCTL_KEY",
+        ],
+    ),
+    ("cassandra", ["", "", "", "", "SSL_CERTFILE", "", ""]),
+];
+
+/// The password of a URL, for any database.
+const PASSWORD: &str = "SCHISM_PASSWORD";
+
+/// Credentials and TLS. Client programs get it as `access`.
+#[derive(Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct Access {
+    pub user: Option<String>,
+    pub password: Option<String>,
+    pub database: Option<String>,
+    pub(crate) tls: Tls,
+    /// What is left for the driver.
+    pub parameters: BTreeMap<String, String>,
+}
+
+impl Default for Access {
+    fn default() -> Self {
+        Self {
+            user: None,
+            password: None,
+            database: None,
+            tls: Tls::off(),
+            parameters: BTreeMap::new(),
+        }
+    }
+}
+
+impl fmt::Debug for Access {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Access").finish_non_exhaustive()
+    }
+}
+
+impl Access {
+    pub(crate) fn of_url(url: &Url) -> Result<Self, String> {
+        let mut settings = url.parameters.clone();
+        // A stored run does not have its password.
+        let password = url
+            .password
+            .clone()
+            .filter(|password| secrets::missing(password).is_none());
+        let password = password.or_else(|| variable(PASSWORD));
+        for (name, value) in [
+            ("user", &url.user),
+            ("password", &password),
+            ("dbname", &url.database),
+        ] {
+            if let Some(value) = value {
+                settings
+                    .entry(name.to_owned())
+                    .or_insert_with(|| value.clone());
+            }
+        }
+        let mut access = Self::of(url.system, settings, url.wants_tls)?;
+        access.tls = access
+            .tls
+            .relative_to(&std::env::current_dir().unwrap_or_default());
+        if let (None, "postgresql", Some((host, port))) =
+            (&access.password, url.system, url.hosts.first())
+        {
+            access.password = access
+                .in_pgpass(host, port.unwrap_or(5432))
+                .inspect(|password| secrets::remember(password));
+        }
+        Ok(access)
+    }
+
+    /// The variables of `system` fill in what the settings lack.
+    pub(crate) fn of(
+        system: &str,
+        mut parameters: BTreeMap<String, String>,
+        wants_tls: bool,
+    ) -> Result<Self, String> {
+        let variables = VARIABLES
+            .into_iter()
+            .find(|(known, _)| *known == system)
+            .unwrap_or_default()
+            .1;
+        let [mut user, mut password, database, mode, ca, cert, key] = std::array::from_fn(|at| {
+            let is_it =
+                |name: &&String| NAMES[at].contains(&&*name.to_lowercase().replace(['-', '_'], ""));
+            let name = parameters.keys().find(is_it).cloned();
+            name.and_then(|name| parameters.remove(&name))
+                .or_else(|| variable(variables[at]))
+        });
+        if let ("etcd", None, Some((name, secret))) = (
+            system,
+            &password,
+            user.as_deref().and_then(|user| user.split_once(':')),
+        ) {
+            (user, password) = (Some(name.to_owned()), Some(secret.to_owned()));
+        }
+        password
+            .iter()
+            .for_each(|password| secrets::remember(password));
+        let negotiates = matches!(system, "postgresql" | "mariadb");
+        let mode = match mode.as_deref().map(TlsMode::named).transpose()? {
+            Some(TlsMode::Require) if ca.is_some() => TlsMode::VerifyCa,
+            Some(mode) => mode,
+            None if wants_tls || ca.is_some() || cert.is_some() && !negotiates => {
+                TlsMode::VerifyFull
+            }
+            None if negotiates => TlsMode::Prefer,
+            None => TlsMode::Disable,
+        };
+        let usual = |file| in_home(file).filter(|_| system == "postgresql");
+        let tls = Tls {
+            mode,
+            ca: ca
+                .map(PathBuf::from)
+                .or_else(|| usual(".postgresql/root.crt"))
+                .filter(|ca| ca.as_os_str() != "system"),
+            cert: cert
+                .map(PathBuf::from)
+                .or_else(|| usual(".postgresql/postgresql.crt")),
+            key: key
+                .map(PathBuf::from)
+                .or_else(|| usual(".postgresql/postgresql.key")),
+        };
+        Ok(Self {
+            user,
+            password,
+            database,
+            tls,
+            parameters,
+        })
+    }
+
+    fn in_pgpass(&self, host: &str, port: u16) -> Option<String> {
+        let file = variable("PGPASSFILE")
+            .map(PathBuf::from)
+            .or_else(|| in_home(".pgpass"))?;
+        let user = self.user.clone().or_else(|| variable("USER"))?;
+        let wanted = [
+            host,
+            &port.to_string(),
+            self.database.as_ref().unwrap_or(&user),
+            &user,
+        ];
+        std::fs::read_to_string(file)
+            .ok()?
+            .lines()
+            .find_map(|line| {
+                // Neither of these can be within a line.
+                let line = line.replace(r"\\", "\r").replace(r"\:", "\n");
+                let mut fields = line
+                    .split(':')
+                    .map(|field| field.replace('\r', r"\").replace('\n', ":"));
+                let fits = wanted.iter().all(|wanted| {
+                    fields
+                        .next()
+                        .is_some_and(|field| field == "*" || field == *wanted)
+                });
+                fields.next().filter(|_| fits)
+            })
+    }
+}
+
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+fn in_home(file: &str) -> Option<PathBuf> {
+    Some(std::env::home_dir()?.join(file)).filter(|file| file.is_file())
+}

@@ -1,0 +1,266 @@
+//! Attaches a shipped database by URL: its client, with `attach.toml` in place of what deploys it.
+
+pub(crate) mod access;
+pub(crate) mod url;
+
+use std::net::{IpAddr, ToSocketAddrs};
+use std::time::Duration;
+
+use serde_json::Value as Data;
+
+use crate::hosts::footprint::nonce;
+use crate::hosts::remote::ask_all;
+use crate::systems::attach::access::Access;
+use crate::systems::attach::url::{Url, host_and_port};
+use crate::systems::clients::describe::Description;
+use crate::systems::clients::template::Target;
+use crate::systems::described::ONE_CLIENT;
+use crate::systems::description::{Choice, Step, SystemFile, Word, shipped};
+use crate::{secrets, settings, suggest};
+
+/// The option that has the URL.
+pub(crate) const URL: &str = "connection-url";
+/// The option by which a run leaves its data for inspection.
+pub(crate) const KEEP: &str = "keep-data";
+pub(crate) const ATTACH: &str = "attach.toml";
+
+/// How long an endpoint of the URL may take to respond, and one that was discovered.
+const LIMITS: [Duration; 2] = [Duration::from_secs(15), Duration::from_secs(3)];
+
+/// A name or an address, and a port.
+pub(crate) type Endpoint = (String, u16);
+
+/// The nodes of a cluster.
+pub(crate) struct Members {
+    /// The leader first.
+    pub endpoints: Vec<Endpoint>,
+    /// Those that were named and do not respond, each with the error.
+    pub missing: Vec<String>,
+}
+
+impl SystemFile {
+    pub(crate) fn of_url(url: &Url) -> Result<Self, String> {
+        let files = shipped::files(url.system).unwrap_or_default();
+        let read = |name| {
+            let text = files
+                .iter()
+                .find(|(file, _)| *file == name)
+                .map_or("", |(_, text)| text);
+            toml::from_str::<Data>(text).map_err(|error| error.to_string())
+        };
+        let mut data = read("system.toml")?;
+        if let Some(system) = data
+            .as_object_mut()
+            .filter(|system| system.contains_key("deploy"))
+        {
+            system.retain(|key, _| {
+                ["name", "port", "equals", "client", "refusal"].contains(&key.as_str())
+            });
+        }
+        merge(&mut data, read(ATTACH)?);
+        let mut own: Self = settings::of_data(data).map_err(|error| error.to_string())?;
+        let mut url = url.clone();
+        for (name, value) in url.parameters.clone() {
+            if own.options.contains_key(&name) {
+                let choice = own
+                    .choices(&name)
+                    .iter()
+                    .find(|word| word.to_string().eq_ignore_ascii_case(&value));
+                url.parameters.remove(&name);
+                own.choose([(name, choice.cloned().unwrap_or(Word::Text(value)))].into())?;
+            }
+        }
+        // The other drivers check their parameters themselves.
+        let known: &[&str] = if url.system == "redis" {
+            &["master", "sentinel_username", "sentinel_password"]
+        } else {
+            &[]
+        };
+        let others = Access::of_url(&url)?.parameters;
+        let unknown = others.keys().find(|name| !known.contains(&name.as_str()));
+        if let Some(name) =
+            unknown.filter(|_| !matches!(url.system, "postgresql" | "mongodb" | "kafka"))
+        {
+            let tls = ["sslmode", "sslrootcert", "sslcert", "sslkey"];
+            let options = own.chosen();
+            let names = options
+                .keys()
+                .map(String::as_str)
+                .chain(known.iter().copied())
+                .chain(tls);
+            return Err(suggest::unknown("parameter", name, Vec::from_iter(names)));
+        }
+        own.hosts.clear();
+        own.options
+            .insert(URL.into(), Choice::Free(Word::Text(url.to_string())));
+        own.options.insert(
+            KEEP.into(),
+            Choice::OneOf([false, true].map(Word::Truth).into()),
+        );
+        Ok(own)
+    }
+
+    pub(crate) fn is_by_url(&self) -> bool {
+        self.options.contains_key(URL) && self.describes_itself()
+    }
+
+    /// Whether the client says who leads.
+    pub(super) fn describes_itself(&self) -> bool {
+        self.steps.leads.as_ref().is_some_and(Step::is_by_client)
+    }
+
+    pub(crate) fn keeps_data(&self) -> bool {
+        self.is_by_url()
+            && self
+                .options
+                .get(KEEP)
+                .is_some_and(|keep| keep.chosen() == "true")
+    }
+
+    pub(super) fn access(&self) -> Result<Option<Access>, String> {
+        let url = self.options.get(URL).filter(|_| self.is_by_url());
+        url.map(|url| Access::of_url(&Url::parse(&url.chosen())?))
+            .transpose()
+    }
+
+    /// Logs in to the endpoints and, if it `discovers`, to the members that they name. It changes nothing.
+    pub(crate) async fn members(
+        &mut self,
+        seeds: Vec<Endpoint>,
+        discovers: bool,
+    ) -> Result<Members, String> {
+        let (mut found, mut missing) = self.describe(seeds, LIMITS[0]).await?;
+        let Some((seed, server)) = found
+            .iter()
+            .min_by_key(|(_, server)| !server.leads)
+            .cloned()
+        else {
+            return Err(missing.remove(0));
+        };
+        let parse = |texts: &[String]| -> Vec<Endpoint> {
+            texts
+                .iter()
+                .filter_map(|text| host_and_port(text))
+                .map(|(host, port)| (host, port.unwrap_or(seed.1)))
+                .collect()
+        };
+        let is_sentinel = server.lacks_data && !server.equals;
+        if is_sentinel || discovers && !server.members.is_empty() {
+            let (members, mut silent) = self.describe(parse(&server.members), LIMITS[1]).await?;
+            // Behind a proxy they may be out of reach.
+            if members.iter().any(|(_, member)| member.leads) {
+                (found, missing) = (members, Vec::new());
+            } else if is_sentinel {
+                return Err(silent
+                    .into_iter()
+                    .next()
+                    .unwrap_or_else(|| "the sentinel knows no primary".to_owned()));
+            }
+            missing.append(&mut silent);
+        } else if discovers && found.len() == 1 && !is_proxy(&seed, &server) {
+            let (replicas, silent) = self.describe(parse(&server.replicas), LIMITS[1]).await?;
+            // One that takes writes is another cluster, such as a logical subscriber.
+            found.extend(replicas.into_iter().filter(|(_, replica)| !replica.leads));
+            missing.extend(silent);
+        }
+        self.equals |= server.equals;
+        found.sort_by_key(|(_, server)| !server.leads);
+        Ok(Members {
+            endpoints: found.into_iter().map(|(endpoint, _)| endpoint).collect(),
+            missing,
+        })
+    }
+
+    async fn describe(
+        &self,
+        mut endpoints: Vec<Endpoint>,
+        limit: Duration,
+    ) -> Result<(Vec<(Endpoint, Description)>, Vec<String>), String> {
+        endpoints.sort();
+        endpoints.dedup();
+        let target = |(host, port): &Endpoint| Target {
+            name: format!("{host}:{port}"),
+            address: host.clone(),
+            port: *port,
+            ..Target::default()
+        };
+        let clients = crate::systems::client::Clientele {
+            slots: endpoints.len().try_into().unwrap_or(1),
+            ..ONE_CLIENT
+        };
+        let shared = self.revealed()?.share_revealed(
+            endpoints.iter().map(target).collect(),
+            clients,
+            &nonce(),
+        )?;
+        if let Some(programs) = shared.programs.as_ref().filter(|_| !endpoints.is_empty()) {
+            programs
+                .begin()
+                .await
+                .map_err(|why| format!("failed to {}", secrets::scrub(&why)))?;
+        }
+        let limit = if shared.programs.is_some() {
+            LIMITS[0]
+        } else {
+            limit
+        };
+        let servers = ask_all(&Vec::from_iter(0..endpoints.len()), |at| {
+            shared.describe(*at, false, limit)
+        })
+        .await;
+        if let Some(programs) = &shared.programs {
+            programs.end().await;
+        }
+        let (mut found, mut missing) = (Vec::new(), Vec::new());
+        for ((host, port), server) in endpoints.into_iter().zip(servers) {
+            match server {
+                Ok(server) => found.push(((host, port), server)),
+                Err(why) => missing.push(format!(
+                    "{host}:{port}: {}{}",
+                    why.trim_end_matches('.'),
+                    remedy(&why)
+                )),
+            }
+        }
+        Ok((found, missing))
+    }
+}
+
+fn remedy(error: &str) -> &'static str {
+    let has = |words: &[&str]| words.iter().any(|word| error.to_lowercase().contains(word));
+    if has(&["mismatch", "not valid for"]) {
+        "; use the name in its certificate, or sslmode=verify-ca"
+    } else if has(&["verify failed"]) {
+        "; name its CA with sslrootcert=FILE in the URL"
+    } else if has(&["certificate required", "client certificate"]) {
+        "; name yours with sslcert=FILE and sslkey=FILE in the URL"
+    } else if has(&["password", "authentication", "noauth"]) {
+        "; give the right password in the URL or in SCHISM_PASSWORD"
+    } else {
+        ""
+    }
+}
+
+fn is_proxy(endpoint: &Endpoint, server: &Description) -> bool {
+    let own = server
+        .address
+        .as_ref()
+        .and_then(|address| address.parse::<IpAddr>().ok());
+    let mut asked = endpoint.to_socket_addrs().into_iter().flatten();
+    server.port != Some(endpoint.1) || own.is_some_and(|own| asked.all(|asked| asked.ip() != own))
+}
+
+/// Tables are joined. `false` in place of a text removes it.
+fn merge(data: &mut Data, more: Data) {
+    match (data, more) {
+        (Data::Object(fields), Data::Object(more)) => {
+            for (key, value) in more {
+                match fields.get(&key).is_some_and(Data::is_string) && value == false {
+                    true => drop(fields.remove(&key)),
+                    false => merge(fields.entry(key).or_insert(Data::Null), value),
+                }
+            }
+        }
+        (data, more) => *data = more,
+    }
+}

@@ -1,0 +1,101 @@
+//! What a server says of itself, and the other steps that its client can take without a shell.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use checkers::history::Value;
+use serde::{Deserialize, Serialize};
+
+use super::request::Request;
+use super::{Answer, Shared};
+use crate::systems::description::Step;
+
+/// The text of a step that the client takes.
+pub(crate) const BY_CLIENT: &str = "@client";
+
+/// The result of `describe`; `docs/clients.md` has the fields.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Description {
+    pub leads: bool,
+    /// Of a leader: changes with every failover and restart.
+    pub epoch: Option<String>,
+    /// It holds none of the run's keys, so its failover tests nothing.
+    pub lacks_data: bool,
+    /// Several nodes lead by design.
+    pub equals: bool,
+    pub version: Option<String>,
+    /// Where it listens itself. Behind a proxy that is not where it was asked.
+    pub address: Option<String>,
+    pub port: Option<u16>,
+    /// All nodes, as `host:port`.
+    pub members: Vec<String>,
+    /// Where its replicas may be.
+    pub replicas: Vec<String>,
+    pub settings: BTreeMap<String, String>,
+    /// How to prevent a loss that these settings allow.
+    pub advice: Vec<String>,
+}
+
+impl Step {
+    pub(crate) fn is_by_client(&self) -> bool {
+        self.run == BY_CLIENT
+    }
+}
+
+impl Shared {
+    /// Takes a step on a new connection, since a proxy or a name may lead elsewhere by now.
+    pub(crate) async fn by_client(
+        self: &Arc<Self>,
+        f: &'static str,
+        node: usize,
+        value: Value,
+        limit: Duration,
+    ) -> Result<Value, String> {
+        static CLIENT: AtomicU32 = AtomicU32::new(u32::MAX - 1);
+        let key = (f == "prepare" && self.options.client.redis.is_some())
+            .then(|| format!("{}ready", self.names.prefix));
+        let request = Request {
+            f,
+            key,
+            value,
+            is_final: true,
+            ..Request::default()
+        };
+        match self
+            .open(CLIENT.fetch_sub(1, Ordering::Relaxed))
+            .ask(node, &request, limit)
+            .await
+        {
+            Answer::Ok(value) => Ok(value),
+            Answer::NotLeader(_) => Err("it is read-only".to_owned()),
+            Answer::Fail(why) | Answer::Unknown(why) | Answer::Nonsense(why) => Err(why),
+        }
+    }
+
+    pub(crate) async fn describe(
+        self: &Arc<Self>,
+        node: usize,
+        with_settings: bool,
+        limit: Duration,
+    ) -> Result<Description, String> {
+        const KEYS: usize = 16;
+        let keys = self
+            .left
+            .keys()
+            .iter()
+            .take(KEYS)
+            .map(|key| Value::str(key))
+            .collect();
+        let wanted = [("keys", Value::List(keys))]
+            .into_iter()
+            .chain(with_settings.then_some(("settings", Value::Bool(true))));
+        let said = self
+            .by_client("describe", node, Value::map(wanted), limit)
+            .await?;
+        let said = serde_json::to_value(said).and_then(serde_json::from_value);
+        said.map_err(|error| format!("the result of describe is not understood: {error}"))
+    }
+}

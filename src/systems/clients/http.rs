@@ -1,0 +1,427 @@
+//! Clients that are HTTP requests, described in a file. Nothing is sent twice or redirected.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use reqwest::Method;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+
+use super::Answer;
+use super::request::{Request, refused};
+use super::template::{Places, Target, check_data, described, find, pieces, plain};
+use crate::systems::http::no_answer;
+
+described! {
+    /// HTTP requests, one for each operation.
+    Http of HttpOperation {
+        /// What each URL begins with.
+        base: String,
+        /// For `https`. Default: the name is verified against the system's certificates.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        tls: Option<crate::systems::tls::Tls>,
+        /// The method, where an operation names none.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        method: Option<String>,
+        /// Sent with every request.
+        #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+        headers: BTreeMap<String, String>,
+        /// What errors mean, for all operations; the first that fits decides.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        error: Vec<ErrorRule>,
+    }
+}
+
+/// A request and its answers.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+pub struct HttpOperation {
+    /// What follows `base`.
+    pub path: String,
+    /// The method.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub method: Option<String>,
+    /// The body, as data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub body: Option<Json>,
+    /// A JSON pointer to the result in the response.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
+    /// The key is absent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub absent: Option<Rule>,
+    /// It happened; left out, a status from 200 to 299.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ok: Option<Rule>,
+    /// It did not happen, and never will.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fail: Option<Rule>,
+}
+
+/// What an answer must be like. All that is given must fit.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+pub struct Rule {
+    /// The status.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<u16>,
+    /// A JSON pointer into the response body. Default: the whole body.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
+    /// The value that `at` must have.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub is: Option<Json>,
+    /// A substring that the value at `at` must contain.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub contains: Option<String>,
+}
+
+/// What an error means.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct ErrorRule {
+    /// The status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub status: Option<u16>,
+    /// A JSON pointer into the response body. Default: the whole body.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
+    /// The value that `at` must have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is: Option<Json>,
+    /// A substring that the value at `at` must contain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contains: Option<String>,
+    /// What follows from it.
+    pub means: Means,
+}
+
+/// What follows from an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Means {
+    /// The operation did not happen, and never will.
+    Fail,
+    /// Its outcome is unknown.
+    Info,
+    /// It did not happen, because this node does not lead.
+    NotLeader,
+}
+
+impl Rule {
+    fn reads_body(&self) -> bool {
+        self.at.is_some() || self.is.is_some() || self.contains.is_some()
+    }
+
+    fn fits(&self, status: u16, body: &Json) -> bool {
+        let found = body.pointer(self.at.as_deref().unwrap_or_default());
+        let is = |wanted: &Json| found == Some(wanted);
+        let contains = |part: &String| found.is_some_and(|found| plain(found).contains(part));
+        self.status.is_none_or(|wanted| wanted == status)
+            && (self.at.is_none() || found.is_some())
+            && self.is.as_ref().is_none_or(is)
+            && self.contains.as_ref().is_none_or(contains)
+    }
+}
+
+impl ErrorRule {
+    fn rule(&self) -> Rule {
+        Rule {
+            status: self.status,
+            at: self.at.clone(),
+            is: self.is.clone(),
+            contains: self.contains.clone(),
+        }
+    }
+}
+
+impl Http {
+    pub(crate) fn check(&self) -> Result<(), String> {
+        pieces(&self.base)?;
+        self.headers
+            .values()
+            .try_for_each(|value| pieces(value).map(drop))?;
+        let last = self
+            .final_read
+            .as_ref()
+            .map(|operation| ("final-read", Some(operation)));
+        for (name, operation) in self.all().into_iter().chain(last) {
+            let Some(operation) = operation else { continue };
+            let wrong = |reason| format!("client.http.{name}: {reason}");
+            pieces(&operation.path).map_err(wrong)?;
+            let returns = [
+                "read",
+                "final-read",
+                "read-set",
+                "dequeue",
+                "generate",
+                "guarded-read",
+            ];
+            if returns.contains(&name) && operation.value.is_none() {
+                let missing = "it has no value, the place of the result in the answer";
+                return Err(wrong(missing.into()));
+            }
+            operation
+                .body
+                .as_ref()
+                .map_or(Ok(()), check_data)
+                .map_err(wrong)?;
+            self.method_of(operation).map_err(wrong)?;
+        }
+        Ok(())
+    }
+
+    fn method_of(&self, operation: &HttpOperation) -> Result<Method, String> {
+        let name = operation.method.as_ref().or(self.method.as_ref());
+        let name = name.map_or("GET", String::as_str);
+        name.parse()
+            .map_err(|_| format!("{name:?} is no method of HTTP"))
+    }
+
+    /// Sends the request for an operation once.
+    pub(crate) async fn ask(
+        &self,
+        client: &reqwest::Client,
+        target: &Target,
+        request: &Request,
+        timeout: Duration,
+    ) -> Answer {
+        let places = Places {
+            request: Some(request),
+            target,
+        };
+        let (operation, sent) = match self.prepare(client, request, places) {
+            Ok((operation, sent)) => (operation, sent.timeout(timeout)),
+            Err(reason) => return Answer::Fail(reason),
+        };
+        const LONGEST: usize = 16 << 20;
+        let answered = async {
+            let (mut answer, mut body) = (sent.send().await?, Vec::new());
+            while body.len() <= LONGEST
+                && let Some(chunk) = answer.chunk().await?
+            {
+                body.extend(chunk);
+            }
+            Ok((answer.status().as_u16(), body))
+        };
+        match answered.await {
+            Err(error) => Answer::none(no_answer(&error)),
+            Ok((_, body)) if body.len() > LONGEST => {
+                Answer::Unknown(format!("the response is longer than {} MiB", LONGEST >> 20))
+            }
+            Ok((status, body)) => {
+                let text = String::from_utf8_lossy(&body);
+                let body = serde_json::from_str(&text).unwrap_or_else(|_| Json::from(&*text));
+                self.judge(operation, request, status, &body)
+            }
+        }
+    }
+
+    fn prepare(
+        &self,
+        client: &reqwest::Client,
+        request: &Request,
+        places: Places<'_>,
+    ) -> Result<(&HttpOperation, reqwest::RequestBuilder), String> {
+        let operation = self.of(request)?;
+        let url = places.fill(&self.base, address)? + &places.fill(&operation.path, percent)?;
+        let mut sent = client.request(self.method_of(operation)?, url);
+        for (name, value) in &self.headers {
+            sent = sent.header(name, places.fill(value, str::to_owned)?);
+        }
+        if let Some(body) = &operation.body {
+            sent = sent.json(&places.fill_data(body)?);
+        }
+        Ok((operation, sent))
+    }
+
+    fn judge(
+        &self,
+        operation: &HttpOperation,
+        request: &Request,
+        status: u16,
+        body: &Json,
+    ) -> Answer {
+        let said = || format!("status {status}: {}", shortened(body));
+        let is_success = (200..300).contains(&status);
+        // A rule without conditions is for errors, not for every response.
+        let error = self.error.iter().find(|error| {
+            let rule = error.rule();
+            rule.fits(status, body) && !(is_success && rule == Rule::default())
+        });
+        // Proxies and some APIs send errors with status 200: then the status says nothing.
+        let is_odd = is_success && (error.is_some() || is_html(body) || has_field(body, &ERRORS));
+        let fits = |rule: &Option<Rule>| {
+            let rule = rule.as_ref();
+            rule.is_some_and(|rule| rule.fits(status, body) && (!is_odd || rule.reads_body()))
+        };
+        if fits(&operation.absent) {
+            return Answer::Ok(checkers::history::Value::Nil);
+        }
+        if fits(&operation.ok) {
+            return operation.result(body);
+        }
+        if fits(&operation.fail) {
+            return Answer::Fail(refused(request.f).unwrap_or("refused").into());
+        }
+        match error.map(|rule| rule.means) {
+            Some(Means::Fail) => Answer::Fail(said()),
+            Some(Means::NotLeader) => Answer::NotLeader(None),
+            None if is_success && !is_odd && operation.ok.is_none() => operation.result(body),
+            Some(Means::Info) | None => Answer::Unknown(said()),
+        }
+    }
+}
+
+impl HttpOperation {
+    /// The result in a successful response. One that lacks it means "absent" only if it is plain
+    /// data, and the file names no other response for that.
+    fn result(&self, body: &Json) -> Answer {
+        let Some(place) = &self.value else {
+            return Answer::of_json(Json::Null);
+        };
+        let pointer = place.split('|').next().unwrap_or_default();
+        let is_data = matches!(body, Json::Object(_) | Json::Array(_) | Json::Null);
+        let may_lack = is_data && self.absent.is_none() && !has_field(body, &MESSAGES);
+        if body.pointer(pointer).is_none() && !may_lack {
+            let body = shortened(body);
+            return Answer::Unknown(format!("no {pointer} in the response: {body}"));
+        }
+        find(body, place).map_or_else(Answer::Nonsense, Answer::of_json)
+    }
+}
+
+/// The usual fields for an error.
+const ERRORS: [&str; 3] = ["error", "errors", "err"];
+/// The usual fields that explain why a response has no data.
+const MESSAGES: [&str; 6] = ["message", "msg", "detail", "reason", "status", "code"];
+
+/// Whether one of these fields is set.
+fn has_field(body: &Json, names: &[&str]) -> bool {
+    let mut fields = names.iter().filter_map(|name| body.get(name));
+    fields.any(|field| !["null", "false", "0", "", "[]", "{}"].contains(&&*plain(field)))
+}
+
+fn is_html(body: &Json) -> bool {
+    let text = body.as_str().unwrap_or_default().to_ascii_lowercase();
+    let tags = ["<!doctype html", "<html", "<body", "<h1"];
+    tags.iter().any(|tag| text.contains(tag))
+}
+
+fn shortened(body: &Json) -> String {
+    plain(body).chars().take(100).collect()
+}
+
+/// An address in a URL: one of IPv6 has brackets.
+fn address(text: &str) -> String {
+    match text.parse::<std::net::Ipv6Addr>() {
+        Ok(_) => format!("[{text}]"),
+        Err(_) => text.to_owned(),
+    }
+}
+
+/// Encodes what is not a letter, a digit or one of `-._~`.
+fn percent(text: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+    let encode = |byte: u8| match is_plain(byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encode).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::settings;
+    use checkers::history::Value;
+
+    use super::*;
+
+    const STORE: &str = r#"
+        base = "http://{address}:{port}"
+        read = { path = "/kv/{key}", value = "", absent = { status = 404 } }
+        cas = { method = "POST", path = "/cas", ok = { at = "/done", is = true }, fail = { status = 200 } }
+        [[error]]
+        at = "/error"
+        contains = "no leader"
+        means = "not-leader"
+        [[error]]
+        status = 503
+        means = "fail"
+    "#;
+
+    #[test]
+    fn rules_are_tried_in_their_order() {
+        let store: Http = settings::read(STORE).unwrap();
+        store.check().unwrap();
+        let judge = |f: &'static str, status, body: Json| {
+            let request = Request {
+                f,
+                ..Request::default()
+            };
+            store.judge(store.of(&request).unwrap(), &request, status, &body)
+        };
+        use serde_json::json;
+        assert_eq!(judge("read", 200, json!(7)), Answer::Ok(Value::Int(7)));
+        assert_eq!(judge("read", 404, json!("none")), Answer::Ok(Value::Nil));
+        assert_eq!(
+            judge("cas", 200, json!({ "done": true })),
+            Answer::Ok(Value::Nil)
+        );
+        assert_eq!(
+            judge("cas", 200, json!({})),
+            Answer::Fail("mismatch".into())
+        );
+        let refused = json!({ "error": "there is no leader" });
+        assert_eq!(judge("cas", 500, refused), Answer::NotLeader(None));
+        assert!(matches!(judge("cas", 503, json!("")), Answer::Fail(_)));
+        assert!(matches!(judge("cas", 500, json!("")), Answer::Unknown(_)));
+    }
+
+    #[test]
+    fn a_response_that_is_not_understood_is_neither_absent_nor_ok() {
+        use serde_json::json;
+        let more = "write.path = '/'\ndequeue = { path = '/', value = '/v' }\n";
+        let store: Http =
+            settings::read(&format!("{more}{STORE}[[error]]\nmeans = 'info'")).unwrap();
+        let judge = |f: &'static str, body: Json| {
+            let request = Request {
+                f,
+                ..Request::default()
+            };
+            store.judge(store.of(&request).unwrap(), &request, 200, &body)
+        };
+        for f in ["read", "write", "cas", "dequeue"] {
+            for body in [
+                json!("<html>maintenance</html>"),
+                json!({ "error": "busy" }),
+            ] {
+                assert!(matches!(judge(f, body), Answer::Unknown(_)), "{f}");
+            }
+            assert_eq!(
+                judge(f, json!({ "error": "no leader" })),
+                Answer::NotLeader(None)
+            );
+        }
+        for body in [json!(""), json!("later"), json!({ "message": "later" })] {
+            assert!(matches!(judge("dequeue", body), Answer::Unknown(_)));
+        }
+        for body in [json!({ "header": {} }), json!({ "v": null, "error": null })] {
+            assert_eq!(judge("dequeue", body.clone()), Answer::Ok(Value::Nil));
+            assert_eq!(judge("write", body), Answer::Ok(Value::Nil));
+        }
+    }
+
+    #[test]
+    fn a_mistake_is_named_with_its_operation() {
+        let store: Http =
+            settings::read("base = ''\nread = { path = '/{kee}', value = '' }").unwrap();
+        let said = store.check().unwrap_err();
+        assert!(
+            said.starts_with("client.http.read: ") && said.contains("`key`"),
+            "{said}"
+        );
+        assert_eq!(percent("a b/ä"), "a%20b%2F%C3%A4");
+    }
+}

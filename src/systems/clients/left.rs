@@ -1,0 +1,68 @@
+//! What a run has put into an attached system. It is on disk first, so `clean` works after SIGKILL.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+
+/// The file of a run that names the keys that are still there.
+pub(crate) const LEFT: &str = "left.txt";
+/// The file with the run's prefix, until its step `finish` has succeeded.
+pub(crate) const UNFINISHED: &str = "unfinished.txt";
+
+#[derive(Default)]
+pub(crate) struct Left {
+    keys: Mutex<BTreeSet<String>>,
+    directory: OnceLock<PathBuf>,
+}
+
+impl Left {
+    /// Takes over what the directory has.
+    pub(crate) fn keep_in(&self, directory: &Path) -> io::Result<()> {
+        self.directory.get_or_init(|| directory.to_owned());
+        if directory.join(LEFT).exists() {
+            self.keys().extend(
+                fs::read_to_string(directory.join(LEFT))?
+                    .lines()
+                    .map(str::to_owned),
+            );
+        }
+        Ok(())
+    }
+
+    pub(crate) fn keys(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn add(&self, key: &str) -> io::Result<()> {
+        let mut keys = self.keys();
+        if let Some(directory) = self.directory.get().filter(|_| !keys.contains(key)) {
+            File::options()
+                .create(true)
+                .append(true)
+                .open(directory.join(LEFT))?
+                .write_all(format!("{key}\n").as_bytes())?;
+        }
+        keys.insert(key.to_owned());
+        Ok(())
+    }
+
+    /// Only these keys are left.
+    pub(crate) fn shorten(&self, keys: Vec<String>) -> io::Result<()> {
+        let text: String = keys.iter().map(|key| format!("{key}\n")).collect();
+        *self.keys() = keys.into_iter().collect();
+        self.write(LEFT, &text)
+    }
+
+    /// An empty text removes the file.
+    pub(crate) fn write(&self, file: &str, text: &str) -> io::Result<()> {
+        match self.directory.get().map(|directory| directory.join(file)) {
+            Some(file) if !text.is_empty() => {
+                crate::store::write_file(&file, text.as_bytes()).map_err(io::Error::other)
+            }
+            Some(file) if file.exists() => fs::remove_file(file),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! Clients of a system of the user's own: a program answers for them, or requests that the file
+//! describes.
+
+pub(crate) mod describe;
+pub(crate) mod http;
+pub(crate) mod left;
+pub(crate) mod program;
+pub(crate) mod redis;
+pub(crate) mod request;
+mod resp;
+pub(crate) mod sql;
+pub(crate) mod statements;
+pub(crate) mod template;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use checkers::history::Value;
+use workloads::generator::Invocation;
+
+use crate::hosts::Chosen;
+use crate::secrets::scrub;
+use crate::systems::client::{Client, Connect, NoAnswer, Outcome, Reply};
+use crate::systems::clients::left::Left;
+use crate::systems::clients::program::{Programs, Seat};
+use crate::systems::clients::request::{Names, Request};
+use crate::systems::clients::template::Target;
+use crate::systems::description::SystemFile;
+use crate::systems::description::refusals::UNDECLARED;
+use crate::systems::http::https;
+use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
+
+/// Stands for the node of a final read that any node may have served.
+pub(crate) const ANY_NODE: &str = "cluster";
+
+/// What came of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Answer {
+    /// It happened.
+    Ok(Value),
+    /// It did not happen, and never will.
+    Fail(String),
+    /// The same, because the node does not lead, but perhaps the one that is named.
+    NotLeader(Option<String>),
+    /// Its outcome is unknown.
+    Unknown(String),
+    /// The client is broken: the run proves nothing.
+    Nonsense(String),
+}
+
+impl Answer {
+    pub(super) fn none(why: NoAnswer) -> Self {
+        match why {
+            NoAnswer::NotSent(reason) => Self::Fail(reason),
+            NoAnswer::TimedOut => Self::Unknown("no answer in time".into()),
+            NoAnswer::Lost(reason) => Self::Unknown(reason),
+        }
+    }
+
+    pub(super) fn of_json(value: serde_json::Value) -> Self {
+        match serde_json::from_value(value) {
+            Ok(value) => Self::Ok(value),
+            Err(error) => Self::Nonsense(error.to_string()),
+        }
+    }
+}
+
+/// What all clients of a run share.
+pub(super) struct Shared {
+    pub(super) options: SystemFile,
+
+    pub(super) targets: Vec<Target>,
+    pub(super) names: Names,
+    /// The options that are others on some nodes, by their names.
+    pub(super) changed: Mutex<BTreeMap<Arc<str>, Chosen>>,
+    /// None where the file describes the requests.
+    pub(super) programs: Option<Arc<Programs>>,
+    /// The keys that may be there because of this run.
+    pub(super) left: Left,
+    /// Why the run must end, if it must.
+    pub(super) trouble: Arc<OnceLock<String>>,
+}
+
+impl Shared {
+    /// A client that is connected to nothing yet.
+    pub(super) fn open(self: &Arc<Self>, process: u32) -> Link {
+        let way = match (&self.programs, &self.options.client) {
+            (Some(programs), _) => Way::Program(Seat::new(Arc::clone(programs), process)),
+            (None, client) if client.sql.is_some() => {
+                Way::Sql(self.targets.iter().map(|_| None).collect())
+            }
+            (None, client) if client.redis.is_some() => Way::Redis(
+                self.targets
+                    .iter()
+                    .map(|_| redis::Link::default())
+                    .collect(),
+            ),
+            (None, _) => Way::Http(
+                https(&self.targets[0].access.tls)
+                    .build()
+                    .expect("no setting of it can fail"),
+            ),
+        };
+        Link {
+            shared: Arc::clone(self),
+            way,
+            known: BTreeSet::new(),
+        }
+    }
+}
+
+/// The connections of one client.
+pub(super) struct Link {
+    shared: Arc<Shared>,
+    way: Way,
+    /// The keys that [`Shared::left`] has from this client.
+    known: BTreeSet<String>,
+}
+
+enum Way {
+    Program(Seat),
+    Http(reqwest::Client),
+    Sql(Vec<Option<sql::Link>>),
+    Redis(Vec<redis::Link>),
+}
+
+impl Link {
+    /// Asks the node at that position, once.
+    pub(super) async fn ask(
+        &mut self,
+        node: usize,
+        request: &Request,
+        timeout: Duration,
+    ) -> Answer {
+        if let Err(error) = self.note(request) {
+            return Answer::Fail(format!("cannot record its key: {error}"));
+        }
+        let Shared {
+            options, targets, ..
+        } = &*self.shared;
+        let (client, target) = (&options.client, &targets[node]);
+        let mut answer = match (&mut self.way, &client.http, &client.sql, &client.redis) {
+            (Way::Program(seat), ..) => {
+                let named = !client.chooses || request.is_final;
+                seat.ask(named.then_some(&*target.name), request, timeout)
+                    .await
+            }
+            (Way::Http(http), Some(described), ..) => {
+                described.ask(http, target, request, timeout).await
+            }
+            (Way::Sql(links), _, Some(described), _) => {
+                described
+                    .ask(&mut links[node], target, request, timeout)
+                    .await
+            }
+            (Way::Redis(links), _, _, Some(described)) => {
+                described
+                    .ask(&mut links[node], target, request, timeout)
+                    .await
+            }
+            _ => unreachable!("the way is that of the options"),
+        };
+        if let Answer::Fail(why) | Answer::Unknown(why) | Answer::Nonsense(why) = &mut answer {
+            *why = scrub(why);
+        }
+        match answer {
+            Answer::Fail(why)
+                if !(request.only_reads()
+                    || request.is_step()
+                    || self.shared.options.may_fail(request.f, &why)) =>
+            {
+                Answer::Unknown(format!("{UNDECLARED}: {why}"))
+            }
+            answer => answer,
+        }
+    }
+
+    fn note(&mut self, request: &Request) -> std::io::Result<()> {
+        for key in request.keys().into_iter().filter(|_| !request.is_step()) {
+            if !self.known.contains(key) {
+                self.shared.left.add(key)?;
+                self.known.insert(key.to_owned());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Opens clients.
+pub(super) struct Clients {
+    pub(super) shared: Arc<Shared>,
+    pub(super) routing: Routing,
+    /// Who leads, as the operator knows it.
+    pub(super) directory: Arc<Directory>,
+}
+
+impl Connect for Clients {
+    type Client = OwnClient;
+
+    fn open(&self, worker: usize, process: u32) -> OwnClient {
+        OwnClient {
+            router: self.routing.open(worker, process),
+            link: self.shared.open(process),
+            directory: Arc::clone(&self.directory),
+            tokens: BTreeMap::new(),
+        }
+    }
+
+    fn trouble(&self) -> Option<&str> {
+        self.shared.trouble.get().map(String::as_str)
+    }
+
+    fn reads_locally(&self, f: &str) -> bool {
+        let client = &self.shared.options.client;
+        if let Some(programs) = &self.shared.programs {
+            return client.chooses || programs.reads_locally(f);
+        }
+        f == "read"
+            && (client.http.iter().any(|http| http.final_read.is_some())
+                || client.sql.iter().any(|sql| sql.final_read.is_some())
+                || client.redis.iter().any(|redis| redis.final_read.is_some()))
+    }
+}
+
+/// So begin the refusals that only a leader can give.
+const LEADER_REFUSALS: [&str; 4] = ["mismatch", "held", "not held", "refused"];
+
+/// A client process.
+pub(super) struct OwnClient {
+    router: Router,
+    link: Link,
+    directory: Arc<Directory>,
+    /// Of the locks that it holds, by key.
+    tokens: BTreeMap<Option<String>, i64>,
+}
+
+impl Client for OwnClient {
+    async fn invoke(&mut self, op: &Invocation, timeout: Duration) -> Reply {
+        let mut request = match self.link.shared.names.request(op) {
+            Ok(request) => request,
+            Err(reason) => return Reply::not_sent(op, reason),
+        };
+        request.must_lead = self.router.must_lead(op.node.as_ref());
+        if request.f == "release" {
+            request.token = self.tokens.remove(&request.key);
+        }
+        let only_reads = request.only_reads();
+        // Who would guard something with a lock asks one node for all of it.
+        let of_lock = matches!(request.f, "acquire" | "release" | "guarded-write");
+        let anywhere = only_reads || of_lock && self.link.shared.options.equals;
+        let node = self.router.choose(op.node.as_ref(), anywhere);
+        let waiting = self.router.waits_at(node);
+        let answer = self.link.ask(node, &request, timeout).await;
+        drop(waiting);
+        let shared = &self.link.shared;
+        // Only a leader compares; after any other error another node may be the one that leads.
+        let served = match &answer {
+            Answer::Ok(_) => true,
+            Answer::Fail(reason) => LEADER_REFUSALS.iter().any(|word| reason.starts_with(word)),
+            Answer::NotLeader(_) | Answer::Unknown(_) | Answer::Nonsense(_) => false,
+        };
+        // Where a step says who leads, no other node is tried. Without one a client moves on only
+        // if it is refused: what a follower answers to reads counts against the system.
+        let leader = self
+            .directory
+            .last()
+            .map(|(_, leader)| self.router.name(leader));
+        let leader = leader.filter(|_| shared.options.steps.leads.is_some());
+        let feedback = match (&answer, &leader) {
+            _ if served => RouteFeedback::Served,
+            (Answer::NotLeader(Some(named)), _) => RouteFeedback::NotLeader(Some(named)),
+            // Any other node can answer, too.
+            _ if shared.options.equals => RouteFeedback::NotLeader(None),
+            (_, Some(leader)) if *leader == self.router.name(node) => RouteFeedback::Served,
+            (Answer::Unknown(_), None) => RouteFeedback::Served,
+            (_, leader) => RouteFeedback::NotLeader(leader.as_deref()),
+        };
+        self.router.feedback(node, feedback);
+        let outcome = match answer {
+            Answer::Ok(value) => match shared.names.result(op, &request, value.clone()) {
+                Ok(result) => {
+                    if request.f == "acquire" {
+                        let token = result.get("token").unwrap_or(&result).as_int();
+                        self.tokens.extend(token.map(|token| (request.key, token)));
+                    }
+                    Outcome::Ok(result)
+                }
+                Err(must_be) => {
+                    let trouble = format!(
+                        "the client answered {} to {}; it must be {must_be}",
+                        excerpt(&value),
+                        request.f
+                    );
+                    Outcome::Info(shared.trouble.get_or_init(|| trouble).clone())
+                }
+            },
+            Answer::Fail(reason) => Outcome::Fail(reason),
+            Answer::NotLeader(_) => Outcome::Fail("not the leader".into()),
+            Answer::Unknown(reason) => Outcome::unknown(reason, only_reads),
+            Answer::Nonsense(reason) => {
+                let trouble = format!("the answer to {} is not understood: {reason}", request.f);
+                Outcome::Info(shared.trouble.get_or_init(|| trouble).clone())
+            }
+        };
+        let is_chosen_here = !shared.options.client.chooses || request.is_final;
+        Reply {
+            outcome,
+            node: match shared.options.client.forwards {
+                true => op.node.clone(),
+                false => is_chosen_here.then(|| self.router.name(node)),
+            },
+        }
+    }
+}
+
+/// A response for a message. Of a long list it shows the first element that is no integer.
+fn excerpt(value: &Value) -> String {
+    let long = value.as_list().filter(|items| items.len() > 10);
+    let mixed = long.filter(|items| items.iter().any(|item| item.as_int().is_some()));
+    match mixed.and_then(|items| items.iter().find(|item| item.as_int().is_none())) {
+        Some(odd) => format!("[… {odd} …]"),
+        None => scrub(&value.to_string()).chars().take(200).collect(),
+    }
+}

@@ -1,0 +1,773 @@
+//! The user's client program: JSON Lines on its standard input and output. `docs/clients.md`
+//! describes the protocol.
+//!
+//! A process serves as many clients as it says, and as many processes are started as that takes. An
+//! answer that comes late is dropped by its number.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use checkers::history::Value;
+use rustix::process::{Pid, Signal, kill_process_group};
+use serde::{Deserialize, Deserializer, Serialize};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWriteExt, BufReader};
+use tokio::net::unix::pipe;
+use tokio::process::{Child, ChildStdin, Command};
+use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
+
+use super::Answer;
+use super::request::{Names, Request};
+use super::template::Target;
+use crate::secrets::scrub;
+use crate::systems::attach::access::Access;
+use crate::systems::client::NoAnswer;
+
+/// The version of the protocol.
+const PROTOCOL: u32 = 1;
+/// How long a program gets until it is ready.
+const READY_LIMIT: Duration = Duration::from_secs(30);
+/// How long it gets after its input has ended, and after it was asked to end.
+const END_LIMIT: Duration = Duration::from_secs(2);
+/// How much later than its timeout an operation is given up.
+const GRACE: Duration = Duration::from_millis(100);
+/// After so many processes that ended without an answer between them the run ends.
+const MOST_CRASHES: u32 = 5;
+/// So much of its standard error is kept.
+const LOG_LIMIT: usize = 1 << 20;
+
+/// The first line that a program gets.
+#[derive(Serialize)]
+struct Hello<'h> {
+    #[serde(rename = "type")]
+    kind: &'static str,
+    protocol: u32,
+    run: &'h str,
+    workload: &'h str,
+    prefix: &'h str,
+    tables: &'h str,
+    nodes: &'h [Target],
+    /// Only for a system that is attached by URL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    access: Option<&'h Access>,
+    options: &'h BTreeMap<String, String>,
+    /// Of a bank: every account, and what it holds before the first operation.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    accounts: BTreeMap<String, i64>,
+}
+
+/// An operation for a program.
+#[derive(Serialize)]
+struct Invoke<'r> {
+    #[serde(rename = "type")]
+    kind: &'static str,
+    id: u64,
+    client: u32,
+    f: &'r str,
+    key: Option<&'r str>,
+    value: &'r Value,
+    node: Option<&'r str>,
+    timeout_ms: u64,
+    #[serde(rename = "final", skip_serializing_if = "std::ops::Not::not")]
+    is_final: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    must_lead: bool,
+}
+
+/// A line from a program.
+#[derive(Debug, Deserialize)]
+struct Line {
+    #[serde(rename = "type")]
+    kind: LineKind,
+    #[serde(default)]
+    id: u64,
+    #[serde(default)]
+    value: Value,
+    #[serde(default)]
+    error: Option<String>,
+    /// There and null: another node leads, nobody knows which.
+    #[serde(default, deserialize_with = "present")]
+    leader: Option<Option<String>>,
+    #[serde(default)]
+    protocol: u32,
+    #[serde(default)]
+    speaks: Vec<String>,
+    #[serde(default)]
+    clients: Option<usize>,
+    /// The reads that `final` makes local; none if the program does not say.
+    #[serde(default)]
+    local: Option<Vec<String>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum LineKind {
+    Ready,
+    Ok,
+    Fail,
+    Info,
+}
+
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Option<String>>, D::Error> {
+    Option::<String>::deserialize(deserializer).map(Some)
+}
+
+impl Line {
+    fn answer(self) -> Answer {
+        let reason = self.error.unwrap_or_else(|| "no reason given".into());
+        match (self.kind, self.leader) {
+            (LineKind::Ok | LineKind::Ready, _) => Answer::Ok(self.value),
+            (LineKind::Fail, Some(leader)) => Answer::NotLeader(leader),
+            (LineKind::Fail, None) => Answer::Fail(reason),
+            (LineKind::Info, _) => Answer::Unknown(reason),
+        }
+    }
+}
+
+/// The processes of a client program.
+pub(crate) struct Programs {
+    program: Vec<String>,
+    surroundings: Surroundings,
+    hello: String,
+    /// How many clients the run has.
+    slots: usize,
+    running: Mutex<Vec<Arc<Process>>>,
+    /// Whether another process is being started.
+    starting: AtomicBool,
+    /// Something changed in `running`.
+    changed: Notify,
+    started: AtomicUsize,
+    ids: AtomicU64,
+    crashes: AtomicU32,
+    is_over: AtomicBool,
+    /// See [`Line::local`].
+    local: OnceLock<Vec<String>>,
+    trouble: Arc<OnceLock<String>>,
+    /// The end of what each process wrote to standard error.
+    logs: Mutex<Vec<Arc<Mutex<Vec<u8>>>>>,
+}
+
+/// A process of the program that is ready.
+struct Process {
+    id: Option<u32>,
+    input: Input,
+    waiting: Mutex<Waiting>,
+    /// How many clients it serves at once, how many it has, and how many of these hang. A late
+    /// answer can come before the client is given up, so that the last one can be below zero.
+    clients: usize,
+    taken: AtomicUsize,
+    hanging: AtomicIsize,
+    must_end: Notify,
+}
+
+#[derive(Default)]
+struct Waiting {
+    answers: BTreeMap<u64, oneshot::Sender<Answer>>,
+    /// Why it answers no more.
+    ended: Option<String>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Programs {
+    pub(crate) fn new(
+        program: Vec<String>,
+        surroundings: Surroundings,
+        slots: usize,
+        about: &About<'_>,
+        trouble: Arc<OnceLock<String>>,
+    ) -> Self {
+        let hello = Hello {
+            kind: "hello",
+            protocol: PROTOCOL,
+            run: about.run,
+            workload: about.names.workload,
+            prefix: &about.names.prefix,
+            accounts: about.names.accounts(),
+            tables: about.tables,
+            access: about.access,
+            nodes: about.nodes,
+            options: about.options,
+        };
+        Self {
+            program,
+            surroundings,
+            hello: line(&hello),
+            slots,
+            running: Mutex::default(),
+            starting: AtomicBool::new(false),
+            changed: Notify::new(),
+            started: AtomicUsize::new(0),
+            ids: AtomicU64::new(1),
+            crashes: AtomicU32::new(0),
+            is_over: AtomicBool::new(false),
+            local: OnceLock::new(),
+
+            trouble,
+            logs: Mutex::default(),
+        }
+    }
+
+    /// Starts as many processes as the clients need, and a spare one; what the program speaks.
+    ///
+    /// # Errors
+    ///
+    /// Why it does not start, in words.
+    pub(crate) async fn begin(self: &Arc<Self>) -> Result<Vec<String>, String> {
+        let (speaks, clients) = self.start().await?;
+
+        let missing = self.slots.div_ceil(clients.max(1));
+        let start = |_| {
+            let programs = Arc::clone(self);
+            tokio::spawn(async move { programs.start().await })
+        };
+        let others: Vec<_> = (0..missing).map(start).collect();
+        for other in others {
+            other.await.map_err(|error| error.to_string())??;
+        }
+        Ok(speaks)
+    }
+
+    /// The CPU time that its processes have used, on Linux.
+    pub(crate) fn cpu_time(&self) -> Option<Duration> {
+        let ticks = |process: &Arc<Process>| {
+            let stat = std::fs::read_to_string(format!("/proc/{}/stat", process.id?)).ok()?;
+            stat.rsplit(") ")
+                .next()?
+                .split(' ')
+                .skip(11)
+                .take(2)
+                .map(|ticks| ticks.parse::<u64>().ok())
+                .sum::<Option<u64>>()
+        };
+        Some(Duration::from_millis(
+            10 * lock(&self.running).iter().map(ticks).sum::<Option<u64>>()?,
+        ))
+    }
+
+    /// Whether `final` makes this read local, as the protocol asks unless the program denies it.
+    pub(crate) fn reads_locally(&self, f: &str) -> bool {
+        self.local
+            .get()
+            .is_none_or(|local| local.iter().any(|read| read == f))
+    }
+
+    /// Starts a process and waits until it is ready.
+    async fn start(self: &Arc<Self>) -> Result<(Vec<String>, usize), String> {
+        let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
+        let name = scrub(&self.program.join(" "));
+        let mut child = command(&self.program, &self.surroundings)
+            .spawn()
+            .map_err(|error| format!("start the client program `{name}`: {error}"))?;
+        let log = Arc::<Mutex<Vec<u8>>>::default();
+        lock(&self.logs).push(Arc::clone(&log));
+        let (Some(mut stdin), Some(stdout), Some(stderr)) =
+            (child.stdin.take(), child.stdout.take(), child.stderr.take())
+        else {
+            return Err(format!(
+                "start the client program `{name}`: it has no pipes"
+            ));
+        };
+        let logging = tokio::spawn(keep(stderr, Arc::clone(&log)));
+        let mut lines = Lines(BufReader::with_capacity(1 << 16, stdout));
+        let first = async {
+            // A program that has ended is known by its output.
+            let _sent = stdin.write_all(self.hello.as_bytes()).await;
+            lines.next().await
+        };
+        let ready = match tokio::time::timeout(READY_LIMIT, first).await {
+            Ok(Ok(Some(line))) => ready(&line),
+            Ok(Ok(None)) => {
+                let how = ended(&mut child).await;
+                let _logged = logging.await;
+                Err(format!("it {how} before it was ready{}", last_words(&log)))
+            }
+            Ok(Err(reason)) => Err(reason),
+            Err(_) => Err(format!(
+                "it was not ready within {} s",
+                READY_LIMIT.as_secs()
+            )),
+        };
+        let ready = ready.map_err(|reason| format!("use the client program `{name}`: {reason}"))?;
+        if let Some(local) = ready.local {
+            self.local.get_or_init(|| local);
+        }
+        let clients = ready.clients.unwrap_or(1).max(1);
+        let process = Arc::new(Process {
+            id: child.id(),
+            input: Input::new(stdin).map_err(|error| format!("write to `{name}`: {error}"))?,
+            waiting: Mutex::default(),
+            clients,
+            taken: AtomicUsize::new(0),
+            hanging: AtomicIsize::new(0),
+            must_end: Notify::new(),
+        });
+        lock(&self.running).push(Arc::clone(&process));
+        self.changed.notify_waiters();
+        let writer = Arc::clone(&process);
+        tokio::spawn(async move { writer.input.work_off().await });
+        tokio::spawn(Arc::clone(self).listen(process, lines, child, log, number));
+        Ok((ready.speaks, clients))
+    }
+
+    /// Takes in the answers of a process until it ends.
+    async fn listen(
+        self: Arc<Self>,
+        process: Arc<Process>,
+        mut lines: Lines<tokio::process::ChildStdout>,
+        mut child: Child,
+        log: Arc<Mutex<Vec<u8>>>,
+        number: usize,
+    ) {
+        // One whose clients all hang is replaced: that is no fault of the program.
+        let mut is_replaced = false;
+        let nonsense = loop {
+            let line = tokio::select! {
+                line = lines.next() => line,
+                () = process.must_end.notified() => {
+                    is_replaced = true;
+                    break None;
+                }
+            };
+            match line.and_then(|line| line.map(|line| parse(&line)).transpose()) {
+                Ok(Some(line)) => {
+                    if line.kind == LineKind::Ok && self.crashes.load(Ordering::Relaxed) > 0 {
+                        self.crashes.store(0, Ordering::Relaxed);
+                    }
+                    process.answered(line);
+                }
+                Ok(None) => break None,
+                Err(reason) => break Some(reason),
+            }
+        };
+        process.input.close();
+        let how = ended(&mut child).await;
+        let last = last_words(&log);
+        process.end(format!("the client program {how}{last}"));
+        lock(&self.running).retain(|other| !Arc::ptr_eq(other, &process));
+        if self.is_over.load(Ordering::Relaxed) {
+            return;
+        }
+        if let Some(reason) = nonsense {
+            self.give_up(&reason);
+        }
+        let crash = u32::from(!is_replaced);
+        let crashes = self.crashes.fetch_add(crash, Ordering::Relaxed) + crash;
+        if crashes >= MOST_CRASHES {
+            self.give_up(&format!(
+                "the client program ended {crashes} times without an answer between; process \
+                 {number} {how}{last}"
+            ));
+        }
+        self.start_another();
+    }
+
+    fn give_up(&self, reason: &str) {
+        self.trouble.get_or_init(|| scrub(reason));
+    }
+
+    fn start_another(self: &Arc<Self>) {
+        if self.trouble.get().is_some()
+            || self.is_over.load(Ordering::Relaxed)
+            || self.starting.swap(true, Ordering::Relaxed)
+        {
+            return;
+        }
+        let programs = Arc::clone(self);
+        tokio::spawn(async move {
+            if let Err(reason) = programs.start().await {
+                programs.give_up(&format!("failed to {reason}"));
+            }
+            programs.starting.store(false, Ordering::Relaxed);
+            programs.changed.notify_waiters();
+        });
+    }
+
+    /// A process with room for one more client.
+    async fn room(self: &Arc<Self>, deadline: Instant) -> Option<Arc<Process>> {
+        loop {
+            let changed = self.changed.notified();
+            let free = lock(&self.running)
+                .iter()
+                .find(|process| process.take())
+                .cloned();
+            if free.is_some() || self.trouble.get().is_some() {
+                return free;
+            }
+            self.start_another();
+            if tokio::time::timeout_at(deadline, changed).await.is_err() {
+                return None;
+            }
+        }
+    }
+
+    /// Ends all processes: their input ends, and who does not end by itself is ended.
+    pub(crate) async fn end(&self) {
+        self.is_over.store(true, Ordering::Relaxed);
+        let running = std::mem::take(&mut *lock(&self.running));
+        for process in &running {
+            process.must_end.notify_one();
+        }
+        let deadline = Instant::now() + 2 * END_LIMIT;
+        for process in running {
+            while lock(&process.waiting).ended.is_none() && Instant::now() < deadline {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        }
+    }
+
+    /// What each process wrote to standard error, by name.
+    pub(crate) fn logs(&self) -> Vec<(String, Vec<u8>)> {
+        let logs = lock(&self.logs);
+        let logs = (1..)
+            .zip(&*logs)
+            .map(|(number, log)| (number, lock(log).clone()));
+        let logs = logs.filter(|(_, log)| !log.is_empty());
+        logs.map(|(number, log)| (format!("clients/{number}.log"), log))
+            .collect()
+    }
+}
+
+/// What programs are told of a run.
+pub(crate) struct About<'a> {
+    pub(crate) run: &'a str,
+    pub(crate) tables: &'a str,
+    pub(crate) access: Option<&'a Access>,
+    pub(crate) names: &'a Names,
+    pub(crate) nodes: &'a [Target],
+    pub(crate) options: &'a BTreeMap<String, String>,
+}
+
+/// Where programs of this machine start, and what they find there.
+#[derive(Clone, Debug)]
+pub(crate) struct Surroundings {
+    /// The directory of the system file.
+    pub(crate) directory: PathBuf,
+    /// Variables besides those of schism itself.
+    pub(crate) environment: BTreeMap<String, String>,
+}
+
+impl Surroundings {
+    pub(crate) fn around(&self, command: &mut Command) {
+        // A stored trial of a shipped database names none.
+        if !self.directory.as_os_str().is_empty() {
+            command.current_dir(&self.directory);
+        }
+        for (name, value) in &self.environment {
+            let own = std::env::var(name).ok().filter(|own| !own.is_empty());
+            let all = own.map_or(value.clone(), |own| format!("{value}:{own}"));
+            command.env(name, all);
+        }
+    }
+}
+
+impl Process {
+    /// Takes a seat, if there is one.
+    fn take(&self) -> bool {
+        let free = |taken| (taken < self.clients).then(|| taken + 1);
+        let taken = &self.taken;
+        taken
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, free)
+            .is_ok()
+    }
+
+    fn answered(&self, line: Line) {
+        let waiter = lock(&self.waiting).answers.remove(&line.id);
+        // A client that hung has no receiver any more; its seat is free again.
+        if let Some(waiter) = waiter
+            && waiter.send(line.answer()).is_err()
+        {
+            self.hanging.fetch_sub(1, Ordering::Relaxed);
+            self.taken.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
+    fn end(&self, why: String) {
+        let mut waiting = lock(&self.waiting);
+        for waiter in std::mem::take(&mut waiting.answers).into_values() {
+            drop(waiter.send(Answer::Unknown(why.clone())));
+        }
+        waiting.ended = Some(why);
+    }
+}
+
+/// A client's place in a process of the program.
+pub(crate) struct Seat {
+    programs: Arc<Programs>,
+    client: u32,
+    process: Option<Arc<Process>>,
+    /// Whether an operation was sent that is not answered.
+    hangs: bool,
+}
+
+impl Seat {
+    pub(crate) fn new(programs: Arc<Programs>, client: u32) -> Self {
+        Self {
+            programs,
+            client,
+            process: None,
+            hangs: false,
+        }
+    }
+
+    /// Sends a request once, and waits for its answer.
+    pub(crate) async fn ask(
+        &mut self,
+        node: Option<&str>,
+        request: &Request,
+        timeout: Duration,
+    ) -> Answer {
+        let deadline = Instant::now() + timeout;
+        if self.hangs {
+            // After a read that timed out the process goes on, but it must not queue behind that read.
+            static SUCCESSOR: AtomicU32 = AtomicU32::new(1 << 30);
+            *self = Self::new(
+                Arc::clone(&self.programs),
+                SUCCESSOR.fetch_add(1, Ordering::Relaxed),
+            );
+        }
+        let has_ended = |process: &Arc<Process>| lock(&process.waiting).ended.is_some();
+        if self.process.as_ref().is_none_or(has_ended) {
+            self.process = self.programs.room(deadline).await;
+        }
+        let Some(process) = &self.process else {
+            let reason = "not sent: no process of the client program was ready".to_owned();
+            return Answer::none(NoAnswer::NotSent(reason));
+        };
+        let id = self.programs.ids.fetch_add(1, Ordering::Relaxed);
+        let order = line(&Invoke {
+            kind: "invoke",
+            id,
+            client: self.client,
+            f: request.f,
+            key: request.key.as_deref(),
+            value: &request.value,
+            node,
+            timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
+            is_final: request.is_final,
+            must_lead: request.must_lead && request.only_reads() && node.is_some(),
+        });
+        let (answer, mut answered) = oneshot::channel();
+        {
+            let mut waiting = lock(&process.waiting);
+            if let Some(why) = &waiting.ended {
+                return Answer::none(NoAnswer::NotSent(format!("not sent: {why}")));
+            }
+            waiting.answers.insert(id, answer);
+        }
+        process.input.send(&order);
+        self.hangs = true;
+        match tokio::time::timeout_at(deadline + GRACE, &mut answered).await {
+            Ok(answer) => {
+                self.hangs = false;
+                answer.unwrap_or_else(|_| Answer::Unknown("the client program ended".into()))
+            }
+            Err(_) => Answer::none(NoAnswer::TimedOut),
+        }
+    }
+}
+
+impl Drop for Seat {
+    fn drop(&mut self) {
+        let Some(process) = &self.process else { return };
+        let client = self.client;
+        let closed = format!("{{\"type\":\"close\",\"client\":{client}}}\n");
+        process.input.send(&closed);
+        if !self.hangs {
+            process.taken.fetch_sub(1, Ordering::Relaxed);
+        } else if process.hanging.fetch_add(1, Ordering::Relaxed) + 1
+            >= process.clients.cast_signed()
+        {
+            // All its clients hang: none of its seats would ever be free again.
+            process.must_end.notify_one();
+        }
+        self.programs.changed.notify_waiters();
+    }
+}
+
+fn line(message: &impl Serialize) -> String {
+    let mut line = serde_json::to_string(message).expect("messages have a form in JSON");
+    line.push('\n');
+    line
+}
+
+fn parse(line: &str) -> Result<Line, String> {
+    serde_json::from_str(line).map_err(|_| {
+        let line: String = line.chars().take(200).collect();
+        format!("the client program printed {line:?}, which is no answer; print to standard error")
+    })
+}
+
+fn ready(line: &str) -> Result<Line, String> {
+    let line = parse(line)?;
+    match (line.kind, line.protocol) {
+        (LineKind::Ready, PROTOCOL) => Ok(line),
+        (LineKind::Ready, other) => Err(format!(
+            "it speaks version {other} of the protocol, and this is version {PROTOCOL}"
+        )),
+        _ => Err(
+            "its first line must say that it is ready: {\"type\":\"ready\",\"protocol\":1,…}"
+                .into(),
+        ),
+    }
+}
+
+fn command(program: &[String], surroundings: &Surroundings) -> Command {
+    // A path with a slash is relative to the file that names it.
+    let name = Path::new(&program[0]);
+    let name = if program[0].contains('/') {
+        surroundings.directory.join(name)
+    } else {
+        name.to_owned()
+    };
+    let mut command = Command::new(name);
+    surroundings.around(&mut command);
+    command
+        .args(&program[1..])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        // Ctrl-C on the terminal is for schism, which still reads in the end.
+        .process_group(0)
+        .kill_on_drop(true);
+    command
+}
+
+/// The standard input of a process. A line is written at once, by the client that has it, unless the
+/// pipe is full: another task for each line would cost more than the line.
+struct Input {
+    pipe: Mutex<Option<Arc<pipe::Sender>>>,
+    /// What is not written yet.
+    backlog: Mutex<Vec<u8>>,
+    has_more: Notify,
+}
+
+impl Input {
+    fn new(stdin: ChildStdin) -> io::Result<Self> {
+        let pipe = pipe::Sender::from_owned_fd(stdin.into_owned_fd()?)?;
+        Ok(Self {
+            pipe: Mutex::new(Some(Arc::new(pipe))),
+            backlog: Mutex::default(),
+            has_more: Notify::new(),
+        })
+    }
+
+    /// A process that has ended is known by its output, so that errors say nothing new.
+    fn send(&self, line: &str) {
+        let Some(pipe) = lock(&self.pipe).clone() else {
+            return;
+        };
+        let mut backlog = lock(&self.backlog);
+        let written = match backlog.is_empty() {
+            true => pipe.try_write(line.as_bytes()).unwrap_or(0),
+            false => 0,
+        };
+        if written < line.len() {
+            backlog.extend(&line.as_bytes()[written..]);
+            self.has_more.notify_one();
+        }
+    }
+
+    /// Ends it.
+    fn close(&self) {
+        lock(&self.pipe).take();
+        self.has_more.notify_one();
+    }
+
+    /// Writes what did not fit in the pipe, until it is closed.
+    async fn work_off(&self) {
+        loop {
+            self.has_more.notified().await;
+            loop {
+                let Some(pipe) = lock(&self.pipe).clone() else {
+                    return;
+                };
+                if lock(&self.backlog).is_empty() {
+                    break;
+                }
+                if pipe.writable().await.is_err() {
+                    return;
+                }
+                let mut backlog = lock(&self.backlog);
+                match pipe.try_write(&backlog) {
+                    Ok(written) => drop(backlog.drain(..written)),
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                    Err(_) => return,
+                }
+            }
+        }
+    }
+}
+
+/// Reads lines of a limited length.
+struct Lines<R>(BufReader<R>);
+
+impl<R: AsyncRead + Unpin> Lines<R> {
+    async fn next(&mut self) -> Result<Option<String>, String> {
+        let mut line = String::new();
+        match self.0.read_line(&mut line).await {
+            Ok(0) => Ok(None),
+            Ok(_) => Ok(Some(line.trim_end().to_owned())),
+            Err(error) => Err(format!(
+                "the output of the client program cannot be read: {error}"
+            )),
+        }
+    }
+}
+
+/// Keeps the end of what a process writes to standard error.
+async fn keep(stderr: impl AsyncRead + Unpin, log: Arc<Mutex<Vec<u8>>>) {
+    let mut stderr = BufReader::new(stderr);
+    let mut line = Vec::new();
+    while matches!(stderr.read_until(b'\n', &mut line).await, Ok(read) if read > 0) {
+        let mut log = lock(&log);
+        log.append(&mut line);
+        let surplus = log.len().saturating_sub(LOG_LIMIT);
+        log.drain(..surplus);
+    }
+}
+
+/// What a process wrote about its end: the last line that names an error, or the last one. Some
+/// languages write a stack or their version after it.
+fn last_words(log: &Mutex<Vec<u8>>) -> String {
+    let log = lock(log);
+    let text = String::from_utf8_lossy(&log);
+    let mut lines = text.lines().rev().filter(|line| !line.trim().is_empty());
+    let names_an_error = |line: &&str| {
+        let line = line.to_lowercase();
+        ["error", "panic", "exception"]
+            .iter()
+            .any(|word| line.contains(word))
+    };
+    let line = lines.clone().find(names_an_error).or_else(|| lines.next());
+    line.map_or(String::new(), |line| {
+        format!("; it said: {}", scrub(line.trim()))
+    })
+}
+
+/// Waits until a process has ended, and ends it with all its children if it does not; how it ended.
+async fn ended(child: &mut Child) -> String {
+    let group = child
+        .id()
+        .and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
+    for signal in [Signal::TERM, Signal::KILL] {
+        if let Ok(Ok(status)) = tokio::time::timeout(END_LIMIT, child.wait()).await {
+            return format!("ended with {status}");
+        }
+        if let Some(group) = group {
+            // It may have ended just now.
+            let _gone = kill_process_group(group, signal);
+        }
+    }
+    match child.wait().await {
+        Ok(status) => format!("had to be ended ({status})"),
+        Err(error) => format!("ended in an unknown way: {error}"),
+    }
+}

@@ -1,0 +1,208 @@
+//! Logs in to a Redis server, and asks what it is: standalone, a sentinel, or part of a cluster.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use super::{Answer, Connection, RedisReply, Request, Target};
+use crate::systems::attach::access::Access;
+use crate::systems::clients::describe::Description;
+use crate::systems::tls;
+
+const SETTINGS: [&str; 5] = [
+    "appendonly",
+    "appendfsync",
+    "min-replicas-to-write",
+    "min-replicas-max-lag",
+    "maxmemory-policy",
+];
+
+/// A sentinel may have another password, or none, and has no databases.
+pub(super) async fn log_in(link: &mut Connection, access: &Access) -> Result<(), String> {
+    let mut ask = async |words: Vec<&str>| match link.ask(&words).await {
+        Ok(RedisReply::Error(error)) => Err(error),
+        other => other.map(drop).map_err(|error| tls::in_words(&error)),
+    };
+    let of_sentinel = |name| access.parameters.get(name).map(String::as_str);
+    let auth = |user, password| {
+        [Some("AUTH"), user, Some(password)]
+            .into_iter()
+            .flatten()
+            .collect()
+    };
+    let mut done = Ok(());
+    if let Some(password) = &access.password {
+        done = ask(auth(access.user.as_deref(), password.as_str())).await;
+    }
+    if let Some(database) = access
+        .database
+        .as_deref()
+        .filter(|database| *database != "0" && done.is_ok())
+    {
+        done = ask(vec!["SELECT", database]).await;
+    }
+    if let Some(password) =
+        of_sentinel("sentinel_password").filter(|_| done.is_err() || access.password.is_none())
+    {
+        drop(ask(auth(of_sentinel("sentinel_username"), password)).await);
+    }
+    if done.is_err() && ask(vec!["SENTINEL", "MASTERS"]).await.is_ok() {
+        Ok(())
+    } else {
+        done
+    }
+}
+
+pub(super) async fn server(
+    link: &mut Connection,
+    target: &Target,
+    request: &Request,
+    awaited: i64,
+) -> io::Result<Answer> {
+    let info = match link.ask(&["INFO"]).await? {
+        RedisReply::Error(error) => return Ok(Answer::Fail(error)),
+        info => text(&info).to_owned(),
+    };
+    let info: BTreeMap<&str, &str> = info
+        .lines()
+        .filter_map(|line| line.split_once(':'))
+        .collect();
+    let field = |name: &str| info.get(name).copied();
+    let leads = field("role") == Some("master");
+    let mut server = Description {
+        leads,
+        epoch: field("run_id")
+            .or(field("master_replid"))
+            .filter(|_| leads)
+            .map(str::to_owned),
+        version: field("valkey_version")
+            .or(field("redis_version"))
+            .map(str::to_owned),
+        port: field("tcp_port").and_then(|port| port.parse().ok()),
+        ..Description::default()
+    };
+    match field("server_mode").or(field("redis_mode")) {
+        Some("sentinel") => match watched(link, &target.access).await? {
+            Ok(members) => (server.members, server.lacks_data) = (members, true),
+            Err(why) => return Ok(Answer::Fail(why)),
+        },
+        Some("cluster") => {
+            (server.equals, server.lacks_data) = (true, true);
+            server.members = text(&link.ask(&["CLUSTER", "NODES"]).await?)
+                .lines()
+                .filter_map(member)
+                .collect();
+            for key in request
+                .value
+                .get("keys")
+                .and_then(|keys| keys.as_list())
+                .unwrap_or_default()
+            {
+                let owned = link
+                    .ask(&["TYPE", key.as_str().unwrap_or_default()])
+                    .await?;
+                server.lacks_data &= matches!(owned, RedisReply::Error(_));
+            }
+        }
+        _ => server.replicas = info.values().filter_map(|line| replica(line)).collect(),
+    }
+    if request.value.get("settings").is_some() {
+        for name in SETTINGS {
+            server
+                .settings
+                .extend(fields(&link.ask(&["CONFIG", "GET", name]).await?));
+        }
+        server.settings.extend(
+            field("connected_slaves").map(|count| ("connected_slaves".into(), count.into())),
+        );
+        server.advice = advice(&server.settings, awaited);
+    }
+    Ok(Answer::of_json(serde_json::to_value(server)?))
+}
+
+fn advice(settings: &BTreeMap<String, String>, awaited: i64) -> Vec<String> {
+    let value = |name| settings.get(name).map_or("", String::as_str);
+    let replicas = value("connected_slaves").parse().unwrap_or(0);
+    let wait = format!(
+        "At a failover: have the application WAIT for all replicas after each write (wait={replicas} in the \
+         URL). No server setting prevents this loss; min-replicas-to-write only shortens it."
+    );
+    let is_durable = (value("appendonly"), value("appendfsync")) == ("yes", "always");
+    let disk = "At a restart: set appendonly yes and appendfsync always.".to_owned();
+    [
+        (awaited < replicas).then_some(wait),
+        (!is_durable).then_some(disk),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
+}
+
+/// The primary that a sentinel watches, and its replicas.
+async fn watched(
+    link: &mut Connection,
+    access: &Access,
+) -> io::Result<Result<Vec<String>, String>> {
+    let records = |reply| match reply {
+        RedisReply::List(items) => items.iter().map(fields).collect(),
+        _ => Vec::new(),
+    };
+    let mut servers = records(link.ask(&["SENTINEL", "MASTERS"]).await?);
+    let names: Vec<String> = servers
+        .iter()
+        .filter_map(|server| server.get("name").cloned())
+        .collect();
+    let name = access
+        .parameters
+        .get("master")
+        .or(names.first().filter(|_| names.len() == 1));
+    let Some(name) = name.filter(|name| names.contains(name)) else {
+        return Ok(Err(format!(
+            "this sentinel watches {names:?}; choose one with master=NAME in the URL"
+        )));
+    };
+    servers.retain(|server| server.get("name") == Some(name));
+    servers.extend(records(link.ask(&["SENTINEL", "REPLICAS", name]).await?));
+    Ok(Ok(servers
+        .iter()
+        .filter_map(|server| Some(format!("{}:{}", server.get("ip")?, server.get("port")?)))
+        .collect()))
+}
+
+/// From `ID IP:PORT@BUS,HOSTNAME …`.
+fn member(line: &str) -> Option<String> {
+    let (address, rest) = line.split(' ').nth(1)?.split_once('@')?;
+    let (ip, port) = address.rsplit_once(':')?;
+    Some(format!(
+        "{}:{port}",
+        rest.split(',')
+            .nth(1)
+            .filter(|name| !name.is_empty())
+            .unwrap_or(ip)
+    ))
+}
+
+/// From `ip=IP,port=PORT,…`.
+fn replica(line: &str) -> Option<String> {
+    let (ip, rest) = line.strip_prefix("ip=")?.split_once(",port=")?;
+    Some(format!("{ip}:{}", rest.split(',').next()?))
+}
+
+fn fields(reply: &RedisReply) -> BTreeMap<String, String> {
+    let RedisReply::List(items) = reply else {
+        return BTreeMap::new();
+    };
+    items
+        .as_chunks()
+        .0
+        .iter()
+        .map(|[name, value]| (text(name).to_owned(), text(value).to_owned()))
+        .collect()
+}
+
+fn text(reply: &RedisReply) -> &str {
+    if let RedisReply::Text(text) = reply {
+        text
+    } else {
+        ""
+    }
+}

@@ -1,0 +1,322 @@
+//! Builds the operator and the clients of a system that a file describes. The file says where its nodes are and how they are steered, and its
+//! clients are a program in any language, or requests that the file describes.
+//!
+//! **Keys** of a run begin with a prefix that no other run has. An attached system, which was
+//! there before the run, keeps nothing of it, and nothing else of its is touched.
+
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use super::attach::{self, access::Access};
+use super::clients::left::UNFINISHED;
+use super::clients::program::{self, Programs, Surroundings};
+use super::clients::request::{Names, OPERATIONS};
+use super::clients::template::{Places, Target};
+use super::clients::{Clients, Shared, sql};
+use super::description::{Client, SystemFile, shipped};
+use super::host::wrong;
+use super::operator::Operator;
+use super::routing::{Directory, Routing};
+use super::tls::Tls;
+use super::{About, System, table};
+use crate::hosts::attached::Attached;
+use crate::hosts::footprint::nonce;
+use crate::hosts::image::{ImageError, Images};
+use crate::hosts::inventory::SERVICE_NAME;
+use crate::hosts::{Db, DbError, Node};
+use crate::systems::client::{AnyConnect, Clientele, Route};
+use crate::{secrets, settings};
+
+/// What is known about such systems in general.
+pub(super) const ABOUT: About = About {
+    name: "own",
+    operations: OPERATIONS,
+    errors: || table(ERRORS),
+    is_promoted_by_operator: true,
+    is_simulated: false,
+};
+
+/// What is the same for all of them; the client says for every other error what it means.
+pub(super) const ERRORS: &[(&str, bool)] = &[
+    ("could not connect", true),
+    ("not sent", true),
+    ("not committed", true),
+    ("not the leader", true),
+    ("mismatch", true),
+    ("held by another", true),
+    ("not held", true),
+    ("refused", true),
+    ("no answer in time", false),
+    ("connection lost", false),
+    ("the client program ended", false),
+];
+
+/// How much of a deployed cluster's life a run covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tenure {
+    /// It starts the cluster, and wipes it.
+    Whole,
+    /// It starts the cluster, and leaves it running.
+    First,
+    /// It finds the cluster running, and leaves it so.
+    Later,
+}
+
+impl SystemFile {
+    pub(crate) fn system(
+        &self,
+        nodes: &[Node],
+        clientele: Clientele,
+        tenure: Tenure,
+        moves_clocks: bool,
+    ) -> Result<System, DbError> {
+        let directory = Arc::<Directory>::default();
+        let targets = nodes.iter().map(|node| self.target(node)).collect();
+        let shared = self.share(targets, clientele, &nonce())?;
+        let names = nodes.iter().map(|node| Arc::clone(&node.name));
+        let routing = Routing::new(names, clientele, Arc::clone(&directory));
+        let clients = Clients {
+            shared: Arc::clone(&shared),
+            routing: if self.equals {
+                routing.among_equals(self.steps.leads.is_some())
+            } else {
+                routing
+            },
+            directory: Arc::clone(&directory),
+        };
+        let mut operator = Operator::new(shared, directory, nodes);
+        (operator.tenure, operator.moves_clocks) = (tenure, moves_clocks);
+        Ok(System {
+            db: Arc::new(operator),
+            clients: AnyConnect::new(clients),
+        })
+    }
+
+    /// Whether the client needs nothing but what is on this machine.
+    pub(crate) fn is_equipped(&self) -> bool {
+        !self.directory.as_os_str().is_empty() && self.client.drivers.is_empty()
+    }
+
+    /// Whether its directory is where some machine unpacked a shipped database.
+    pub(crate) fn is_unpacked(&self) -> bool {
+        shipped::is_unpacked(&self.name, &self.directory)
+    }
+
+    /// Finds the client and its drivers on this machine, and brings what is missing.
+    ///
+    /// # Errors
+    ///
+    /// [`ImageError`] when a driver cannot be had.
+    pub(crate) fn equip(
+        &mut self,
+        images: &Images,
+        progress: &mut dyn FnMut(&str),
+    ) -> Result<(), ImageError> {
+        if self.directory.as_os_str().is_empty() {
+            self.directory = shipped::unpack(&self.name, images)?;
+        }
+        let drivers = self.fill_in(&self.client.drivers);
+        if !drivers.is_empty() {
+            let layer = images.provide(&drivers, progress)?;
+            self.client.environment = drivers.environment(&layer);
+        }
+        Ok(())
+    }
+
+    /// What the clients of a run share. They reach the nodes where `targets` says.
+    pub(super) fn share(
+        &self,
+        targets: Vec<Target>,
+        clientele: Clientele,
+        run: &str,
+    ) -> Result<Arc<Shared>, DbError> {
+        let shared = self
+            .revealed()
+            .and_then(|system| system.share_revealed(targets, clientele, run));
+        shared.map_err(|why| wrong("set up the client", "this machine", secrets::scrub(&why)))
+    }
+
+    pub(super) fn share_revealed(
+        &self,
+        mut targets: Vec<Target>,
+        clientele: Clientele,
+        run: &str,
+    ) -> Result<Arc<Shared>, String> {
+        let mut written = settings::to_data(self);
+        // The usual variables can stand in for the password of a URL.
+        written["options"][attach::URL] = targets
+            .iter()
+            .flat_map(|target| target.vars.values().cloned())
+            .collect();
+        if let Some(variable) = secrets::missing(&written.to_string()) {
+            return Err(format!(
+                "a stored trial has no secrets; set {variable} to the one that it marks"
+            ));
+        }
+        let cloud = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+        self.env
+            .iter()
+            .map(String::as_str)
+            .chain(cloud)
+            .flat_map(std::env::var)
+            .for_each(|value| secrets::remember(&value));
+        let tables = if self.deploy {
+            String::new()
+        } else {
+            format!("schism_{}_", &run[..8])
+        };
+        let (client, of_url) = (self.filled_client(&tables), self.access()?);
+        for target in &mut targets {
+            target.access = of_url
+                .clone()
+                .map_or_else(|| self.described_access(&client, target), Ok)?;
+            if target.access.tls != Tls::off() {
+                target.access.tls.connector()?;
+            }
+        }
+        let names = Names {
+            prefix: format!("schism-{}-", &run[..8]).into(),
+            workload: clientele.workload,
+        };
+        let trouble = Arc::<OnceLock<String>>::default();
+        let programs = (!self.client.program.is_empty()).then(|| {
+            let about = program::About {
+                run,
+                tables: &tables,
+                access: of_url.as_ref(),
+                names: &names,
+                nodes: &targets,
+                options: &self.chosen(),
+            };
+            let slots = clientele.slots as usize;
+            let surroundings = Surroundings {
+                directory: self.directory.clone(),
+                environment: self.client.environment.clone(),
+            };
+            Arc::new(Programs::new(
+                self.client.program.clone(),
+                surroundings,
+                slots,
+                &about,
+                Arc::clone(&trouble),
+            ))
+        });
+        Ok(Arc::new(Shared {
+            options: Self {
+                client,
+                ..self.clone()
+            },
+            targets,
+            names,
+            changed: Default::default(),
+
+            programs,
+            left: Default::default(),
+            trouble,
+        }))
+    }
+
+    /// The operations of its client. A program is started to ask it.
+    pub(crate) async fn speaks(&self, nodes: &[Node]) -> Result<Vec<&'static str>, DbError> {
+        let shared = self.share(
+            nodes.iter().map(|node| self.target(node)).collect(),
+            Clientele {
+                slots: 0,
+                ..ONE_CLIENT
+            },
+            &nonce(),
+        )?;
+        let Some(programs) = &shared.programs else {
+            return Ok(self.client.described().unwrap_or_default());
+        };
+        let speaks = programs.begin().await;
+        programs.end().await;
+        let speaks =
+            speaks.map_err(|why| wrong("begin", "this machine", format!("failed to {why}")))?;
+        Ok(OPERATIONS
+            .iter()
+            .copied()
+            .filter(|f| speaks.iter().any(|word| word == f))
+            .collect())
+    }
+
+    fn described_access(&self, client: &Client, target: &Target) -> Result<Access, String> {
+        let places = Places {
+            request: None,
+            target,
+        };
+        let tls = match (&client.sql, &client.http, &client.redis) {
+            // The user's variables are not for a server that schism deploys.
+            (Some(sql), ..) => {
+                return sql::login::access(
+                    &sql.connect,
+                    places,
+                    if self.deploy { "" } else { "postgresql" },
+                    &self.directory,
+                );
+            }
+            (_, Some(http), _) => http
+                .tls
+                .clone()
+                .or_else(|| (!http.base.starts_with("http:")).then(Tls::default)),
+            (.., redis) => redis.as_ref().and_then(|redis| redis.tls.clone()),
+        };
+        Ok(Access {
+            tls: tls.unwrap_or_else(Tls::off).relative_to(&self.directory),
+            ..Access::default()
+        })
+    }
+
+    pub(super) fn target(&self, node: &Node) -> Target {
+        let ip = node.address.to_string();
+        Target {
+            name: node.name.to_string(),
+            address: node
+                .vars
+                .get(SERVICE_NAME)
+                .filter(|_| !self.deploy)
+                .unwrap_or(&ip)
+                .clone(),
+            ip,
+            access: Access::default(),
+            port: node.service_port.unwrap_or(self.port),
+            vars: node
+                .vars
+                .iter()
+                .map(|(name, value)| (name.clone(), secrets::reveal(value)))
+                .collect(),
+        }
+    }
+}
+
+/// Removes what the run in `directory` left on an attached system; returns how many keys that were.
+pub(crate) async fn clean(
+    options: &SystemFile,
+    nodes: &[Node],
+    directory: &Path,
+) -> Result<usize, DbError> {
+    let prefix = std::fs::read_to_string(directory.join(UNFINISHED)).unwrap_or_default();
+    let run = prefix
+        .split('-')
+        .nth(1)
+        .filter(|run| run.len() == 8 && run.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    let targets = nodes.iter().map(|node| options.target(node)).collect();
+    let shared = options.share(targets, ONE_CLIENT, run.unwrap_or(&nonce()))?;
+    let operator = Operator::new(Arc::clone(&shared), Arc::default(), nodes);
+    operator.record_in(directory)?;
+    let keys = shared.left.keys().len();
+    operator.begin().await?;
+    let cleaned = operator.clean_up(nodes, run.is_some()).await;
+    if let Some(programs) = &shared.programs {
+        programs.end().await;
+    }
+    cleaned.map(|()| keys)
+}
+
+/// Asks for registers at the node that is named.
+pub(super) const ONE_CLIENT: Clientele = Clientele {
+    workload: "register",
+    route: Route::Leader,
+    slots: 1,
+    seed: 1,
+};

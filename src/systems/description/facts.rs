@@ -1,0 +1,116 @@
+//! What a system file says besides its steps and its client: other images, and facts for `probe` and `explore`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{SystemFile, Word};
+use crate::hosts::image::Recipe;
+use crate::settings::Pattern;
+use crate::suggest;
+use crate::systems::clients::request::OPERATIONS;
+
+/// An image for some values of an option.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ImageFor {
+    /// The option.
+    option: String,
+    /// A regular expression for its value.
+    matches: Pattern,
+    /// The software.
+    image: Recipe,
+}
+
+/// Facts for `schism probe`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Probing {
+    /// How long nodes are paused. It must outlast the server's failure detector.
+    #[serde(with = "humantime_serde")]
+    #[schemars(with = "String")]
+    pub outage: Duration,
+    /// Why a check cannot be tried, by the name that `probe --strict` prints.
+    pub skip: BTreeMap<String, String>,
+}
+
+impl Default for Probing {
+    fn default() -> Self {
+        Self {
+            outage: Duration::from_secs(8),
+            skip: BTreeMap::new(),
+        }
+    }
+}
+
+/// Facts for `schism explore`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct Exploring {
+    /// What it promises, besides its isolation level. Default: all that its workloads check.
+    pub claims: Vec<String>,
+    /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`.
+    pub survives: Vec<String>,
+    /// SystemFile that weaken no promise, with the values to draw from.
+    pub vary: BTreeMap<String, Vec<Word>>,
+    /// Maintenance commands for the shell of a node, by name.
+    pub actions: BTreeMap<String, String>,
+    /// Regular expressions for log lines that count as a crash.
+    pub fatal: Vec<Pattern>,
+    /// The cluster sizes to draw from, in a lab. Default: 3.
+    pub nodes: Vec<u8>,
+    /// Whether it needs an operator after it has lost its majority. Faults then hit one node at a time.
+    #[serde(rename = "needs-majority")]
+    pub needs_majority: bool,
+}
+
+impl SystemFile {
+    /// The image for the chosen options.
+    pub(crate) fn chosen_image(&self) -> Recipe {
+        let chosen = self.chosen();
+        let fits = |other: &&ImageFor| {
+            chosen
+                .get(&other.option)
+                .is_some_and(|value| other.matches.0.is_match(value))
+        };
+        let other = self.image_for.iter().find(fits);
+        self.fill_in(other.map_or(&self.image, |other| &other.image))
+    }
+
+    pub(super) fn check_facts(&self) -> Result<(), String> {
+        let mut operations = self
+            .refusals
+            .iter()
+            .flatten()
+            .flat_map(|refusal| &refusal.operations);
+        if let Some(f) = operations.find(|f| !OPERATIONS.contains(&f.as_str())) {
+            return Err(suggest::unknown(
+                "operation of a refusal",
+                f,
+                OPERATIONS.iter().copied(),
+            ));
+        }
+        let options = self.chosen();
+        if let Some(image) = self
+            .image_for
+            .iter()
+            .find(|image| !options.contains_key(&image.option))
+        {
+            return Err(suggest::unknown(
+                "option of image-for",
+                &image.option,
+                options.keys().map(String::as_str),
+            ));
+        }
+        for (name, values) in &self.explore.vary {
+            for value in values {
+                self.clone()
+                    .choose([(name.clone(), value.clone())].into())
+                    .map_err(|why| format!("explore.vary: {why}"))?;
+            }
+        }
+        Ok(())
+    }
+}

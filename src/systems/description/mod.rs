@@ -1,0 +1,519 @@
+//! The file that describes a system of the user's own.
+
+mod facts;
+pub(crate) mod refusals;
+pub(crate) mod shipped;
+mod steps;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub(crate) use self::facts::Exploring;
+use self::facts::{ImageFor, Probing};
+use self::refusals::Refusal;
+pub use self::steps::Step;
+pub(crate) use self::steps::Steps;
+use super::Promise;
+use super::clients::http::Http;
+use super::clients::redis::Redis;
+use super::clients::sql::Sql;
+use super::clients::template::PLACES;
+use crate::hosts::containers::Workload;
+use crate::hosts::image::Recipe;
+use crate::hosts::inventory::Host;
+use crate::secrets;
+use crate::settings::{self, is_default};
+use crate::suggest;
+
+/// A system of the user's own: how to steer its nodes, and how its clients work.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+#[schemars(title = "System file", extend("required" = ["name", "port", "client"]))]
+pub(crate) struct SystemFile {
+    /// What reports call it.
+    pub name: String,
+    /// The port on which its nodes accept clients.
+    pub port: u16,
+    /// Its other ports, for replication or administration.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub other_ports: Vec<u16>,
+    /// Variables that must be set where schism runs: for the client, and for steps there. They are
+    /// neither sent nor recorded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub env: Vec<String>,
+    /// Whether schism starts and wipes it. Otherwise it is attached: it was there before, and
+    /// nothing happens to it that is not allowed by name.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub deploy: bool,
+    /// What may be done to an attached system.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub allow: Vec<Permission>,
+    /// What a trial can choose under `[options]`. Steps have them as variables, the client gets
+    /// them, and `{name}` stands for them in the names of packages.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub options: BTreeMap<String, Choice>,
+    /// Whether every node takes writes, so that no node leads.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub equals: bool,
+    /// The minimum memory of a node, in megabytes.
+    pub memory_mb: Option<u64>,
+    /// The software that hosts of a lab need for it.
+    #[serde(skip_serializing_if = "Recipe::is_empty")]
+    pub image: Recipe,
+    /// Files for the hosts: from here, relative to this file, to where. Only if it is deployed.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub upload: BTreeMap<PathBuf, String>,
+    /// Files of the nodes that a run keeps.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub logs: Vec<String>,
+    /// Runs on the control node every second; when it fails, or takes more than 5 s, the run ends.
+    pub guard: Option<Step>,
+    /// What its makers say of acknowledged writes; the first that fits what is chosen.
+    #[serde(rename = "promise", skip_serializing_if = "Vec::is_empty")]
+    pub promises: Vec<Quote>,
+    /// The shell commands that manage its nodes.
+    pub steps: Steps,
+    /// Its process on a node.
+    pub process: Option<Process>,
+    /// How its clients work.
+    pub client: Client,
+    /// Set by schism: the directory of this file, where clients and local steps start.
+    #[serde(skip_serializing_if = "is_empty")]
+    pub directory: PathBuf,
+    /// Its hosts. They become those of the trial.
+    #[serde(rename = "host", skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<Host>,
+    /// Its hosts, by the name of what runs them.
+    #[serde(rename = "hosts")]
+    pub group: Option<Workload>,
+    /// A file with its hosts, relative to this one.
+    pub inventory: Option<PathBuf>,
+    /// The errors after which a write certainly had no effect. If the list is given, any other *fail* is
+    /// recorded as *info*.
+    #[serde(rename = "refusal")]
+    pub refusals: Option<Vec<Refusal>>,
+    /// Images that replace `image` for some values of an option. The first that matches is used.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub image_for: Vec<ImageFor>,
+    /// What `schism probe` needs to know.
+    #[serde(skip_serializing_if = "is_default")]
+    pub probe: Probing,
+    /// What `schism explore` needs to know.
+    #[serde(skip_serializing_if = "is_default")]
+    pub explore: Exploring,
+}
+
+/// A sentence of the makers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Quote {
+    /// The options for which they say it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub when: BTreeMap<String, Word>,
+    /// Their words.
+    pub quote: String,
+    /// Where they stand.
+    pub source: String,
+}
+
+/// A value that can be chosen, and those that can be chosen instead. A single value stands for any.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Choice {
+    /// Any text will do.
+    Free(Word),
+    /// The first is chosen.
+    OneOf(Vec<Word>),
+}
+
+/// A text, a number or a truth value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Word {
+    /// A text.
+    Text(String),
+    /// A whole number.
+    Number(i64),
+    /// Yes or no.
+    Truth(bool),
+}
+
+impl fmt::Display for Word {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Text(text) => f.write_str(text),
+            Self::Number(number) => write!(f, "{number}"),
+            Self::Truth(truth) => write!(f, "{truth}"),
+        }
+    }
+}
+
+impl Choice {
+    /// What is chosen, as a text.
+    pub(crate) fn chosen(&self) -> String {
+        match self {
+            Self::Free(word) => word.to_string(),
+            Self::OneOf(words) => words.first().map_or(String::new(), Word::to_string),
+        }
+    }
+
+    /// Chooses that, if it is possible; else what is.
+    fn choose(&mut self, wanted: Word) -> Result<(), String> {
+        match self {
+            Self::Free(word) => *word = wanted,
+            Self::OneOf(words) => {
+                let Some(at) = words.iter().position(|word| *word == wanted) else {
+                    let words: Vec<String> = words.iter().map(Word::to_string).collect();
+                    return Err(words.join(", "));
+                };
+                words[..=at].rotate_right(1);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What may be done to an attached system, besides its load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Permission {
+    Failover,
+    Loss,
+    Partition,
+    Kill,
+    Pause,
+    Promote,
+    Majority,
+}
+
+impl fmt::Display for Permission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+fn is_empty(path: &Path) -> bool {
+    path.as_os_str().is_empty()
+}
+
+/// How the process of a node is found: by exactly one of these keys.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) enum Process {
+    /// It is the main process of this service of systemd.
+    Unit(String),
+    /// It runs this program. Its children may run it, too.
+    Program(String),
+    /// The file with its process id.
+    PidFile(String),
+}
+
+/// How clients ask the system: by a program, or by requests that are described here.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+pub(crate) struct Client {
+    /// A program that speaks JSON Lines, and its arguments.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub program: Vec<String>,
+    /// What the program needs on this machine besides a language: packages with its driver.
+    #[serde(skip_serializing_if = "Recipe::is_empty")]
+    pub drivers: Recipe,
+    /// Where it finds them.
+    #[serde(skip)]
+    pub environment: BTreeMap<String, String>,
+    /// Whether the client itself chooses the node, except for final reads.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub chooses: bool,
+    /// HTTP requests.
+    pub http: Option<Http>,
+    /// Statements for a server that speaks the protocol of PostgreSQL.
+    pub sql: Option<Sql>,
+    /// Commands for a server that speaks the protocol of Redis.
+    pub redis: Option<Redis>,
+    /// Whether another node than the one that is asked may serve a read. Histories then name no node.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub forwards: bool,
+}
+
+impl Client {
+    /// The operations that are described; none if a program says what it does.
+    pub(crate) fn described(&self) -> Option<Vec<&'static str>> {
+        let http = self.http.as_ref().map(Http::names);
+        let sql = || self.sql.as_ref().map(Sql::operations);
+        let redis = || self.redis.as_ref().map(Redis::operations);
+        http.or_else(sql).or_else(redis)
+    }
+}
+
+impl SystemFile {
+    /// Chooses what a trial asks for.
+    pub(crate) fn choose(&mut self, options: BTreeMap<String, Word>) -> Result<(), String> {
+        for (name, wanted) in options {
+            let Some(option) = self.options.get_mut(&name) else {
+                let options = self.chosen();
+                if options.is_empty() {
+                    return Err(format!("{} has no options; remove {name}", self.name));
+                }
+                let what = format!("option of {}", self.name);
+                let names = options.keys().map(String::as_str);
+                return Err(suggest::unknown(&what, &name, names));
+            };
+            let text = wanted.to_string();
+            option.choose(wanted).map_err(|possible| {
+                format!(
+                    "{} cannot have {name} = {text:?}; choose {possible}",
+                    self.name
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// What can be chosen for an option; nothing if there is no such choice.
+    pub(crate) fn choices(&self, option: &str) -> &[Word] {
+        match self.options.get(option) {
+            Some(Choice::OneOf(words)) => words,
+            _ => &[],
+        }
+    }
+
+    /// The options with what is chosen.
+    pub(crate) fn chosen(&self) -> BTreeMap<String, String> {
+        let options = self.options.iter();
+        options
+            .map(|(name, choice)| (name.clone(), choice.chosen()))
+            .collect()
+    }
+
+    /// A text of the file with the options filled in.
+    fn fill_text(&self, text: &str) -> String {
+        let fill = |text: String, (option, value): (String, String)| {
+            text.replace(&format!("{{{option}}}"), &value)
+        };
+        self.chosen().into_iter().fold(text.to_owned(), fill)
+    }
+
+    /// A recipe of the file with the options filled in.
+    pub(crate) fn fill_in(&self, recipe: &Recipe) -> Recipe {
+        recipe.filled_in(|name| self.fill_text(name))
+    }
+
+    /// The client with the options filled in, and the prefix of the run's tables.
+    pub(crate) fn filled_client(&self, tables: &str) -> Client {
+        let mut data = settings::to_data(&self.client);
+        secrets::map_texts(&mut data, &|text| {
+            self.fill_text(text).replace("{tables}", tables)
+        });
+        let client: Client = settings::of_data(data).expect("texts stay texts");
+        Client {
+            environment: self.client.environment.clone(),
+            ..client
+        }
+    }
+
+    /// What its makers promise with the chosen options.
+    pub(crate) fn promise(&self) -> Option<Promise> {
+        let chosen = self.chosen();
+        let is_chosen =
+            |(name, word): (&String, &Word)| chosen.get(name) == Some(&word.to_string());
+        let promise = self
+            .promises
+            .iter()
+            .find(|promise| promise.when.iter().all(is_chosen))?;
+        Some(Promise {
+            quote: promise.quote.clone(),
+            source: promise.source.clone(),
+        })
+    }
+
+    /// With its secrets, for clients and steps.
+    pub(crate) fn revealed(&self) -> Result<Self, String> {
+        let mut data = settings::to_data(self);
+        secrets::map_texts(&mut data, &secrets::reveal);
+        let mut revealed: Self = settings::of_data(data).map_err(|error| error.to_string())?;
+        revealed
+            .client
+            .environment
+            .clone_from(&self.client.environment);
+        Ok(revealed)
+    }
+
+    /// What is wrong with it, and what to write instead.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
+        if self.name.is_empty() || !self.name.chars().all(is_plain) {
+            return Err(format!(
+                "the name {:?} must consist of letters, digits and `-`; write, for example, name = \
+                 \"orders-db\"",
+                self.name
+            ));
+        }
+        if self.port == 0 {
+            return Err("it has no port; write, for example, port = 5432".into());
+        }
+        if let Some(name) = self
+            .options
+            .keys()
+            .find(|name| PLACES.contains(&name.as_str()))
+        {
+            return Err(format!(
+                "the option {name} has the name of a part of each operation; give it another one"
+            ));
+        }
+        self.check_client()?;
+        self.check_steps()?;
+        self.check_facts()
+    }
+
+    fn check_client(&self) -> Result<(), String> {
+        let client = &self.filled_client("");
+        let ways = [
+            !client.program.is_empty(),
+            client.http.is_some(),
+            client.sql.is_some(),
+            client.redis.is_some(),
+        ];
+        if ways.iter().filter(|way| **way).count() != 1 {
+            return Err(
+                "[client] needs one of program = [\"python3\", \"client.py\"], http, sql and redis"
+                    .into(),
+            );
+        }
+        if let Some(http) = &client.http {
+            http.check()?;
+        }
+        if let Some(sql) = &client.sql {
+            sql.check()?;
+        }
+        client.redis.as_ref().map_or(Ok(()), Redis::check)
+    }
+
+    fn check_steps(&self) -> Result<(), String> {
+        let Steps {
+            install,
+            start,
+            wipe,
+            promote,
+            leads,
+            ..
+        } = &self.steps;
+        if self.deploy {
+            for (name, step) in [("start", start), ("wipe", wipe)] {
+                if step.is_none() {
+                    return Err(format!(
+                        "deploy = true needs the step {name}; without deploy the system is attached, \
+                         and nothing is installed or wiped"
+                    ));
+                }
+            }
+        } else {
+            for (name, is_there) in [
+                ("the step install", install.is_some()),
+                ("the step wipe", wipe.is_some()),
+                ("upload", !self.upload.is_empty()),
+            ] {
+                if is_there {
+                    return Err(format!(
+                        "{name} is for systems that schism deploys: write deploy = true, if all that \
+                         the nodes hold may be deleted, or remove it"
+                    ));
+                }
+            }
+        }
+        let steps = settings::to_data(&self.steps);
+        let mut by_client = steps
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(_, step)| step["run"] == super::clients::describe::BY_CLIENT);
+        if let Some((name, _)) =
+            by_client.find(|(name, _)| !["leads", "prepare", "finish"].contains(&name.as_str()))
+        {
+            return Err(format!(
+                "the client cannot take the step {name}; write a shell command"
+            ));
+        }
+        if promote.is_some() && leads.is_none() {
+            return Err("the step promote needs the step leads, which says who leads".into());
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CLIENT: &str = "name = 'a'\nport = 1\nclient.program = ['x']\n";
+
+    fn said(text: &str) -> String {
+        match settings::read::<SystemFile>(text) {
+            Ok(options) => options.check().err().unwrap_or_default(),
+            Err(error) => suggest::with_suggestion(&error.reason),
+        }
+    }
+
+    #[test]
+    fn a_step_is_a_text_or_a_table_and_is_written_as_a_table() {
+        let text = format!(
+            "{CLIENT}[steps]\nready = 'true'\nleads = {{ run = 'false', here = true, timeout = '2s' }}\n"
+        );
+        let options: SystemFile = settings::read(&text).unwrap();
+        assert_eq!(options.steps.ready.as_ref().unwrap().run, "true");
+        assert!(options.steps.leads.as_ref().unwrap().here);
+        let written = settings::write(&options);
+        assert_eq!(settings::read::<SystemFile>(&written).unwrap(), options);
+    }
+
+    #[test]
+    fn an_option_is_one_of_those_that_the_file_names() {
+        let text = format!(
+            "{CLIENT}image.wheels = ['db=={{version}}']\n[options]\nversion = '1.0'\nacks = [1, 'all', 0]\n"
+        );
+        let mut options: SystemFile = settings::read(&text).unwrap();
+        let choose = |options: &mut SystemFile, text: &str| {
+            options.choose(settings::read(text).expect("options"))
+        };
+        assert_eq!(options.chosen()["acks"], "1");
+        choose(&mut options, "acks = 'all'\nversion = '1.1'").unwrap();
+        assert_eq!(options.chosen()["acks"], "all");
+        assert_eq!(options.fill_in(&options.image).wheels, ["db==1.1"]);
+        choose(&mut options, "acks = 1").unwrap();
+        let error = choose(&mut options, "acks = 2").unwrap_err();
+        assert!(error.contains("choose 1, all, 0"), "{error}");
+        let error = choose(&mut options, "ack = 1").unwrap_err();
+        assert!(error.contains("did you mean `acks`?"), "{error}");
+    }
+
+    #[test]
+    fn each_mistake_is_named_with_its_remedy() {
+        assert_eq!(said(CLIENT), "");
+        for (text, word) in [
+            (
+                "name = 'a b'\nport = 1\nclient.program = ['x']",
+                "letters, digits",
+            ),
+            ("name = 'a'\nclient.program = ['x']", "port = 5432"),
+            ("name = 'a'\nport = 1", "[client] needs one of"),
+            (&format!("{CLIENT}steps.wipe = 'rm'"), "deploy = true"),
+            (&format!("{CLIENT}deploy = true"), "needs the step start"),
+            (&format!("{CLIENT}allow = ['kil']"), "did you mean `kill`?"),
+            (
+                &format!("{CLIENT}steps.leeds = 'x'"),
+                "unknown field `leeds`",
+            ),
+            (&format!("{CLIENT}steps.ready = 3"), "a shell command"),
+            (
+                &format!("{CLIENT}steps.promote = 'x'"),
+                "needs the step leads",
+            ),
+        ] {
+            let said = said(text);
+            assert!(said.contains(word), "{text}: {said}");
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The databases that come with schism: system files and clients from `fixtures/databases`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use sha2::{Digest, Sha256};
+
+use crate::hosts::image::{ImageError, Images};
+
+// DATABASES: the name, the files' names and the texts of every directory there.
+include!(concat!(env!("OUT_DIR"), "/databases.rs"));
+
+/// The file of a directory that describes the system.
+const SYSTEM: &str = "system.toml";
+
+/// The names and texts of the files of a database.
+pub(crate) fn files(name: &str) -> Option<&'static [(&'static str, &'static str)]> {
+    let found = DATABASES.iter().find(|(other, _)| *other == name);
+    found.map(|(_, files)| *files)
+}
+
+/// The name and the system file of each.
+pub(crate) fn shipped() -> impl Iterator<Item = (&'static str, &'static str)> {
+    DATABASES.iter().filter_map(|(name, files)| {
+        let system = files.iter().find(|(file, _)| *file == SYSTEM);
+        system.map(|(_, text)| (*name, *text))
+    })
+}
+
+/// Whether [`unpack`] named this directory.
+pub(crate) fn is_unpacked(name: &str, directory: &Path) -> bool {
+    let directory = directory.to_string_lossy();
+    let hash = directory
+        .rsplit_once(&format!("/systems/{name}-"))
+        .map(|(_, hash)| hash);
+    files(name).is_some()
+        && hash.is_some_and(|hash| hash.len() == 16 && u64::from_str_radix(hash, 16).is_ok())
+}
+
+/// Writes the files of a database to a directory of their own, once; where they are.
+pub(crate) fn unpack(name: &str, images: &Images) -> Result<PathBuf, ImageError> {
+    let files = files(name).unwrap_or_default();
+    let mut hash = Sha256::new();
+    for (file, text) in files {
+        hash.update(format!("{file} {}\n{text}", text.len()));
+    }
+    let hash: String = hash.finalize()[..8]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    images.keep(&format!("{name}-{hash}"), |place| {
+        files
+            .iter()
+            .try_for_each(|(file, text)| fs::write(place.join(file), text))
+    })
+}

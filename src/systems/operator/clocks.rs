@@ -1,0 +1,55 @@
+//! Clock faults: the functions by which the processes of a node read their clocks are replaced. The clock of its
+//! host is not changed.
+
+use std::time::Duration;
+
+use super::Operator;
+use crate::hosts::agent;
+use crate::hosts::{ClockOrder, Clocks, Job, Node, Processes, Shown};
+use crate::systems::host::wrong;
+
+/// The agent's job. There is one for a node, since a process has one clock.
+const JOB: &str = "clock";
+
+impl Clocks for Operator {
+    fn set<'a>(&'a self, node: &'a Node, order: ClockOrder, lasts: Duration) -> Job<'a, ()> {
+        Box::pin(async move {
+            let ClockOrder {
+                ahead_ms,
+                rate_percent,
+                strobe_ms,
+            } = order;
+            if order == ClockOrder::default() {
+                return agent::end(node, JOB).await.map(drop);
+            }
+            let find = self.daemon(node).find();
+            let job = agent::Job::Clock {
+                find,
+                ahead_ms,
+                rate_percent,
+                strobe_ms,
+            };
+            agent::start(node, JOB, job, lasts).await?;
+            let read = agent::effect(node, JOB, Duration::from_secs(3)).await?;
+            let cause = "it did not read its clocks through the vDSO within 3 s";
+            read.map(drop)
+                .ok_or_else(|| wrong("set the clocks", &node.name, cause))
+        })
+    }
+
+    fn show<'a>(&'a self, node: &'a Node) -> Option<Job<'a, Shown>> {
+        let time = self.time(node)?;
+        Some(Box::pin(async move {
+            let said = time.await?;
+            let ms: i128 = said.parse().map_err(|_| {
+                let cause = format!("the step time prints {said:?}, and not milliseconds");
+                wrong("read the clock", &node.name, cause)
+            })?;
+            // Both run at the same rate.
+            Ok(Shown {
+                wall_ns: ms * 1_000_000,
+                monotonic_ns: ms * 1_000_000,
+            })
+        }))
+    }
+}

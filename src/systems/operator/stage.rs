@@ -1,0 +1,314 @@
+//! Runs one step: on its node, on the control node, or by the client.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use checkers::history::Value;
+
+use super::pace::Pace;
+use super::{EVERY, GUARD_LIMIT, STEP_LIMIT, held};
+use crate::hosts::footprint::MARK;
+use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, quote};
+use crate::hosts::{Node, local};
+use crate::secrets::{self, scrub};
+use crate::systems::clients::Shared;
+use crate::systems::clients::program::Surroundings;
+use crate::systems::clients::template::Target;
+use crate::systems::description::Step;
+
+/// Variables that change how a shell or a program starts.
+const RESERVED: [&str; 10] = [
+    "PATH",
+    "IFS",
+    "HOME",
+    "ENV",
+    "BASH_ENV",
+    "CDPATH",
+    "PS4",
+    "SHELL",
+    "LD_PRELOAD",
+    "LD_LIBRARY_PATH",
+];
+
+/// The variable for an option or a host's variable. Whatever the name is, it is never code.
+fn variable(name: &str) -> String {
+    let name = name
+        .to_ascii_uppercase()
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+    match RESERVED.contains(&&*name) || !name.starts_with(|c: char| !c.is_ascii_digit()) {
+        true => format!("OPTION_{name}"),
+        false => name,
+    }
+}
+
+/// What a step says of a node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Said {
+    Yes(String),
+    No,
+    Nothing(String),
+}
+
+/// All that a step needs besides its text.
+#[derive(Clone)]
+pub(super) struct Stage {
+    pub shared: Arc<Shared>,
+    pub pace: Arc<Mutex<Pace>>,
+}
+
+impl Stage {
+    pub(super) fn position(&self, node: &Node) -> usize {
+        self.shared
+            .targets
+            .iter()
+            .position(|target| target.name == *node.name)
+            .unwrap_or_default()
+    }
+
+    /// What the text can use: each a variable that is exported, also to programs that pass no
+    /// environment on, since it is part of the text.
+    fn variables(&self, node: &Node, leader: Option<&Target>) -> String {
+        let targets = &self.shared.targets;
+        let at = self.position(node);
+        let target = &targets[at];
+        let all =
+            |part: fn(&Target) -> &str| targets.iter().map(part).collect::<Vec<_>>().join(" ");
+        let prefix = &self.shared.names.prefix;
+        let mut variables = vec![
+            ("NODE", target.name.clone()),
+            ("ADDRESS", target.ip.clone()),
+            ("PORT", target.port.to_string()),
+            ("INDEX", (at + 1).to_string()),
+            ("COUNT", targets.len().to_string()),
+            ("NODES", all(|target| &target.name)),
+            ("ADDRESSES", all(|target| &target.ip)),
+            ("PREFIX", prefix.to_string()),
+        ];
+        let accounts = self.shared.names.accounts();
+        if !accounts.is_empty() {
+            let accounts = accounts
+                .iter()
+                .map(|(name, holds)| format!("{name}={holds}"));
+            variables.push(("ACCOUNTS", accounts.collect::<Vec<_>>().join(" ")));
+        }
+        if self.shared.options.deploy {
+            variables.push((MARK, "1".to_owned()));
+        }
+        if let Some(leader) = leader {
+            variables.push(("LEADER", leader.name.clone()));
+            variables.push(("LEADER_ADDRESS", leader.ip.clone()));
+        }
+        let mut options = self.shared.options.chosen();
+        if let Some(changed) = held(&self.shared.changed).get(&node.name) {
+            let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+            options.extend(
+                changed
+                    .iter()
+                    .map(|(name, value)| (name.to_string(), text(value))),
+            );
+        }
+        let own = target.vars.iter().chain(&options);
+        let own = own.map(|(name, value)| (variable(name), secrets::reveal(value)));
+        let variables = variables
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value));
+        let set = variables.chain(own);
+        set.map(|(name, value)| format!("export {name}={}\n", quote(&value)))
+            .collect()
+    }
+
+    /// Runs a step for a node; what it printed.
+    pub(super) async fn run(
+        &self,
+        step: &Step,
+        node: &Node,
+        leader: Option<&Target>,
+        limit: Duration,
+    ) -> Result<String, RemoteError> {
+        let text = self.variables(node, leader) + &step.run;
+        let limit = step.timeout.unwrap_or(limit);
+        let done = match step.here {
+            true => self.run_here(node, &text, limit).await,
+            false => {
+                let mut command = Command::private_shell(text);
+                command.user.clone_from(&step.user);
+                node.remote
+                    .run(&command.timeout(limit))
+                    .await
+                    .map(|output| output.stdout.trim().to_owned())
+            }
+        };
+        done.map_err(|mut error| {
+            if let RemoteError::Failed { command, .. }
+            | RemoteError::Timeout { command, .. }
+            | RemoteError::Lost { command, .. } = &mut error
+            {
+                *command = Command::shell(scrub(&step.run)).shortened();
+            }
+            if let RemoteError::Failed { stderr_tail, .. } = &mut error {
+                *stderr_tail = scrub(stderr_tail);
+            }
+            error
+        })
+    }
+
+    async fn run_here(
+        &self,
+        node: &Node,
+        text: &str,
+        limit: Duration,
+    ) -> Result<String, RemoteError> {
+        let failed = |exit, stderr_tail| RemoteError::Failed {
+            node: format!("this machine, for {}", node.name),
+            command: String::new(),
+            exit,
+            stderr_tail,
+        };
+        let options = &self.shared.options;
+        let surroundings = Surroundings {
+            directory: options.directory.clone(),
+            environment: options.client.environment.clone(),
+        };
+        let mut shell = local::shell(text);
+        surroundings.around(&mut shell);
+        let child = local::output(&mut shell);
+        match tokio::time::timeout(limit, child).await {
+            Err(_) => Err(RemoteError::Timeout {
+                node: format!("this machine, for {}", node.name),
+                command: String::new(),
+                seconds: limit.as_secs_f64(),
+            }),
+            Ok(Err(error)) => Err(failed(Exit::Status(127), error.to_string())),
+            Ok(Ok(output)) if output.status.success() => {
+                Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+            }
+            Ok(Ok(output)) => {
+                let said = String::from_utf8_lossy(&output.stderr);
+                let last = said.trim().lines().last().unwrap_or_default().to_owned();
+                Err(failed(
+                    Exit::Status(output.status.code().unwrap_or(-1)),
+                    last,
+                ))
+            }
+        }
+    }
+
+    /// Asks the guard, if there is one.
+    pub(super) async fn guard(&self, node: &Node) -> Result<(), RemoteError> {
+        let Some(guard) = self.shared.options.guard.clone() else {
+            return Ok(());
+        };
+        self.run(
+            &Step {
+                here: true,
+                ..guard
+            },
+            node,
+            None,
+            GUARD_LIMIT,
+        )
+        .await
+        .map(drop)
+    }
+
+    /// Asks a question that exit status 0 affirms and 1 denies.
+    pub(super) async fn ask(&self, step: &Step, node: &Node) -> Said {
+        if step.is_by_client() {
+            return match self
+                .shared
+                .describe(self.position(node), false, STEP_LIMIT)
+                .await
+            {
+                Ok(server) if server.leads => Said::Yes(server.epoch.unwrap_or_default()),
+                Ok(_) => Said::No,
+                Err(why) => Said::Nothing(why),
+            };
+        }
+        match self.run(step, node, None, STEP_LIMIT).await {
+            Ok(said) => Said::Yes(said),
+            Err(RemoteError::Failed {
+                exit: Exit::Status(1),
+                ..
+            }) => Said::No,
+            Err(error) => Said::Nothing(format!("failed to {error}")),
+        }
+    }
+
+    /// Whether a node leads.
+    pub(super) async fn leads(&self, step: &Step, node: &Node) -> Said {
+        let limit = step.timeout.unwrap_or_else(|| held(&self.pace).timeout());
+        let begun = Instant::now();
+        let Ok(said) = tokio::time::timeout(limit, self.ask(step, node)).await else {
+            held(&self.pace).timed_out(begun, limit);
+            return Said::Nothing(format!(
+                "the step leads took more than {limit:.1?} on {}; give it a longer timeout",
+                node.name
+            ));
+        };
+        if !matches!(said, Said::Nothing(_)) {
+            held(&self.pace).responded(begun, begun.elapsed());
+        }
+        said
+    }
+
+    /// What a node holds, as the step says it.
+    pub(super) async fn state(&self, step: &Step, node: &Node) -> Result<String, String> {
+        match self.ask(step, node).await {
+            Said::Yes(state) => Ok(state),
+            Said::No => Err("it cannot say what it holds".into()),
+            Said::Nothing(why) => Err(why),
+        }
+    }
+
+    /// Whether a node takes connections, if no step says whether it is ready.
+    pub(super) async fn answers(&self, node: &Node) -> Result<(), String> {
+        if let Some(step) = &self.shared.options.steps.ready {
+            return match self.ask(step, node).await {
+                Said::Yes(_) => Ok(()),
+                Said::No => Err("the step ready says no".into()),
+                Said::Nothing(why) => Err(why),
+            };
+        }
+        if self.shared.options.describes_itself() {
+            return self
+                .shared
+                .describe(self.position(node), false, STEP_LIMIT)
+                .await
+                .map(drop);
+        }
+        let Target { address, port, .. } = &self.shared.targets[self.position(node)];
+        let connecting = tokio::net::TcpStream::connect((address.as_str(), *port));
+        match tokio::time::timeout(EVERY, connecting).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(error)) => Err(format!("port {port}: {error}")),
+            Err(_) => Err(format!("port {port}: no answer")),
+        }
+    }
+
+    /// The end of a node's first log, for an error message.
+    pub(super) async fn last_words(&self, node: &Node) -> String {
+        let Some(log) = self.shared.options.logs.first() else {
+            return String::new();
+        };
+        let tail = Command::shell(format!("tail -n 3 {}", quote(log)));
+        let said = node.remote.run(&tail).await;
+        said.map_or(String::new(), |said| {
+            format!("; its log ends: {:?}", scrub(said.stdout.trim()))
+        })
+    }
+
+    /// The node that says that it leads, by position; or why there is none.
+    pub(super) async fn leader(&self, nodes: &[Node]) -> Result<usize, String> {
+        let leads = self.shared.options.steps.leads.as_ref();
+        let leads = leads.ok_or("there is no step leads")?;
+        let said = ask_all(nodes, async |node| self.leads(leads, node).await).await;
+        let leader = said.iter().position(|said| matches!(said, Said::Yes(_)));
+        leader.ok_or_else(|| {
+            let why = said.iter().find_map(|said| match said {
+                Said::Nothing(why) => Some(format!(": {why}")),
+                Said::Yes(_) | Said::No => None,
+            });
+            format!("none says that it leads{}", why.unwrap_or_default())
+        })
+    }
+}

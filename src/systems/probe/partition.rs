@@ -1,0 +1,80 @@
+//! A partitioned follower cannot have a new write. If its final read has it, another node served that read, for
+//! instance after a redirection, which no relay sees.
+
+use std::time::Duration;
+
+use super::cases::{Case, Subject, count};
+use super::{Mark, Probe, TIMEOUT};
+use crate::hosts::{DbError, Job};
+use crate::systems::clients::Answer;
+use crate::systems::clients::request::Request;
+use crate::systems::host::until;
+
+/// How long the other nodes may take to acknowledge a write without the follower.
+const WRITE_LIMIT: Duration = Duration::from_secs(30);
+
+/// Partitions, which the nemesis makes.
+pub(crate) trait Network {
+    /// Partitions a node from all others. Its host heals that after `limit`.
+    fn isolate(&self, node: usize, limit: Duration) -> Job<'_, ()>;
+
+    fn heal(&self, node: usize) -> Job<'_, ()>;
+}
+
+impl Probe<'_> {
+    pub(super) async fn partition(
+        &mut self,
+        subjects: &[Subject],
+        network: &dyn Network,
+    ) -> Result<(), DbError> {
+        let subject = subjects
+            .iter()
+            .find(|subject| matches!(subject.f, "write" | "add" | "send"));
+        let (Some(subject), false, 2..) = (
+            subject,
+            self.shared.options.client.forwards,
+            self.nodes.len(),
+        ) else {
+            return Ok(());
+        };
+        self.find_leader().await;
+        let follower = usize::from(self.leader == 0);
+        if let Err(error) = network.isolate(follower, 3 * WRITE_LIMIT).await {
+            // Some of its rules may be in force.
+            drop(network.heal(follower).await);
+            self.untried("partition", &format!("failed to {error}"));
+            return Ok(());
+        }
+        let written = until(WRITE_LIMIT, || async {
+            let mut link = self.client();
+            let case = self.case(*subject, &mut link).await?;
+            self.done(&mut link, &case.request).await.map(|_| case)
+        });
+        match written.await {
+            Ok(case) => self.read_at_isolated(follower, &case).await,
+            Err(why) => self.untried(
+                "partition",
+                &format!(
+                    "no write succeeds while {} is partitioned: {why}",
+                    self.name(follower)
+                ),
+            ),
+        }
+        network.heal(follower).await
+    }
+
+    async fn read_at_isolated(&self, node: usize, case: &Case) {
+        let f = case.subject.shown_by;
+        let request = Request {
+            is_final: true,
+            ..self.observation(f, &case.key)
+        };
+        match self.client().ask(node, &request, TIMEOUT).await {
+            Answer::Ok(seen) if count(&seen) > 0 => self.say(
+                Mark::Wrong,
+                format!("a final {f} at a partitioned follower has a new write, so another node served it; correct that, or set client.forwards = true"),
+            ),
+            _ => self.say(Mark::Fine, format!("a final {f} at a partitioned follower lacks a new write")),
+        }
+    }
+}

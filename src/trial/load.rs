@@ -1,0 +1,139 @@
+//! The load of a trial.
+
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use workloads::{Options, Workload};
+
+use crate::settings::{Span, is_default};
+use crate::systems::client::Route;
+
+/// The default of `recovery`.
+pub(crate) const RECOVERY: Duration = Duration::from_secs(10);
+
+/// Which operations, by how many clients, for how long.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+pub(crate) struct Load {
+    /// The workload's name; `schism list workloads` has them.
+    pub workload: String,
+    /// How many clients at once.
+    pub clients: u32,
+    /// For how long, before the final reads.
+    #[serde(with = "humantime_serde")]
+    #[schemars(with = "String")]
+    pub time: Duration,
+    /// Open loop: operations a second over all clients, begun whether or not earlier ones have
+    /// ended, as long as a client is free. Without it each client asks again as soon as it is
+    /// answered.
+    pub rate: Option<u32>,
+    /// How long one operation may take.
+    #[serde(with = "humantime_serde")]
+    #[schemars(with = "String")]
+    pub timeout: Duration,
+    /// The node to which a client sends its requests.
+    pub clients_ask: Route,
+    /// The percentage of operations that are reads. Default: 50, or 10 on sets, which are read
+    /// whole.
+    pub read_percent: Option<u8>,
+    /// The share of compare-and-set among the writes to registers, in percent.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cas_percent: u8,
+    /// The share of decrements among the changes of counters, in percent.
+    #[serde(skip_serializing_if = "is_default")]
+    pub decrement_percent: u8,
+    /// How many registers are in use at a time.
+    pub keys: usize,
+    /// The number of writes after which a register is replaced by a fresh one.
+    pub writes_per_key: u32,
+    /// How long the nodes get, after the faults are healed, to settle and take a write. By
+    /// default 10 s for the reference nodes, and 60 s for other systems.
+    pub recovery: Option<Span>,
+    /// End the load with the first operation on a register that certainly contradicts
+    /// linearizability; healing, the final reads and the judgement follow as usual.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stop_on_first: bool,
+}
+
+impl Default for Load {
+    fn default() -> Self {
+        Self {
+            workload: "mixed".into(),
+            clients: 20,
+            time: Duration::from_secs(5),
+            rate: None,
+            timeout: Duration::from_millis(500),
+            clients_ask: Route::Leader,
+            read_percent: None,
+            cas_percent: 0,
+            decrement_percent: 0,
+            keys: 10,
+            writes_per_key: 50,
+            recovery: None,
+            stop_on_first: false,
+        }
+    }
+}
+
+impl Load {
+    pub(crate) fn recovery(&self) -> Duration {
+        self.recovery.map_or(RECOVERY, |span| span.0)
+    }
+
+    /// The generator and the checkers.
+    pub(crate) fn build(&self) -> Workload {
+        let default = Options::default();
+        let read_percent = self.read_percent.map(u32::from);
+        // Where there are registers too, the share is theirs.
+        let of_sets = read_percent.filter(|_| self.workload == "set");
+        let options = Options {
+            read_percent: read_percent.unwrap_or(default.read_percent),
+            read_set_percent: of_sets.unwrap_or(default.read_set_percent),
+            cas_percent: self.cas_percent.into(),
+            decrement_percent: self.decrement_percent.into(),
+            active_keys: self.keys,
+            writes_per_key: self.writes_per_key,
+            ..default
+        };
+        let about = workloads::find(&self.workload);
+        about
+            .expect("a validated load names a workload that exists")
+            .build(&options)
+    }
+
+    /// Checks what the form of a trial file alone does not say.
+    pub(crate) fn validate(&self) -> Result<(), String> {
+        if self.clients == 0 {
+            return Err("load.clients is 0: at least one client must ask something".into());
+        }
+        for (name, number, most) in [
+            ("clients", u64::from(self.clients), 10_000),
+            ("rate", u64::from(self.rate.unwrap_or(1)), 10_000_000),
+            ("keys", self.keys as u64, 1_000_000),
+        ] {
+            if number > most {
+                return Err(format!("load.{name} is {number}: at most {most}"));
+            }
+        }
+        if self.time.is_zero() || self.timeout.is_zero() {
+            return Err("load.time and load.timeout must be longer than 0s".into());
+        }
+        for (name, percent) in [
+            ("read", self.read_percent.unwrap_or(0)),
+            ("cas", self.cas_percent),
+            ("decrement", self.decrement_percent),
+        ] {
+            if percent > 100 {
+                return Err(format!("load.{name}-percent is {percent}: at most 100"));
+            }
+        }
+        if self.keys == 0 || self.writes_per_key == 0 {
+            return Err("load.keys and load.writes-per-key must be at least 1".into());
+        }
+        if self.rate == Some(0) {
+            return Err("load.rate must be above 0 operations a second".into());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,290 @@
+//! From a trial file to a [`Scenario`], and back. Every command gets its scenario here.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use fixtures::config::Replication;
+
+use super::file::{Lab, SystemWord, TrialFile};
+use super::scenario::{Control, Member, Purpose, Subject};
+use super::{PlanError, Scenario, SystemName, read};
+use crate::hosts::inventory::{self, Host, Via};
+use crate::secrets;
+use crate::settings::{self, Span, is_default};
+use crate::systems::description::{SystemFile, Word};
+
+const LAB_NODES: u8 = 5;
+/// So many operations a second an attached system gets, unless the trial says otherwise.
+const RATE: u32 = 200;
+/// The default of `load.recovery` for a real system. Sentinel alone takes ten seconds to demote an old primary.
+const RECOVERY: Duration = Duration::from_secs(60);
+
+impl Scenario {
+    /// Reads the files that the trial names, which are relative to `path`, and fills in the defaults.
+    pub(crate) fn resolve(mut file: TrialFile, path: &Path) -> Result<Self, PlanError> {
+        let wrong = |reason| PlanError::meaning(path, reason);
+        let beside = |name: &Path| path.parent().unwrap_or(Path::new("")).join(name);
+        refuse_stray_tables(&file).map_err(wrong)?;
+        let described = |system| Subject::Described(Box::new(system));
+        let system = match &file.system {
+            SystemWord::BuiltIn(SystemName::LeaderFollower) => {
+                Subject::Reference(file.leader_follower.into())
+            }
+            SystemWord::BuiltIn(SystemName::Raft) => Subject::Reference(file.raft.into()),
+            SystemWord::BuiltIn(SystemName::MultiLeader) => {
+                Subject::Reference(file.multi_leader.into())
+            }
+            SystemWord::BuiltIn(SystemName::Leaderless) => {
+                Subject::Reference(file.leaderless.into())
+            }
+            SystemWord::BuiltIn(SystemName::Own) => {
+                described(found_again(file.own.unwrap_or_default(), path))
+            }
+            SystemWord::Shipped(name) => {
+                let mut system = read::shipped_system(name)?;
+                let hosts = std::mem::take(&mut system.hosts);
+                if file.hosts.is_empty() {
+                    file.hosts = hosts;
+                }
+                described(system)
+            }
+            SystemWord::File(name) => {
+                let mut system = read::system(&beside(name))?;
+                let hosts = locate(&mut system, &beside(name))
+                    .map_err(|reason| PlanError::meaning(beside(name), reason))?;
+                if !hosts.is_empty() {
+                    file.hosts = hosts;
+                }
+                described(system)
+            }
+        };
+        if let Some(name) = &file.inventory {
+            let hosts = inventory::load(&beside(name));
+            file.hosts =
+                hosts.map_err(|error| PlanError::meaning(beside(name), error.to_string()))?;
+        }
+        // A stored trial has its system inline, and says all about its load.
+        if !matches!(file.system, SystemWord::BuiltIn(_)) {
+            file.load.recovery.get_or_insert(Span(RECOVERY));
+            file.load.rate = file.load.rate.or(system.is_attached().then_some(RATE));
+        }
+        file.load.recovery = Some(Span(file.load.recovery()));
+        let mut scenario = Self {
+            name: file.name,
+            seed: file.seed,
+            label: file.label,
+            purpose: file.purpose.unwrap_or_default(),
+            nodes: members(file.hosts, file.lab.nodes.unwrap_or(LAB_NODES), &system),
+            system,
+            lab_image: file.lab.image,
+            load: file.load,
+            faults: file.faults,
+            expect: file.expect,
+            waivers: BTreeMap::new(),
+        };
+        scenario.choose(file.options).map_err(wrong)?;
+        Ok(scenario)
+    }
+
+    /// The scenario without its secrets, if its parts fit together.
+    pub(crate) fn validated(self, path: &Path) -> Result<Self, PlanError> {
+        let scenario = self.without_secrets(path)?;
+        scenario
+            .validate()
+            .map_err(|reason| PlanError::meaning(path, reason))?;
+        Ok(scenario)
+    }
+
+    /// Takes the options of a trial or a command line.
+    pub(crate) fn choose(&mut self, options: BTreeMap<String, Word>) -> Result<(), String> {
+        for (name, word) in options {
+            match (settings::of_data(name.as_str().into()), &mut self.system) {
+                (Ok(waiver), _) => drop(
+                    self.waivers
+                        .insert(waiver, truth(&name, &word.to_string())?),
+                ),
+                (_, Subject::Described(system)) => system.choose([(name, word)].into())?,
+                (_, Subject::Reference(mode)) => {
+                    return Err(format!(
+                        "{name} stands under [options], which is for systems that a file describes; the \
+                         table of {0} is [{0}]",
+                        mode.name()
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A lab gets so many hosts. Other hosts stay as they are.
+    pub(crate) fn resize(&mut self, nodes: u8) {
+        if self.uses_lab() {
+            self.nodes = members(Vec::new(), nodes, &self.system);
+        }
+    }
+
+    /// A file that stands alone, and resolves to the same scenario.
+    pub(crate) fn to_file(&self) -> TrialFile {
+        let is_by_url = self.system.described().is_some_and(SystemFile::is_by_url);
+        let waivers = self
+            .waivers
+            .iter()
+            .map(|(waiver, is_set)| (waiver.to_string(), Word::Truth(*is_set)));
+        let mut file = TrialFile {
+            seed: self.seed,
+            label: self.label.clone(),
+            purpose: (is_by_url || self.purpose != Purpose::Trial).then_some(self.purpose),
+            options: waivers.collect(),
+            load: self.load.clone(),
+            faults: self.faults.clone(),
+            expect: self.expect.clone(),
+            lab: Lab {
+                nodes: Some(self.lab_size().unwrap_or(LAB_NODES)),
+                image: self.lab_image.clone(),
+            },
+            hosts: self.hosts(&[]),
+            ..TrialFile::new(&self.name, SystemWord::BuiltIn(self.system.kind()))
+        };
+        match self.system.clone() {
+            Subject::Reference(Replication::LeaderFollower(mode)) => file.leader_follower = mode,
+            Subject::Reference(Replication::Raft(mode)) => file.raft = mode,
+            Subject::Reference(Replication::MultiLeader(mode)) => file.multi_leader = mode,
+            Subject::Reference(Replication::Leaderless(mode)) => file.leaderless = mode,
+            Subject::Described(system) => file.own = Some(*system),
+        }
+        file
+    }
+
+    /// The text of `plan.toml`. It does not name the cache in which a shipped database was unpacked.
+    pub(crate) fn to_toml(&self) -> String {
+        let mut file = self.to_file();
+        if let Some(system) = file.own.as_mut().filter(|system| system.is_unpacked()) {
+            system.directory.clear();
+        }
+        settings::write(&file)
+    }
+
+    fn without_secrets(self, path: &Path) -> Result<Self, PlanError> {
+        let Some(system) = self.system.described() else {
+            return Ok(self);
+        };
+        let original = settings::to_data(&self.to_file());
+        let mut data = original.clone();
+        secrets::hide(&system.name, &mut data);
+        if data == original {
+            return Ok(self);
+        }
+        if data["own"]["client"]["program"] != original["own"]["client"]["program"] {
+            tracing::warn!(
+                "client.program has a secret, which every user of this machine can see; pass it in a variable"
+            );
+        }
+        let mut file: TrialFile =
+            settings::of_data(data).map_err(|error| PlanError::meaning(path, error.to_string()))?;
+        if let Some(hidden) = &mut file.own {
+            hidden
+                .client
+                .environment
+                .clone_from(&system.client.environment);
+        }
+        Self::resolve(file, path)
+    }
+}
+
+pub(super) fn truth(option: &str, value: &str) -> Result<bool, String> {
+    value
+        .parse()
+        .map_err(|_| format!("options.{option} is {value:?}; write true or false"))
+}
+
+/// The settings of a system that is not tested would have no effect.
+fn refuse_stray_tables(file: &TrialFile) -> Result<(), String> {
+    let tables = [
+        (
+            SystemName::LeaderFollower,
+            is_default(&file.leader_follower),
+        ),
+        (SystemName::Raft, is_default(&file.raft)),
+        (SystemName::MultiLeader, is_default(&file.multi_leader)),
+        (SystemName::Leaderless, is_default(&file.leaderless)),
+        (SystemName::Own, file.own.as_ref().is_none_or(is_default)),
+    ];
+    let chosen = match file.system {
+        SystemWord::BuiltIn(system) => system,
+        SystemWord::Shipped(_) | SystemWord::File(_) => SystemName::Own,
+    };
+    match tables
+        .into_iter()
+        .find(|(system, is_empty)| *system != chosen && !is_empty)
+    {
+        None => Ok(()),
+        Some((table, _)) => Err(format!(
+            "there are options in [{table}], but the system is {}; write system = {table:?}",
+            String::from(file.system.clone()),
+            table = table.as_str()
+        )),
+    }
+}
+
+fn members(hosts: Vec<Host>, lab: u8, system: &Subject) -> Vec<Member> {
+    if hosts.is_empty() {
+        return (1..=lab)
+            .map(|number| Member {
+                name: format!("n{number}"),
+                control: Control::Lab,
+            })
+            .collect();
+    }
+    let is_by_url = system.described().is_some_and(SystemFile::is_by_url);
+    let member = |host: Host| Member {
+        name: host.name.clone(),
+        control: match is_by_url && host.via == Via::Local {
+            true => Control::Endpoint(Box::new(host)),
+            false => Control::Shell(Box::new(host)),
+        },
+    };
+    hosts.into_iter().map(member).collect()
+}
+
+/// Notes where a system file is, and takes its hosts out of it.
+fn locate(system: &mut SystemFile, file: &Path) -> Result<Vec<Host>, String> {
+    let directory = file
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
+    system.directory = directory
+        .unwrap_or(Path::new("."))
+        .canonicalize()
+        .map_err(|error| error.to_string())?;
+    let mut hosts = std::mem::take(&mut system.hosts);
+    if let Some(group) = system.group.take() {
+        hosts.extend(group.hosts(&system.directory)?);
+    }
+    for host in hosts.iter_mut().filter(|host| host.via != Via::Ssh) {
+        // Probes of a container's network connect to the system.
+        host.service_port = host.service_port.or(Some(system.port));
+    }
+    let failed = |error| format!("failed to {error}");
+    if let Some(inventory) = system.inventory.take() {
+        hosts.extend(inventory::load(&system.directory.join(inventory)).map_err(failed)?);
+    }
+    if !hosts.is_empty() {
+        inventory::resolve(&mut hosts, &system.directory);
+        inventory::check(&hosts).map_err(failed)?;
+    }
+    Ok(hosts)
+}
+
+/// Finds the files of a stored system, which may come from another machine.
+fn found_again(mut system: SystemFile, trial: &Path) -> SystemFile {
+    let directory = &system.directory;
+    if system.is_unpacked() && !directory.exists() {
+        system.directory.clear();
+    } else if directory.is_relative()
+        && !directory.as_os_str().is_empty()
+        && let Ok(beside) = trial.with_file_name(directory).canonicalize()
+    {
+        system.directory = beside;
+    }
+    system
+}

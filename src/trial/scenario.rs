@@ -1,0 +1,283 @@
+//! All that one run needs, typed and resolved.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use checkers::Budget;
+use checkers::calls::Calls;
+use checkers::history::History;
+use fixtures::config::Replication;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::claim::{Claim, Expected};
+use super::load::Load;
+use super::{Label, SystemName};
+use crate::hosts::image::Recipe;
+use crate::hosts::inventory::Host;
+use crate::hosts::{DbError, Node};
+use crate::nemesis::effects::Kind;
+use crate::nemesis::fault::Fault;
+use crate::systems::client::Clientele;
+use crate::systems::described::Tenure;
+use crate::systems::description::SystemFile;
+use crate::systems::{System, reference};
+
+/// What is tested, on which nodes, with which load and faults, and what is expected.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Scenario {
+    pub name: String,
+    pub seed: u64,
+    pub label: Option<Label>,
+    pub purpose: Purpose,
+    pub system: Subject,
+    pub nodes: Vec<Member>,
+    /// What the lab's hosts get in place of the system's image.
+    pub lab_image: Option<Recipe>,
+    pub load: Load,
+    pub faults: Vec<Fault>,
+    pub expect: BTreeMap<Claim, Expected>,
+    /// Those that the trial sets. They override those of the system file.
+    pub waivers: BTreeMap<Waiver, bool>,
+}
+
+/// Why a run is made.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Purpose {
+    /// It checks claims.
+    #[default]
+    Trial,
+    /// It measures what a failover costs.
+    Drill,
+    /// A search drew it.
+    Episode,
+}
+
+/// The system under test.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Subject {
+    Reference(Replication),
+    Described(Box<SystemFile>),
+}
+
+/// A node of the cluster. What tells one node from another belongs here, such as a role, a shard or its processes.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Member {
+    pub name: String,
+    pub control: Control,
+}
+
+/// Where a node is, and how schism controls it.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Control {
+    /// The lab starts its host, and gives it an address.
+    Lab,
+    /// A shell, over SSH or through an engine.
+    Shell(Box<Host>),
+    /// Only clients reach it.
+    Endpoint(Box<Host>),
+}
+
+/// An option that every system has. Each waives a part of the evidence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Waiver {
+    MayDiffer,
+    MayRestart,
+}
+
+impl fmt::Display for Waiver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+impl Subject {
+    pub(crate) fn kind(&self) -> SystemName {
+        match self {
+            Self::Reference(Replication::LeaderFollower(_)) => SystemName::LeaderFollower,
+            Self::Reference(Replication::Raft(_)) => SystemName::Raft,
+            Self::Reference(Replication::MultiLeader(_)) => SystemName::MultiLeader,
+            Self::Reference(Replication::Leaderless(_)) => SystemName::Leaderless,
+            Self::Described(_) => SystemName::Own,
+        }
+    }
+
+    /// What reports call it.
+    pub(crate) fn name(&self) -> &str {
+        self.described()
+            .map_or(self.kind().as_str(), |system| &system.name)
+    }
+
+    pub(crate) fn described(&self) -> Option<&SystemFile> {
+        match self {
+            Self::Described(system) => Some(system),
+            Self::Reference(_) => None,
+        }
+    }
+
+    pub(crate) fn described_mut(&mut self) -> Option<&mut SystemFile> {
+        match self {
+            Self::Described(system) => Some(system),
+            Self::Reference(_) => None,
+        }
+    }
+
+    /// Whether a file describes it, and that file passes the test.
+    pub(crate) fn is(&self, test: impl FnOnce(&SystemFile) -> bool) -> bool {
+        self.described().is_some_and(test)
+    }
+
+    /// Whether it was there before the run, and stays.
+    pub(crate) fn is_attached(&self) -> bool {
+        self.is(|system| !system.deploy)
+    }
+
+    /// Whether a node leads, and schism can tell which.
+    pub(crate) fn has_leader(&self) -> bool {
+        self.is(|system| system.steps.leads.is_some())
+            || matches!(self.kind(), SystemName::LeaderFollower | SystemName::Raft)
+    }
+
+    /// Whether an operator chooses the next leader.
+    pub(crate) fn is_promoted(&self) -> bool {
+        self.is(|system| system.steps.promote.is_some())
+            || self.kind() == SystemName::LeaderFollower
+    }
+
+    /// The operations that its clients offer. A program may turn out to have fewer.
+    pub(crate) fn operations(&self) -> Vec<&'static str> {
+        let chosen = match self {
+            Self::Reference(mode) => reference::operations(mode),
+            Self::Described(system) => system.client.described(),
+        };
+        chosen.unwrap_or_else(|| self.kind().operations().to_vec())
+    }
+
+    /// Its options, as the verdict records them.
+    pub(crate) fn configuration(&self) -> serde_json::Value {
+        let mut options = match self {
+            Self::Reference(mode) => serde_json::json!(mode),
+            Self::Described(system) => return serde_json::json!(system.chosen()),
+        };
+        options
+            .as_object_mut()
+            .map(|options| options.remove("replication"));
+        options
+    }
+}
+
+impl Scenario {
+    /// The system on these nodes. `binary` is the program of the reference nodes.
+    pub(crate) fn build(
+        &self,
+        nodes: &[Node],
+        binary: &Path,
+        tenure: Tenure,
+    ) -> Result<System, DbError> {
+        match &self.system {
+            Subject::Reference(mode) => {
+                reference::system(mode.clone(), nodes, self.clientele(), binary)
+            }
+            Subject::Described(system) => {
+                system.system(nodes, self.clientele(), tenure, self.has_fault(Kind::Clock))
+            }
+        }
+    }
+
+    /// The operations of its clients. A program is started to ask it.
+    pub(crate) async fn speaks(&self, nodes: &[Node]) -> Result<Vec<&'static str>, DbError> {
+        match self.system.described() {
+            Some(system) => system.speaks(nodes).await,
+            None => Ok(self.system.operations()),
+        }
+    }
+
+    /// What the lab's hosts need besides the machine's own software.
+    pub(crate) fn image(&self) -> Recipe {
+        let of_system = || self.system.described().map(SystemFile::chosen_image);
+        self.lab_image
+            .clone()
+            .or_else(of_system)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn clientele(&self) -> Clientele {
+        Clientele {
+            workload: workloads::find(&self.load.workload).map_or("", |about| about.name),
+            route: self.load.clients_ask,
+            slots: self.load.clients,
+            seed: self.seed,
+        }
+    }
+
+    /// Every claim that a checker of the workload checks.
+    pub(crate) fn claims(&self) -> Vec<Claim> {
+        let nothing = Calls::of(&History::default());
+        let report = self
+            .load
+            .build()
+            .checker
+            .judge(&nothing, &Budget::unlimited());
+        let checked = report.flatten().into_iter();
+        checked
+            .filter_map(|report| Claim::of_checker(&report.checker))
+            .collect()
+    }
+
+    pub(crate) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
+    pub(crate) fn node_names(&self) -> Vec<String> {
+        self.nodes.iter().map(|node| node.name.clone()).collect()
+    }
+
+    /// The host of each node; `lab` has those of the lab.
+    pub(crate) fn hosts(&self, lab: &[Host]) -> Vec<Host> {
+        let mut lab = lab.iter();
+        let hosts = self.nodes.iter().filter_map(|node| match &node.control {
+            Control::Lab => lab.next(),
+            Control::Shell(host) | Control::Endpoint(host) => Some(&**host),
+        });
+        hosts.cloned().collect()
+    }
+
+    /// Whether the run brings its own hosts.
+    pub(crate) fn uses_lab(&self) -> bool {
+        self.nodes.iter().all(|node| node.control == Control::Lab)
+    }
+
+    /// How many hosts it brings.
+    pub(crate) fn lab_size(&self) -> Option<u8> {
+        u8::try_from(self.nodes.len())
+            .ok()
+            .filter(|_| self.uses_lab())
+    }
+
+    /// Whether schism has no shell on its nodes.
+    pub(crate) fn has_only_endpoints(&self) -> bool {
+        self.nodes
+            .iter()
+            .all(|node| matches!(node.control, Control::Endpoint(_)))
+    }
+
+    pub(crate) fn is_attached(&self) -> bool {
+        self.system.is_attached()
+    }
+
+    pub(crate) fn waives(&self, waiver: Waiver) -> bool {
+        let of_system = |system: &SystemFile| {
+            system
+                .chosen()
+                .get(&waiver.to_string())
+                .is_some_and(|value| value == "true")
+        };
+        self.waivers
+            .get(&waiver)
+            .copied()
+            .unwrap_or_else(|| self.system.is(of_system))
+    }
+}

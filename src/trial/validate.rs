@@ -1,0 +1,101 @@
+//! Checks that the parts of a scenario fit together.
+
+use std::time::Duration;
+
+use super::resolve::truth;
+use super::scenario::{Subject, Waiver};
+use super::{Scenario, SystemName, check_name};
+use crate::suggest;
+
+impl Scenario {
+    /// Refuses a trial that would never end. A stored one still opens.
+    pub(crate) fn is_bounded(&self) -> Result<(), String> {
+        match self.load.timeout > Duration::from_secs(3600) {
+            true => Err(format!("{}: load.timeout must be at most 1h", self.name)),
+            false => Ok(()),
+        }
+    }
+
+    /// Checks what the form of a trial file alone does not say.
+    pub(crate) fn validate(&self) -> Result<(), String> {
+        check_name(&self.name)?;
+        if self.nodes.is_empty() {
+            return Err("lab.nodes is 0; give at least 1".into());
+        }
+        let Some(workload) = workloads::find(&self.load.workload) else {
+            let names = workloads::WORKLOADS.iter().map(|workload| workload.name);
+            return Err(suggest::unknown("workload", &self.load.workload, names));
+        };
+        // Asked for only where the load says so.
+        let asked = |f: &&&str| match **f {
+            "cas" => self.load.cas_percent > 0,
+            "decrement" => self.load.decrement_percent > 0,
+            _ => true,
+        };
+        let offered = self.system.operations();
+        let lacks = |f: &&&str| !offered.contains(f);
+        if let Some(f) = workload.operations.iter().filter(asked).find(lacks) {
+            let possible = workloads::WORKLOADS.iter().filter(|other| {
+                let mut asked = other.operations.iter().filter(asked);
+                asked.all(|f| offered.contains(f))
+            });
+            let possible: Vec<&str> = possible.map(|other| other.name).collect();
+            let (workload, system) = (workload.name, self.system.name());
+            let (offered, possible) = (offered.join(", "), possible.join(", "));
+            let is_chosen = self.system.kind() == SystemName::MultiLeader;
+            return Err(
+                if is_chosen && self.system.kind().operations().contains(f) {
+                    format!(
+                        "the workload {workload} asks for {f}, which {system} with conflict = \"lww\" \
+                     does not do, as it would lose some; write conflict = \"merge\" in [{system}]"
+                    )
+                } else {
+                    format!(
+                        "the workload {workload} asks for {f}, which {system} does not do; it does \
+                     {offered}, enough for the workloads: {possible}"
+                    )
+                },
+            );
+        }
+        // The same word as that of counters, and more to answer.
+        let unordered = matches!(
+            self.system.kind(),
+            SystemName::MultiLeader | SystemName::Leaderless
+        );
+        if workload.name == "monotonic" && unordered {
+            return Err(format!(
+                "the workload monotonic asks each increment for the value that it made, which {} \
+                 cannot give, as no node orders them; choose raft or leader-follower",
+                self.system.name()
+            ));
+        }
+        self.load.validate()?;
+        self.validate_faults()?;
+        if self.needs_disks() && !self.uses_lab() {
+            let why = "faults of power and disks are for a lab on this machine, not for hosts of your own";
+            return Err(why.into());
+        }
+
+        self.validate_system()
+    }
+
+    fn validate_system(&self) -> Result<(), String> {
+        match &self.system {
+            Subject::Reference(mode) => mode
+                .validate(self.node_count())
+                .map_err(|error| format!("{}: {error}", mode.name())),
+            Subject::Described(system) => {
+                for name in [Waiver::MayDiffer, Waiver::MayRestart].map(|waiver| waiver.to_string())
+                {
+                    system
+                        .chosen()
+                        .get(&name)
+                        .map(|value| truth(&name, value))
+                        .transpose()?;
+                }
+                system.check().map_err(|reason| format!("own: {reason}"))?;
+                self.validate_consent(system)
+            }
+        }
+    }
+}
