@@ -115,11 +115,12 @@ dist:
 cross: setup
 	scripts/cross
 
-# The public Rust items of the last release are still there.
-RELEASE = ee22587
+# The public Rust items of the last release are still there. Without `--release-type`, a step from 0.1 to 0.2
+# would excuse every break.
+RELEASE = 7b13956
 compat: setup
 	test -x $(SCHISM_TOOLS)/bin/cargo-semver-checks || \
-		cargo install --locked --root $(SCHISM_TOOLS) cargo-semver-checks@0.51.0
+		cargo install --locked --debug --root $(SCHISM_TOOLS) cargo-semver-checks@0.51.0
 	$(SCHISM_TOOLS)/bin/cargo-semver-checks semver-checks --baseline-rev $(RELEASE) --release-type minor \
 		--default-features -p schism -p checkers -p workloads -p fixtures
 
