@@ -21,9 +21,13 @@ fn directories(place: &Path) -> Vec<PathBuf> {
     entries.filter(|path| path.is_dir()).collect()
 }
 
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
 fn releases() -> Vec<PathBuf> {
-    let releases = directories(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases"));
-    assert!(releases.len() >= 2);
+    let releases = directories(&root().join("tests/releases"));
+    assert!(releases.len() >= 3);
     releases
 }
 
@@ -40,9 +44,13 @@ fn copy(release: &Path) -> TempDir {
 
 fn schism(place: &Path, arguments: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_schism"));
-    command
-        .args(arguments.split_whitespace())
-        .current_dir(place);
+    for (at, part) in arguments.split('"').enumerate() {
+        match at % 2 {
+            0 => command.args(part.split_whitespace()),
+            _ => command.arg(part),
+        };
+    }
+    command.current_dir(place);
     command
         .env_clear()
         .env("PATH", "/usr/bin:/bin")
@@ -109,14 +117,21 @@ fn fields(value: &Value, path: &str) -> BTreeSet<String> {
 fn verdicts_keep_their_fields() {
     for release in releases() {
         let mut runs = directories(&release.join("runs"));
-        runs.extend(["kept-raft/raft", "kept-bank/bank"].map(|run| release.join(run)));
+        let simulated = ["kept-raft/raft", "kept-bank/bank"].map(|run| release.join(run));
+        runs.extend(simulated.into_iter().filter(|run| run.exists()));
         for run in runs {
             let stored = serde_json::from_slice(&fs::read(run.join("verdict.json")).unwrap());
             let new = serde_json::from_slice(&schism(&run, "check . --format json").stdout);
             let lost = &fields(&stored.unwrap(), "") - &fields(&new.unwrap(), "");
             assert!(lost.is_empty(), "{run:?}: {lost:#?}");
         }
-        let place = copy(&release);
+    }
+}
+
+#[test]
+fn simulated_faults_keep_their_fields() {
+    for release in ["4084389", "ee22587"] {
+        let place = copy(&root().join("tests/releases").join(release));
         schism(
             place.path(),
             "sim kept-raft/raft/plan.toml --seeds 1..1 --keep new",
@@ -176,7 +191,7 @@ fn a_newer_format_is_refused() {
             "ci runs/held --known known.toml",
         ),
     ] {
-        let place = copy(&releases()[0]);
+        let place = copy(&root().join("tests/releases/ee22587"));
         let mut bytes = fs::read(place.path().join(file)).unwrap();
         let at = bytes
             .windows(old.len())
@@ -187,6 +202,27 @@ fn a_newer_format_is_refused() {
         let output = schism(place.path(), command);
         let is_told = String::from_utf8_lossy(&output.stderr).contains("upgrade schism");
         assert!(is_told && !output.status.success(), "{command}: {output:?}");
+    }
+}
+
+#[test]
+fn the_changelog_begins_with_this_version_and_names_each_release() {
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
+    let mut sections = changelog
+        .lines()
+        .filter_map(|line| line.strip_prefix("## "));
+    let version = sections.next().unwrap().split(',').next().unwrap();
+    let said = String::from_utf8(schism(root(), "--version").stdout).unwrap();
+    assert_eq!(said.trim(), format!("schism {version}"));
+    let earlier: Vec<&str> = sections.collect();
+    let is_taken = |section: &&str| section.split(',').next() == Some(version);
+    assert!(!earlier.iter().any(is_taken), "{version} is released");
+    for release in releases() {
+        let commit = release.file_name().unwrap().to_str().unwrap();
+        assert!(
+            changelog.contains(&format!(", commit {commit}\n")),
+            "{commit}"
+        );
     }
 }
 
