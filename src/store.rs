@@ -16,6 +16,7 @@ use std::time::{Duration, SystemTime};
 
 use checkers::calls::Calls;
 use checkers::history::{Ending, Format, Op, Read, ReadError, Warning, cobra, jepsen, jsonl};
+use humantime_serde::re::humantime;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
 
@@ -109,13 +110,8 @@ fn point_latest(runs: &Path, base: &str) {
 
 /// `2026-11-22T23-15-16Z`: sorts by time and stands in a file name.
 pub(crate) fn utc_stamp(now: SystemTime) -> String {
-    let seconds = now
-        .duration_since(SystemTime::UNIX_EPOCH)
-        .map_or(0, |d| d.as_secs());
-    let (days, rest) = (seconds / 86_400, seconds % 86_400);
-    let (year, month, day) = civil_from_days(days);
-    let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}-{minute:02}-{second:02}Z")
+    let time = humantime::format_rfc3339_seconds(now.max(SystemTime::UNIX_EPOCH));
+    time.to_string().replace(':', "-")
 }
 
 /// `2026-11-22 23:15 UTC`, for people.
@@ -123,26 +119,6 @@ pub(crate) fn utc_time(now: SystemTime) -> String {
     let stamp = utc_stamp(now);
     let (date, time) = stamp.split_once('T').expect("a stamp has both");
     format!("{date} {} UTC", time[..5].replace('-', ":"))
-}
-
-/// Year, month and day of a day counted from 1970. Source: Howard Hinnant, "chrono-compatible
-/// low-level date algorithms", 2013, `civil_from_days`.
-fn civil_from_days(days: u64) -> (u64, u64, u64) {
-    let shifted = days + 719_468;
-    let era = shifted / 146_097;
-    let day_of_era = shifted % 146_097;
-    let year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 {
-        shifted_month + 3
-    } else {
-        shifted_month - 9
-    };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    (year, month, day)
 }
 
 /// Writes a file whole or not at all.

@@ -12,7 +12,6 @@ use std::process::{Child, Command, ExitCode, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use checkers::Verdict;
-use harness::Harness;
 use schism::hosts::Node;
 use schism::hosts::lab::{Lab, LabSpec};
 use schism::hosts::{connect, remote};
@@ -108,24 +107,25 @@ const TESTS: &[Test] = &[
 ];
 
 fn main() -> ExitCode {
-    let Some(mut harness) = Harness::new(TESTS.iter().map(|(name, _)| *name)) else {
-        return ExitCode::SUCCESS;
-    };
-    let lab = match enter(&LabSpec {
-        nodes: 5,
-        ..LabSpec::default()
-    }) {
-        Ok(lab) => lab,
-        Err(code) => return code,
-    };
-    for (name, test) in TESTS {
-        if harness.wants(name) {
-            let stage = Stage::new(&lab, name);
-            harness.run(name, || test(&stage));
-            fs::remove_dir_all(&stage.place).expect("the test's directory goes");
-        }
-    }
-    harness.end()
+    harness::run(
+        TESTS.iter().map(|test| test.0),
+        |_| None,
+        |_| {
+            let lab = enter(&LabSpec {
+                nodes: 5,
+                ..LabSpec::default()
+            });
+            move |name| {
+                let (name, test) = TESTS
+                    .iter()
+                    .find(|test| test.0 == name)
+                    .expect("it is listed");
+                let stage = Stage::new(&lab, name);
+                test(&stage);
+                fs::remove_dir_all(&stage.place).expect("the test's directory goes");
+            }
+        },
+    )
 }
 
 /// What a test works with: the lab's hosts, and a directory of its own.

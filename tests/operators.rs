@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use checkers::history::{F, Value};
-use harness::{Harness, say};
+use harness::say;
 use schism::commands::image::{ImagesArgs, equip};
 use schism::hosts::connect;
 use schism::hosts::footprint::Run;
@@ -33,9 +33,10 @@ const ATTACHED: &str = "attached";
 const LIMIT: Duration = Duration::from_secs(25);
 
 fn main() -> ExitCode {
-    let Some(mut harness) = Harness::new(DATABASES.into_iter().chain([ATTACHED])) else {
-        return ExitCode::SUCCESS;
-    };
+    harness::run(DATABASES.into_iter().chain([ATTACHED]), |_| None, prepare)
+}
+
+fn prepare(chosen: &[&str]) -> impl Fn(&str) + use<> {
     let images = ImagesArgs {
         images: std::env::var_os("SCHISM_IMAGES").map(Into::into),
     };
@@ -43,8 +44,8 @@ fn main() -> ExitCode {
     let mut layers = Vec::new();
     let mut ready = Vec::new();
     for name in DATABASES {
-        let is_attached_too = name == "postgresql" && harness.wants(ATTACHED);
-        if !harness.wants(name) && !is_attached_too {
+        let is_attached_too = name == "postgresql" && chosen.contains(&ATTACHED);
+        if !chosen.contains(&name) && !is_attached_too {
             continue;
         }
         let plan = Plan::of_named(name).expect("schism has it");
@@ -57,30 +58,16 @@ fn main() -> ExitCode {
         assert!(equipped.is_ok(), "its client is at hand");
         ready.extend(plans);
     }
-    if ready.is_empty() {
-        return ExitCode::SUCCESS;
-    }
-    let lab = match enter(&LabSpec {
+    let lab = enter(&LabSpec {
         nodes: 3,
         layers,
         ..LabSpec::default()
-    }) {
-        Ok(lab) => lab,
-        Err(code) => return code,
-    };
+    });
     let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
-    for plan in ready {
-        let name = plan.own.name.clone();
-        if harness.wants(&name) {
-            harness.run(&name, || {
-                runtime.block_on(async { walk(&Stage::new(&lab, &plan)).await });
-            });
-        }
-        if name == "postgresql" && harness.wants(ATTACHED) {
-            harness.run(ATTACHED, || runtime.block_on(attached(&lab)));
-        }
+    move |name| match ready.iter().find(|plan| plan.own.name == name) {
+        Some(plan) => runtime.block_on(async { walk(&Stage::new(&lab, plan)).await }),
+        None => runtime.block_on(attached(&lab)),
     }
-    harness.end()
 }
 
 /// A database on the hosts of the lab.

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use browser::Browser;
-use harness::{Harness, say};
+use harness::say;
 use runs::Place;
 use schism::report::compare::compare;
 use schism::report::html::{self, pages};
@@ -61,25 +61,16 @@ struct Pages {
 }
 
 fn main() -> ExitCode {
-    let Some(mut harness) = Harness::new(TESTS.iter().map(|(name, _)| *name)) else {
-        return ExitCode::SUCCESS;
+    let (has_browser, has_axe) = (browser::program().is_some(), browser::axe().exists());
+    let lacks = |name: &str| {
+        let lacks = !has_browser || (name == "both_themes_are_accessible" && !has_axe);
+        lacks.then_some("`scripts/setup tests` installs Chromium and axe-core")
     };
-    let (program, axe) = (browser::program(), browser::axe().exists());
-    let needs_axe = |name: &str| name == "both_themes_are_accessible";
-    let chosen: Vec<&Test> = TESTS
-        .iter()
-        .filter(|(name, _)| harness.wants(name))
-        .collect();
-    let skipped: Vec<&str> = (chosen.iter())
-        .filter(|(name, _)| program.is_none() || (needs_axe(name) && !axe))
-        .map(|(name, _)| *name)
-        .collect();
-    for name in &skipped {
-        harness.ignore(name, "`scripts/setup tests` installs Chromium and axe-core");
-    }
-    let Some(program) = program else {
-        return harness.end();
-    };
+    harness::run(TESTS.iter().map(|test| test.0), lacks, |_| prepare())
+}
+
+fn prepare() -> impl Fn(&str) {
+    let program = browser::program().expect("there is a browser");
     let place = Place::new("page");
     let (whole, hostile) = (place.0.join("whole"), place.0.join("hostile"));
     runs::simulated(&whole, 1);
@@ -114,10 +105,14 @@ fn main() -> ExitCode {
         whole: html::write(&whole).expect("a page is drawn"),
         hostile: html::write(&hostile).expect("a page is drawn"),
     };
-    for (name, test) in chosen.iter().filter(|(name, _)| !skipped.contains(name)) {
-        harness.run(name, || test(&mut Browser::start(program), &pages));
+    move |name| {
+        let _kept = &place;
+        let (_, test) = TESTS
+            .iter()
+            .find(|test| test.0 == name)
+            .expect("it is listed");
+        test(&mut Browser::start(program), &pages);
     }
-    harness.end()
 }
 
 fn it_loads_alone_and_in_silence(browser: &mut Browser, pages: &Pages) {

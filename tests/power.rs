@@ -7,7 +7,6 @@ mod surroundings;
 
 use std::process::ExitCode;
 
-use harness::Harness;
 use schism::hosts::lab::{self, Lab, LabSpec, UserNamespace};
 use schism::hosts::remote::Command;
 use schism::hosts::{Node, connect};
@@ -16,29 +15,21 @@ use surroundings::enter;
 const LOST: &str = "what_was_not_synced_is_gone";
 
 fn main() -> ExitCode {
-    let Some(mut harness) = Harness::new([LOST]) else {
-        return ExitCode::SUCCESS;
-    };
-    if !harness.wants(LOST) {
-        return ExitCode::SUCCESS;
-    }
-    if !rustix::process::geteuid().is_root() {
-        harness.ignore(LOST, "only root can mount disks");
-        return harness.end();
-    }
-    let spec = LabSpec {
-        nodes: 2,
-        disks: true,
-        user_namespace: UserNamespace::Never,
-        ..LabSpec::default()
-    };
-    let lab = match enter(&spec) {
-        Ok(lab) => lab,
-        Err(code) => return code,
-    };
-    let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
-    harness.run(LOST, || runtime.block_on(lose(&lab)));
-    harness.end()
+    let lacks = (!rustix::process::geteuid().is_root()).then_some("only root can mount disks");
+    harness::run(
+        [LOST],
+        |_| lacks,
+        |_| {
+            let lab = enter(&LabSpec {
+                nodes: 2,
+                disks: true,
+                user_namespace: UserNamespace::Never,
+                ..LabSpec::default()
+            });
+            let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
+            move |_| runtime.block_on(lose(&lab))
+        },
+    )
 }
 
 async fn on(node: &Node, script: &str) -> String {

@@ -19,7 +19,7 @@ use std::process::{Command as Program, ExitCode};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use harness::{Harness, say};
+use harness::say;
 use schism::hosts::inventory;
 use schism::hosts::lab::{self, Entered, Lab, LabSpec};
 use schism::hosts::remote::ssh::{Auth, Endpoint, Limits, Ssh, Trust};
@@ -33,27 +33,24 @@ fn main() -> ExitCode {
     let names = [A_PANIC]
         .into_iter()
         .chain(TESTS.iter().map(|(name, _)| *name));
-    let Some(mut harness) = Harness::new(names) else {
-        return ExitCode::SUCCESS;
-    };
-    // Before this program has a lab of its own, because it takes one more.
-    if harness.wants(A_PANIC) {
-        harness.run(A_PANIC, a_panic_ends_the_lab);
-    }
-    let lab = match enter(&LabSpec {
-        nodes: 4,
-        ..LabSpec::default()
-    }) {
-        Ok(lab) => Arc::new(lab),
-        Err(code) => return code,
-    };
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    for (name, test) in TESTS {
-        if harness.wants(name) {
-            harness.run(name, || runtime.block_on(test(Arc::clone(&lab))));
-        }
-    }
-    harness.end()
+    harness::run(
+        names,
+        |_| None,
+        |chosen| {
+            // Before this program has a lab of its own, because it takes one more.
+            let has_ended =
+                chosen.contains(&A_PANIC) && std::panic::catch_unwind(a_panic_ends_the_lab).is_ok();
+            let lab = Arc::new(enter(&LabSpec {
+                nodes: 4,
+                ..LabSpec::default()
+            }));
+            let runtime = tokio::runtime::Runtime::new().unwrap();
+            move |name| match TESTS.iter().find(|test| test.0 == name) {
+                Some((_, test)) => runtime.block_on(test(Arc::clone(&lab))),
+                None => assert!(has_ended),
+            }
+        },
+    )
 }
 
 /// The argument that makes this program panic in a lab.

@@ -5,10 +5,10 @@ mod portable;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use clap::Args;
+use flate2::{Compression, write::GzEncoder};
 
 use self::portable::{Portable, SYSTEM};
 use super::{Console, Refused, one_run, shrink, verdict_in};
@@ -83,7 +83,10 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
         .iter()
         .map(|(_, file)| format!("\n  with   {}", file.display()));
     let own: String = own.collect();
-    let written = filled.and_then(|()| compress(&staging, &name, &archive));
+    let written = filled.and_then(|()| {
+        compress(&staging, &archive)
+            .map_err(|error| Refused::failed(format!("write {}: {error}", archive.display())))
+    });
     if let Err(error) = fs::remove_dir_all(&staging) {
         tracing::warn!("{} stays: {error}", staging.display());
     }
@@ -225,20 +228,11 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
     text
 }
 
-fn compress(staging: &Path, name: &str, archive: &Path) -> Result<(), Refused> {
+fn compress(staging: &Path, archive: &Path) -> io::Result<()> {
+    let file = GzEncoder::new(fs::File::create(archive)?, Compression::default());
+    let mut tar = tar::Builder::new(file);
     // The sender's user name is nobody's business.
-    let tar = Command::new("tar")
-        .args(["--owner=0", "--group=0", "--numeric-owner", "-czf"])
-        .arg(archive)
-        .arg("-C")
-        .arg(staging)
-        .arg(name)
-        .output()
-        .map_err(|error| Refused::failed(format!("start tar: {error}; install it")))?;
-    if tar.status.success() {
-        return Ok(());
-    }
-    let said = String::from_utf8_lossy(&tar.stderr);
-    let archive = archive.display();
-    Err(Refused::failed(format!("write {archive}: {}", said.trim())))
+    tar.mode(tar::HeaderMode::Deterministic);
+    tar.append_dir_all("", staging)?;
+    tar.into_inner()?.finish().map(drop)
 }

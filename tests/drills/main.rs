@@ -15,7 +15,7 @@ mod surroundings;
 
 use std::process::{Command, ExitCode};
 
-use harness::{Harness, say};
+use harness::say;
 use schism::commands::image::{ImagesArgs, equip};
 use schism::hosts::image::Recipe;
 use schism::hosts::lab::LabSpec;
@@ -23,16 +23,10 @@ use schism::trial::Plan;
 
 fn main() -> ExitCode {
     let names = std::env::var("SCHISM_DRILLS").unwrap_or("postgresql redis hosts".into());
-    let Some(mut harness) = Harness::new(names.split(' ')) else {
-        return ExitCode::SUCCESS;
-    };
-    let names: Vec<&str> = names
-        .split(' ')
-        .filter(|name| harness.wants(name))
-        .collect();
-    if names.is_empty() {
-        return harness.end();
-    }
+    harness::run(names.split(' '), |_| None, prepare)
+}
+
+fn prepare(names: &[&str]) -> impl Fn(&str) + use<> {
     let arguments = ImagesArgs {
         images: std::env::var_os("SCHISM_IMAGES").map(Into::into),
     };
@@ -54,15 +48,12 @@ fn main() -> ExitCode {
     let layers = recipes
         .map(|recipe| images.provide(&recipe, &mut say).unwrap())
         .collect();
-    let lab = match surroundings::enter(&LabSpec {
+    let lab = surroundings::enter(&LabSpec {
         nodes: 3,
         layers,
         ..LabSpec::default()
-    }) {
-        Ok(lab) => lab,
-        Err(code) => return code,
-    };
-    for name in names {
+    });
+    move |name| {
         let drivers = plans
             .iter()
             .filter(|plan| plan.own.name == name)
@@ -76,7 +67,6 @@ fn main() -> ExitCode {
             .envs(drivers)
             .env("SCHISM", env!("CARGO_BIN_EXE_schism"))
             .env("SCHISM_LAB_INVENTORY", lab.inventory_file());
-        harness.run(name, || assert!(python.status().unwrap().success()));
+        assert!(python.status().unwrap().success());
     }
-    harness.end()
 }

@@ -1,88 +1,46 @@
-//! A small harness for tests that must enter a lab before there is a second thread, or that count
-//! skipped cases.
+//! For tests that must enter a lab before there is a second thread, or that cannot run everywhere.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
-use std::time::Instant;
+use std::sync::Arc;
 
-/// Which tests the command line asks for, and how many of those that ran failed.
-pub(crate) struct Harness {
-    words: Vec<String>,
-    passed: usize,
-    failed: usize,
-    ignored: usize,
-}
+use libtest_mimic::{Arguments, Completion, Trial};
 
-impl Harness {
-    /// `None` where only the names were asked for, which are then said.
-    pub(crate) fn new<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<Self> {
-        let arguments = std::env::args().skip(1);
-        let (flags, words): (Vec<_>, Vec<_>) = arguments.partition(|word| word.starts_with('-'));
-        if flags.iter().any(|flag| flag == "--list") {
-            for name in names {
-                say(&format!("{name}: test"));
+/// Runs the tests that the command line asks for, one after another on this thread.
+///
+/// `lacks` says why a test cannot run here: it is then ignored, or fails in CI. `prepare` gets the
+/// names of those that will run, if any, and returns the function that runs one or panics.
+pub(crate) fn run<'a, Test: Fn(&str) + Send + Sync + 'static>(
+    names: impl IntoIterator<Item = &'a str>,
+    lacks: impl Fn(&str) -> Option<&'static str>,
+    prepare: impl FnOnce(&[&'a str]) -> Test,
+) -> ExitCode {
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads = Some(1);
+    let names: Vec<&str> = names.into_iter().collect();
+    let mut chosen = names.clone();
+    chosen.retain(|&name| {
+        let is_left_out = arguments.is_filtered_out(&Trial::test(name, || Ok(())));
+        !arguments.list && !is_left_out && lacks(name).is_none()
+    });
+    let test = Arc::new((!chosen.is_empty()).then(|| prepare(&chosen)));
+    let is_ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
+    let trial = |name: &str| {
+        let (test, why, name) = (Arc::clone(&test), lacks(name), name.to_owned());
+        Trial::ignorable_test(name.clone(), move || match why {
+            Some(why) if is_ci => Err(why.into()),
+            Some(why) => Ok(Completion::ignored_with(why)),
+            None => {
+                Option::as_ref(&test).expect("it was prepared")(&name);
+                Ok(Completion::Completed)
             }
-            return None;
-        }
-        Some(Self {
-            words,
-            passed: 0,
-            failed: 0,
-            ignored: 0,
         })
-    }
-
-    /// A test is asked for by a part of its name; without any part all are.
-    pub(crate) fn wants(&self, name: &str) -> bool {
-        self.words.is_empty() || self.words.iter().any(|word| name.contains(word.as_str()))
-    }
-
-    /// Runs a test, which fails by panicking.
-    pub(crate) fn run(&mut self, name: &str, test: impl FnOnce()) {
-        let begun = Instant::now();
-        let ended = catch_unwind(AssertUnwindSafe(test));
-        let word = if ended.is_ok() { "ok" } else { "FAILED" };
-        let took = begun.elapsed().as_secs_f64();
-        say(&format!("test {name} ... {word} ({took:.1} s)"));
-        self.passed += usize::from(ended.is_ok());
-        self.failed += usize::from(ended.is_err());
-    }
-
-    /// Reports a test that cannot run here. CI must run all of them, so there it fails.
-    #[expect(clippy::allow_attributes, reason = "it is dead in some tests only")]
-    #[allow(dead_code, reason = "most tests can always run")]
-    pub(crate) fn ignore(&mut self, name: &str, why: &str) {
-        let (word, count) = match std::env::var("CI").is_ok_and(|ci| ci == "true") {
-            true => ("FAILED", &mut self.failed),
-            false => ("ignored", &mut self.ignored),
-        };
-        *count += 1;
-        say(&format!("test {name} ... {word}, {why}"));
-    }
-
-    pub(crate) fn end(self) -> ExitCode {
-        let Self {
-            passed,
-            failed,
-            ignored,
-            ..
-        } = self;
-        let word = if failed == 0 { "ok" } else { "FAILED" };
-        say(&format!(
-            "test result: {word}. {passed} passed; {failed} failed; {ignored} ignored"
-        ));
-        if self.failed == 0 {
-            ExitCode::SUCCESS
-        } else {
-            ExitCode::FAILURE
-        }
-    }
+    };
+    libtest_mimic::run(&arguments, names.into_iter().map(trial).collect()).exit_code()
 }
 
-#[expect(
-    clippy::print_stdout,
-    reason = "a test without harness says itself what it did"
-)]
+#[expect(clippy::allow_attributes, reason = "it is dead in some tests only")]
+#[allow(dead_code, reason = "some tests have nothing to say")]
+#[expect(clippy::print_stdout, reason = "it is output of a test")]
 pub(crate) fn say(text: &str) {
     println!("{text}");
 }

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::{Command, ExitCode};
 
-use harness::{Harness, say};
+use harness::say;
 use schism::commands::image::ImagesArgs;
 use schism::hosts::lab::{Lab, LabSpec};
 use schism::trial::Plan;
@@ -27,22 +27,22 @@ const NAME: &str = "schism_counts_the_lost_writes_that_redis_cli_counts";
 const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/sentinel/drill.sh");
 
 fn main() -> ExitCode {
-    let Some(mut harness) = Harness::new([NAME]).filter(|harness| harness.wants(NAME)) else {
-        return ExitCode::SUCCESS;
-    };
-    let images = std::env::var_os("SCHISM_IMAGES").map(Into::into);
-    let images = ImagesArgs { images }.images().unwrap();
-    let redis = images.provide(&Plan::of_named("redis").unwrap().image(), &mut say);
-    let spec = LabSpec {
-        nodes: 3,
-        layers: vec![redis.unwrap()],
-        ..LabSpec::default()
-    };
-    match surroundings::enter(&spec) {
-        Ok(lab) => harness.run(NAME, || count(&lab)),
-        Err(code) => return code,
-    }
-    harness.end()
+    harness::run(
+        [NAME],
+        |_| None,
+        |_| {
+            let images = std::env::var_os("SCHISM_IMAGES").map(Into::into);
+            let images = ImagesArgs { images }.images().unwrap();
+            let redis = images.provide(&Plan::of_named("redis").unwrap().image(), &mut say);
+            let spec = LabSpec {
+                nodes: 3,
+                layers: vec![redis.unwrap()],
+                ..LabSpec::default()
+            };
+            let lab = surroundings::enter(&spec);
+            move |_| count(&lab)
+        },
+    )
 }
 
 fn count(lab: &Lab) {

@@ -1,22 +1,12 @@
-//! The lab that tests without harness enter.
-
-use std::process::ExitCode;
+//! The lab that tests without the usual harness enter.
 
 use schism::hosts::lab::{self, Entered, Lab, LabSpec};
 
-use crate::harness::say;
-
-/// Enters a lab. Where there is none, or this is the process outside that waited for it, the
-/// program is to end with that code.
-pub(crate) fn enter(spec: &LabSpec) -> Result<Lab, ExitCode> {
+/// Enters a lab. The process that waits outside ends with the exit code of the one inside.
+pub(crate) fn enter(spec: &LabSpec) -> Lab {
     match lab::enter(spec) {
-        Ok(Entered::Inside(lab)) => Ok(lab),
-        Ok(Entered::Outside(code)) => Err(ExitCode::from(code)),
-        Err(error) => {
-            say(&format!(
-                "FAILED: the surroundings are missing: failed to {error}"
-            ));
-            Err(ExitCode::FAILURE)
-        }
+        Ok(Entered::Inside(lab)) => lab,
+        Ok(Entered::Outside(code)) => std::process::exit(code.into()),
+        Err(error) => panic!("there is no lab: failed to {error}"),
     }
 }

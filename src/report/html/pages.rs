@@ -1,6 +1,7 @@
 //! The smaller pages: a report of a few tables, a campaign as modes and faults, a list of runs.
 
 use checkers::Verdict;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::grid::{self, Colour, Square};
 use super::markup::{Cell, Long, Markup, number, table, text};
@@ -182,16 +183,12 @@ pub(crate) fn matrix(
 /// A relative path for a link. Bytes other than plain letters are encoded, and a name cannot be
 /// read as a scheme.
 pub(crate) fn path(name: &str) -> String {
-    let mut out = String::from("./");
-    for byte in name.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'/' => {
-                out.push(char::from(byte));
-            }
-            _ => out.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    out
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'.')
+        .remove(b'/');
+    format!("./{}", utf8_percent_encode(name, ENCODED))
 }
 
 /// The trends are those of so many runs at most, and of so many trials.
