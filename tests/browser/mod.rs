@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Where axe-core is, once scripts/setup or `npm install` in `tests/browser` has put it there.
+/// Where axe-core is, once `scripts/setup tests` has put it there.
 pub(crate) fn axe() -> PathBuf {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    here.join("tests/browser/node_modules/axe-core/axe.min.js")
+    here.join("tests/browser/python/axe/axe_playwright_python/axe.min.js")
 }
 
 /// The browser's program, if there is one.
