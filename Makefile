@@ -37,12 +37,12 @@ test-the-rest:
 		-- $(WITH_HISTORIES)
 	nice -n 19 cargo test --workspace --doc
 
-# Every shipped database, and a drill for each scheme that `test` leaves out.
+# Every shipped database, and a drill for each scheme that `test` leaves out. It names what it cannot fetch.
 test-databases:
 	@scripts/setup tests
 	test -x $(SCHISM_TOOLS)/moto/bin/moto_server || { python3 -m venv $(SCHISM_TOOLS)/moto && \
 		$(SCHISM_TOOLS)/moto/bin/pip install --quiet 'moto[dynamodb]' flask flask-cors; }
-	SCHISM_DRILLS='mariadb mongodb etcd cassandra kafka dynamodb' cargo test --workspace --test drills
+	cargo test --workspace --test drills --no-run
 	scripts/test-databases --schism target/debug/schism
 
 # The tables of docs/databases.md. It continues with the runs in runs/databases; delete those to measure anew.

@@ -43,7 +43,7 @@ impl Builder<'_> {
         }
         // Maven complains on standard output, and says first what is wrong.
         let said = String::from_utf8_lossy(&output.stdout);
-        if let Some(first) = said.lines().find_map(|line| line.strip_prefix("[ERROR] ")) {
+        if let Some((_, first)) = said.lines().find_map(|line| line.split_once("[ERROR] ")) {
             return Err(ImageError::step(what, first));
         }
         let said = String::from_utf8_lossy(&output.stderr);
