@@ -247,8 +247,12 @@ fn circumstance(verdict: &RunVerdict) -> String {
             "partition" => "was partitioned",
             _ => return None,
         };
-        let target = fault.done.get("target").and_then(|target| target.as_str());
-        let who = match target {
+        let who = match fault
+            .record()
+            .target
+            .as_ref()
+            .and_then(|target| target.as_str())
+        {
             Some("leader") => "its leader",
             Some("follower") => "a follower",
             _ => "a node",

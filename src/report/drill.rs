@@ -118,15 +118,8 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
         .faults
         .iter()
         .find(|fault| fault.fault == "failover");
-    let mut answers = Vec::from_iter(failover.map(|fault| {
-        (
-            "failover",
-            fault.done["proof"]
-                .as_str()
-                .unwrap_or("not observed")
-                .to_owned(),
-        )
-    }));
+    let proof = failover.map(|fault| fault.record().proof.unwrap_or("not observed".to_owned()));
+    let mut answers = Vec::from_iter(proof.map(|proof| ("failover", proof)));
     answers.push((
         "RPO",
         match (has_lost, held(Claim::NO_LOST_WRITES)) {

@@ -8,7 +8,7 @@ pub(crate) mod decision;
 use std::collections::BTreeMap;
 
 use checkers::calls::Calls;
-use checkers::faults::{NO_TARGET, events_of, is_remark};
+use checkers::faults::{events_of, is_remark};
 use checkers::history::{Kind, Op};
 use checkers::lattice::Standing;
 use checkers::{Anomaly, Dependency, Report, Verdict};
@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::hosts::facts::HostFacts;
+use crate::nemesis::scheduler::record::Record;
 use crate::settings;
 use crate::systems::Promise;
 use crate::trial::claim::{Claim, Expected};
@@ -302,22 +303,19 @@ pub struct FaultRecord {
 }
 
 impl FaultRecord {
+    /// What `done` says.
+    pub(crate) fn record(&self) -> Record {
+        Record::of(&self.done)
+    }
+
     /// Whether there was no node that it could hit.
     pub(crate) fn had_no_target(&self) -> bool {
-        self.done.get(NO_TARGET).is_some()
+        self.record().no_target.is_some()
     }
 
     /// One of the numbers that `checkers::faults` names.
     pub(crate) fn number(&self, name: &str) -> Option<u64> {
         self.done.get(name)?.as_u64()
-    }
-
-    /// How long after its plan it was applied, in milliseconds.
-    pub(crate) fn late_ms(&self) -> Option<u64> {
-        Some(
-            self.number(checkers::faults::AT_MS)?
-                .saturating_sub(self.number(checkers::faults::PLANNED_MS)?),
-        )
     }
 
     /// The nodes that it hit, if it names any.

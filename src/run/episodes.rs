@@ -10,6 +10,7 @@ use crate::hosts::footprint::Run;
 use crate::hosts::remote::on_all;
 use crate::hosts::{DbError, Node};
 use crate::nemesis::fault::Fault;
+use crate::nemesis::scheduler::record::Record;
 use crate::report::verdict::RunVerdict;
 use crate::store::{self, HISTORY, PLAN, Recording, StoreError};
 use crate::systems::described::Tenure;
@@ -98,7 +99,7 @@ impl Episodes {
                         .calls
                         .nemesis()
                         .iter()
-                        .any(|op| op.value.get("trigger").is_some())
+                        .any(|op| Record::of(&op.value).trigger.is_some())
                 })
         };
         if plan

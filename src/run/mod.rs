@@ -34,7 +34,7 @@ use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent};
 use crate::nemesis::backend::Roles;
 use crate::nemesis::effects::Kind;
 use crate::nemesis::on_hosts::OnHosts;
-use crate::nemesis::scheduler::proven;
+use crate::nemesis::scheduler::record;
 use crate::nemesis::witness::{Seen, Witness};
 use crate::nemesis::{NemesisError, net};
 use crate::report::ledger;
@@ -344,7 +344,7 @@ impl Testbed for HostTestbed {
             true => net::prove_open(&self.cluster).await?,
             false => "the network was not changed".to_owned(),
         };
-        Ok(Value::map(proven(&proof)))
+        Ok(record::Record::proven(Some(proof)).into())
     }
 
     async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError> {

@@ -27,7 +27,7 @@ use crate::nemesis::effects::Effect;
 use crate::nemesis::effects::network::Delay;
 use crate::nemesis::effects::network::Loss;
 use crate::nemesis::partition::Grudge;
-use crate::nemesis::scheduler::proven;
+use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::witness::{Crash, Seen};
 use crate::report::verdict::RunVerdict;
 use crate::run::interpreter::{Event, InterpretError, Recorder, Seeds, World, nanos};
@@ -206,7 +206,7 @@ impl Testbed for VirtualTime {
 
     async fn heal(&mut self) -> Result<Value, NemesisError> {
         self.is_healed = true;
-        Ok(Value::map(proven(SIMULATED)))
+        Ok(Record::proven(Some(SIMULATED.into())).into())
     }
 
     async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError> {

@@ -2,7 +2,8 @@
 
 use checkers::history::Value;
 
-use super::life::{Fields, Life};
+use super::life::Life;
+use super::record::Record;
 use crate::hosts::remote::ask_all;
 use crate::nemesis::NemesisError;
 use crate::nemesis::backend::AtStep;
@@ -14,7 +15,7 @@ use crate::nemesis::partition::{Grudge, sides};
 use crate::nemesis::target::Target;
 
 impl<B: Backend> Life<'_, B> {
-    pub(super) async fn inject(&self) -> Result<Fields, Failure> {
+    pub(super) async fn inject(&self) -> Result<Record, Failure> {
         let (target, chosen) = self.choose().await?;
         let effect = &self.fault.effect;
         let reboots = self.board.change(|state| {
@@ -27,8 +28,8 @@ impl<B: Backend> Life<'_, B> {
                 .take_if(|_| live.nature.is_slow || effect.step().is_some());
         });
         self.nodes.replace(chosen.clone());
-        let (proof, mut fields) = match (effect, effect.step()) {
-            (Effect::Partition(_), _) => self.partition(&target, chosen).await?,
+        let (proof, details) = match (effect, effect.step()) {
+            (Effect::Partition(_), _) => return self.partition(&target, chosen).await,
             (_, Some(step)) => (
                 self.fail_at_step(&chosen, step).await?,
                 vec![("step", Value::str(step))],
@@ -49,8 +50,7 @@ impl<B: Backend> Life<'_, B> {
                 )
             }
         };
-        fields.extend(self.described(Some(&proof)));
-        Ok(fields)
+        Ok(self.described(Some(proof)).with(details))
     }
 
     /// Returns the proof; none if it had hit no node.
@@ -246,11 +246,7 @@ impl<B: Backend> Life<'_, B> {
         }
     }
 
-    async fn partition(
-        &self,
-        target: &Target,
-        chosen: Vec<usize>,
-    ) -> Result<(String, Fields), Failure> {
+    async fn partition(&self, target: &Target, chosen: Vec<usize>) -> Result<Record, Failure> {
         let nodes = self.backend.names().len();
         let (grudge, sides) = (
             Grudge::of(target, nodes, &chosen),
@@ -285,13 +281,13 @@ impl<B: Backend> Life<'_, B> {
             })
             .await
         };
-        let groups = sides.iter().map(|side| Value::List(self.names(side)));
-        let fields = vec![
-            ("target", target.to_value()),
-            ("groups", Value::List(groups.collect())),
-            ("one-way", Value::Bool(*target == Target::OneWay)),
-        ];
-        Ok((self.on_each(&[0], Role::Starts, cut).await?, fields))
+        let proof = self.on_each(&[0], Role::Starts, cut).await?;
+        let record = Record {
+            target: Some(target.to_value()),
+            groups: Some(sides.iter().map(|side| self.names(side)).collect()),
+            ..Record::proven(Some(proof))
+        };
+        Ok(record.with([("one-way", Value::Bool(*target == Target::OneWay))]))
     }
 
     async fn fail_at_step(&self, chosen: &[usize], step: &str) -> Proof {
@@ -332,7 +328,7 @@ impl<B: Backend> Life<'_, B> {
     }
 
     /// A released kind names its numbers even if they are 0.
-    fn parameters(&self) -> Fields {
+    fn parameters(&self) -> Vec<(&'static str, Value)> {
         let (row, set) = (self.fault.effect.row(), self.fault.effect.parameters());
         let value = |name: &&'static str| {
             let value = set

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use checkers::faults::{AT_MS, FAULT_ID, INSTANT, NO_TARGET, PLANNED_MS};
 use checkers::history::{F, Value};
 use workloads::generator::Invocation;
 
+use super::Shared;
+use super::record::{Cause, Record};
 use super::triggers::Fired;
-use super::{Shared, proven};
 use crate::hosts::footprint::MARGIN;
 use crate::nemesis::backend::{Backend, Failure};
 use crate::nemesis::board::{Board, Live, Role, Spot, Stage, State};
@@ -21,9 +21,6 @@ use crate::nemesis::timetable::{Occurrence, Step};
 
 /// A fault on hosts that starts within this time of its plan also ends as planned.
 const ON_TIME: Duration = Duration::from_millis(100);
-
-/// What the history says of a step.
-pub(super) type Fields = Vec<(&'static str, Value)>;
 
 pub(super) struct Life<'a, B> {
     pub shared: &'a Shared,
@@ -147,40 +144,34 @@ impl<'a, B: Backend> Life<'a, B> {
         } else {
             Vec::new()
         };
-        self.record(
-            step,
-            Value::map(order.iter().map(|(key, value)| (&**key, value.clone()))),
-            None,
-        );
-        let timed = |mut fields: Fields| {
-            if !self.nodes.borrow().is_empty() {
-                fields.push((
-                    AT_MS,
-                    self.stamp(self.board.state().faults[&self.id].applied_at),
-                ));
-            }
-            Value::map(fields)
+        self.record(step, Record::default().with(order), None);
+        let timed = |record| {
+            let applied_at = self.board.state().faults[&self.id].applied_at;
+            let at_ms = (!self.nodes.borrow().is_empty()).then(|| self.stamp(applied_at));
+            Record { at_ms, ..record }
         };
         let done = match step {
             Step::Start => self.inject().await.map(timed),
             Step::Promotion => self.promote().await,
-            Step::End => self
-                .heal()
-                .await
-                .map(|proof| timed(self.described(proof.as_deref()))),
+            Step::End => self.heal().await.map(|proof| timed(self.described(proof))),
         };
         self.board.update(self.id, |live| live.precedes = None);
         match done {
-            Ok(value) => self.record(step, value, None),
+            Ok(record) => self.record(step, record, None),
             Err(Failure::Missed(why)) => {
-                self.record(step, Value::map([(NO_TARGET, Value::str(&why))]), None)
-            }
-            Err(failure) => {
+                let no_target = Some(why);
                 self.record(
                     step,
-                    Value::Nil,
-                    Some(self.shared.fail(self.doing(step), failure)),
+                    Record {
+                        no_target,
+                        ..Record::default()
+                    },
+                    None,
                 );
+            }
+            Err(failure) => {
+                let error = self.shared.fail(self.doing(step), failure);
+                self.record(step, Record::default(), Some(error));
                 return None;
             }
         }
@@ -256,7 +247,7 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     /// The operator sits on the larger side of each partition, and asks the nodes that run there.
-    async fn promote(&self) -> Result<Value, Failure> {
+    async fn promote(&self) -> Result<Record, Failure> {
         let promote = async {
             let mut reachable = self
                 .board
@@ -273,7 +264,10 @@ impl<'a, B: Backend> Life<'a, B> {
             }
             self.backend.promote(&reachable).await
         };
-        Ok(self.operate(promote).await?)
+        Ok(match self.operate(promote).await? {
+            Value::Map(details) => Record::default().with(details),
+            _ => Record::default(),
+        })
     }
 
     /// Runs what only one fault at a time can.
@@ -315,18 +309,20 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     /// The nodes that it hit, and the proof.
-    pub(super) fn described(&self, proof: Option<&str>) -> Fields {
+    pub(super) fn described(&self, proof: Option<String>) -> Record {
         let (nodes, effect) = (self.nodes.borrow(), &self.fault.effect);
         let is_everywhere = matches!(effect, Effect::Partition(_))
             || effect.kind().is_of_network() && nodes.len() == self.backend.names().len();
-        let named = (!is_everywhere).then(|| ("nodes", Value::List(self.names(&nodes))));
-        proof.into_iter().flat_map(proven).chain(named).collect()
+        Record {
+            nodes: (!is_everywhere).then(|| self.names(&nodes)),
+            ..Record::proven(proof)
+        }
     }
 
-    pub(super) fn names(&self, nodes: &[usize]) -> Vec<Value> {
+    pub(super) fn names(&self, nodes: &[usize]) -> Vec<Arc<str>> {
         nodes
             .iter()
-            .map(|node| Value::Str(Arc::clone(&self.backend.names()[*node])))
+            .map(|node| Arc::clone(&self.backend.names()[*node]))
             .collect()
     }
 
@@ -340,33 +336,19 @@ impl<'a, B: Backend> Life<'a, B> {
         }
     }
 
-    fn record(&self, step: Step, value: Value, error: Option<String>) {
-        let number = |number: usize| Value::Int(i64::try_from(number).unwrap_or(i64::MAX));
-        let mut fields = vec![
-            (FAULT_ID, number(self.id)),
-            (PLANNED_MS, self.stamp(self.planned(step))),
-        ];
-        if step == Step::Start && self.fault.effect.is_instant() {
-            fields.push((INSTANT, Value::Bool(true)));
+    fn record(&self, step: Step, mut record: Record, error: Option<String>) {
+        record.fault_id = Some(self.id);
+        record.planned_ms = Some(self.stamp(self.planned(step)));
+        if step == Step::Start {
+            record.instant = self.fault.effect.is_instant();
+            record.trigger = self.fired.as_ref().map(|fired| Cause {
+                of_fault: self.entry + 1,
+                fired_ms: self.stamp(fired.at),
+                nodes: self.names(&fired.nodes),
+                by: fired.by.clone(),
+            });
         }
-        if let Some(fired) = self.fired.as_ref().filter(|_| step == Step::Start) {
-            fields.push((
-                "trigger",
-                Value::map([
-                    ("of-fault", number(self.entry + 1)),
-                    ("fired-ms", self.stamp(fired.at)),
-                    ("nodes", Value::List(self.names(&fired.nodes))),
-                    ("by", Value::str(&fired.by)),
-                ]),
-            ));
-        }
-        let mut all = if let Value::Map(all) = value {
-            all
-        } else {
-            Default::default()
-        };
-        all.extend(fields.into_iter().map(|(key, value)| (key.into(), value)));
-        let entry = Invocation::new(F::new(self.fault.name_of(step)), None, Value::Map(all));
+        let entry = Invocation::new(F::new(self.fault.name_of(step)), None, record.into());
         self.shared
             .stepped
             .borrow_mut()
@@ -375,9 +357,7 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     /// A time of the load, in milliseconds since the run began.
-    fn stamp(&self, time: Duration) -> Value {
-        Value::Int(
-            i64::try_from(self.shared.origin.saturating_add(time).as_millis()).unwrap_or(i64::MAX),
-        )
+    fn stamp(&self, time: Duration) -> u64 {
+        u64::try_from(self.shared.origin.saturating_add(time).as_millis()).unwrap_or(u64::MAX)
     }
 }

@@ -6,6 +6,7 @@
 mod choice;
 mod layers;
 mod life;
+pub(crate) mod record;
 mod triggers;
 
 use std::cell::{Cell, RefCell};
@@ -24,6 +25,7 @@ use tokio::sync::Notify;
 use workloads::generator::Invocation;
 
 use self::life::Life;
+use self::record::Record;
 use super::NemesisError;
 use super::backend::{Backend, Failure};
 use super::board::{Board, Stage};
@@ -111,7 +113,7 @@ impl Shared {
 }
 
 /// Nodes, and proofs.
-type Healed = (Vec<Value>, Vec<String>);
+type Healed = (Vec<Arc<str>>, Vec<String>);
 type Task = Pin<Box<dyn Future<Output = ()>>>;
 
 /// Tells the event loop that a task can go on.
@@ -260,16 +262,12 @@ impl Scheduler {
         let mut all = BTreeMap::new();
         for end in FAULTS.iter().map(|row| row.undone_by) {
             let (nodes, proofs) = healed.remove(end).unwrap_or_default();
-            let proof = (!proofs.is_empty()).then(|| proven(&proofs.join("; ")));
-            all.insert(
-                end,
-                Value::map(
-                    proof
-                        .into_iter()
-                        .flatten()
-                        .chain([("nodes", Value::List(nodes))]),
-                ),
-            );
+            let proof = (!proofs.is_empty()).then(|| proofs.join("; "));
+            let record = Record {
+                nodes: Some(nodes),
+                ..Record::proven(proof)
+            };
+            all.insert(end, record.into());
         }
         all.insert("heal", network);
         // Released names of the same fields.
@@ -283,9 +281,4 @@ impl Scheduler {
         }
         Value::map(all)
     }
-}
-
-/// The fields by which a history says that something was proven.
-pub(crate) fn proven(proof: &str) -> [(&'static str, Value); 2] {
-    [("proven", Value::Bool(true)), ("proof", Value::str(proof))]
 }

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use checkers::faults::{FAULT_ID, INSTANT, Meaning, NO_TARGET, is_remark};
+use checkers::faults::{Meaning, is_remark};
 use checkers::history::{Kind, Nanos, Op, Process, Value};
 
+use crate::nemesis::scheduler::record::Record;
 use crate::run::watch::Watch;
 
 /// The time over which latencies are shown.
@@ -27,7 +28,7 @@ pub(crate) struct View {
     pub(super) by_second: Vec<[u64; 3]>,
     pub(super) nodes: BTreeMap<String, Node>,
     /// What is broken: the fault, of what, since when, and its id.
-    pub(super) broken: Vec<(String, String, Nanos, Option<i64>)>,
+    pub(super) broken: Vec<(String, String, Nanos, Option<usize>)>,
     /// What the nemesis did: when, its name, and a sentence; the last at the end.
     pub(super) acts: VecDeque<(Nanos, String, String)>,
     watch: Watch,
@@ -122,8 +123,9 @@ impl View {
         if is_remark(f) {
             return;
         }
-        let of = target(&op.value);
-        let mut told = told(f, &of, &op.value);
+        let record = Record::of(&op.value);
+        let of = target(&op.value, &record);
+        let mut told = told(f, &of, &op.value, &record);
         if let Some(error) = &op.error {
             told += &format!(": {error}");
         }
@@ -135,9 +137,10 @@ impl View {
         if self.acts.len() > ACTS {
             self.acts.pop_front();
         }
-        let id = op.value.get(FAULT_ID).and_then(Value::as_int);
-        let is_this =
-            |fault: &str, other: Option<i64>, name: &str| id.map_or(fault == name, |_| id == other);
+        let id = record.fault_id;
+        let is_this = |fault: &str, other: Option<usize>, name: &str| {
+            id.map_or(fault == name, |_| id == other)
+        };
         match Meaning::of(f) {
             Meaning::Undoes(undone) => {
                 // The healing after the load heals everything.
@@ -148,7 +151,7 @@ impl View {
             Meaning::Injects(_) | Meaning::Unknown => {
                 self.broken
                     .retain(|(fault, .., id)| !is_this(fault, *id, f));
-                if op.value.get(INSTANT).or(op.value.get(NO_TARGET)).is_none() {
+                if !record.instant && record.no_target.is_none() {
                     self.broken.push((f.to_owned(), of, op.time, id));
                 }
             }
@@ -205,12 +208,9 @@ impl View {
 }
 
 /// What was done, as a sentence with its evidence.
-fn told(f: &str, of: &str, value: &Value) -> String {
-    let part = |name: &str| match value {
-        Value::Map(fields) => fields.get(name).map(words),
-        _ => None,
-    };
-    let is_done = !matches!(value, Value::Map(_)) || part("proven").is_some();
+fn told(f: &str, of: &str, value: &Value, record: &Record) -> String {
+    let part = |name| value.get(name).map(words);
+    let is_done = !matches!(value, Value::Map(_)) || record.proven;
     let done = match f {
         "heal" => "the network was healed".to_owned(),
         "promote" => match (part("leader"), part("epoch")) {
@@ -225,27 +225,27 @@ fn told(f: &str, of: &str, value: &Value) -> String {
         "partition" => of.replacen(" from ", " was partitioned from ", 1),
         _ => format!("{f} {of}"),
     };
-    match part("proof") {
+    match &record.proof {
         Some(proof) => format!("{done}   {proof}"),
         None => done,
     }
 }
 
 /// The nodes of an action; of a partition its sides.
-fn target(value: &Value) -> String {
-    let Value::Map(fields) = value else {
-        return words(value);
-    };
-    if let Some(Value::List(groups)) = fields.get("groups") {
-        let groups: Vec<String> = groups.iter().map(words).collect();
-        let shape = fields.get("target").map(words);
-        return match shape.filter(|_| groups.len() != 2) {
+fn target(value: &Value, record: &Record) -> String {
+    let target = record.target.as_ref().map(words);
+    if let Some(groups) = &record.groups {
+        let groups: Vec<String> = groups.iter().map(|group| group.join(", ")).collect();
+        return match target.filter(|_| groups.len() != 2) {
             Some(shape) => format!("{shape} of {}", groups.join(" and ")),
             None => groups.join(" from "),
         };
     }
-    let named = fields.get("nodes").or_else(|| fields.get("target"));
-    named.map_or_else(String::new, words)
+    match (&record.nodes, value) {
+        (Some(nodes), _) => nodes.join(", "),
+        (_, Value::Map(_)) => target.unwrap_or_default(),
+        _ => words(value),
+    }
 }
 
 /// The target of an action, or its result, in a few words.

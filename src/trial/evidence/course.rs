@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use checkers::calls::Calls;
-use checkers::faults::{Event, NO_TARGET};
-use checkers::history::{Kind, Nanos, Value};
+use checkers::faults::Event;
+use checkers::history::{Kind, Nanos};
 
 use super::planned::Planned;
 use super::{DONE, INTERRUPTED, SIMULATED};
@@ -79,11 +79,11 @@ impl<'a> Run<'a> {
                 }
             };
         };
-        if let Some(why) = start.value.get(NO_TARGET).and_then(Value::as_str) {
+        if let Some(why) = &one.record.no_target {
             let hit = self
                 .faults
                 .iter()
-                .any(|other| other.entry == one.entry && other.is_proven());
+                .any(|other| other.entry == one.entry && other.record.proven);
             return (!hit).then(|| match one.fault.effect {
                 Effect::Failover(_) => why.to_owned(),
                 _ => format!("{one} found no node to hit: {why}"),
@@ -101,7 +101,7 @@ impl<'a> Run<'a> {
         ) {
             return Some(format!("{one} {unmet}"));
         }
-        if !one.is_proven() {
+        if !one.record.proven {
             return Some(format!("nothing proves that {one} took effect"));
         }
         match one.promotion.filter(|_| !one.is_optional())? {
@@ -117,9 +117,11 @@ impl<'a> Run<'a> {
     /// id; of a repeated partition, one may fall between two packets.
     pub(super) fn unfelt_partition(&self, dropped: &[(usize, u64)]) -> Option<String> {
         let injected = self.faults.iter().filter_map(|one| {
-            let start = one.start.filter(|start| start.f == "partition")?;
-            let id = usize::try_from(start.id()?).ok()?;
-            (start.value.get("proof")?.as_str()? != SIMULATED).then_some((one, id))
+            let id = one
+                .record
+                .fault_id
+                .filter(|_| one.fault.kind() == "partition")?;
+            (one.record.proof.as_ref()? != SIMULATED).then_some((one, id))
         });
         let is_felt = |(_, id): &(_, usize)| {
             dropped

@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::calls::Calls;
 use checkers::calls::functions::{Access, Function};
-use checkers::faults::{Event, INSTANT, Meaning};
+use checkers::faults::{Event, Meaning};
 use checkers::history::{Kind, Nanos};
+
+use crate::nemesis::scheduler::record::Record;
 
 /// A pass needs at least this many acknowledged writes.
 const FEWEST_WRITES: usize = 10;
@@ -133,7 +135,7 @@ fn broken(events: &[Event<'_>]) -> Vec<(Nanos, Nanos)> {
             Meaning::Unknown if event.f == "failover" && open.is_empty() => {
                 times.push((event.began, event.ended))
             }
-            Meaning::Unknown if event.id().is_none() || event.value.get(INSTANT).is_some() => {}
+            Meaning::Unknown if event.id().is_none() || Record::of(event.value).instant => {}
             Meaning::Injects(_) | Meaning::Unknown => {
                 if open.is_empty() {
                     times.push((event.began, Nanos::MAX));

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use checkers::faults::{AT_MS, Event};
-use checkers::history::{Nanos, Value};
+use checkers::faults::Event;
+use checkers::history::Nanos;
 
 use crate::nemesis::fault::Fault;
+use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::timetable::Step;
 use crate::trial::Scenario;
 
@@ -20,6 +21,8 @@ pub(super) struct Planned<'a> {
     /// Whether it is the fault's first.
     pub is_first: bool,
     pub start: Option<&'a Event<'a>>,
+    /// What `start` says.
+    pub record: Record,
     /// If a promotion was planned: when, and its event.
     pub promotion: Option<(Duration, Option<&'a Event<'a>>)>,
     pub end: Option<&'a Event<'a>>,
@@ -44,6 +47,7 @@ impl<'a> Planned<'a> {
             at,
             is_first,
             start: None,
+            record: Record::default(),
             promotion: None,
             end: None,
         };
@@ -69,7 +73,10 @@ impl<'a> Planned<'a> {
                 .or_insert_with(|| new(entry, at, at == faults[entry].at));
             let event = take(entry, step, i64::try_from(id).ok());
             match step {
-                Step::Start => one.start = event,
+                Step::Start => {
+                    one.start = event;
+                    one.record = Record::of(&event.map(|event| event.value));
+                }
                 Step::Promotion => one.promotion = Some((at, event)),
                 Step::End => one.end = event,
             }
@@ -79,15 +86,15 @@ impl<'a> Planned<'a> {
             .zip(faults.iter().enumerate())
             .filter(|(_, (_, fault))| fault.trigger().is_some())
         {
-            let of_fault =
-                |event: &Event<'_>| event.value.get("trigger")?.get("of-fault")?.as_int();
             let before = all.len();
-            for start in events
-                .iter()
-                .filter(|event| of_fault(event) == Some(number))
-            {
+            for start in events.iter().filter(|event| event.f == fault.kind()) {
+                let record = Record::of(start.value);
+                if record.trigger.as_ref().map(|cause| cause.of_fault) != Some(number) {
+                    continue;
+                }
                 all.push(Self {
                     start: Some(start),
+                    record,
                     promotion: fault
                         .promote_after
                         .map(|after| (fault.at + after, take(entry, Step::Promotion, start.id()))),
@@ -108,20 +115,17 @@ impl<'a> Planned<'a> {
         !self.is_first && (self.fault.irregular || self.fault.trigger().is_some())
     }
 
-    pub(super) fn is_proven(&self) -> bool {
-        self.start
-            .is_some_and(|start| start.value.get("proven").is_some())
-    }
-
     /// How long it was in force, if it ended during the load.
     pub(super) fn lasted(&self) -> Option<Duration> {
-        let applied = |event: &Event<'_>, otherwise: Nanos| {
-            let ms = event.value.get(AT_MS).and_then(Value::as_int);
-            ms.map_or(Duration::from_nanos(otherwise), |ms| {
-                Duration::from_millis(ms.unsigned_abs())
-            })
+        let applied = |record: &Record, otherwise: Nanos| {
+            record
+                .at_ms
+                .map_or(Duration::from_nanos(otherwise), Duration::from_millis)
         };
-        let (start, end) = (self.start.filter(|_| self.is_proven())?, self.end?);
-        Some(applied(end, end.began).saturating_sub(applied(start, start.ended)))
+        let (start, end) = (self.start.filter(|_| self.record.proven)?, self.end?);
+        Some(
+            applied(&Record::of(end.value), end.began)
+                .saturating_sub(applied(&self.record, start.ended)),
+        )
     }
 }
