@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use checkers::Verdict;
 use serde_json::Value;
 
+use super::metric::Metric;
 use super::table::thousands;
 use super::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
 use super::words::{capital, many, micros, permille, spaced};
@@ -77,14 +78,14 @@ fn result(verdict: &RunVerdict) -> String {
 fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
     match claim.claim.as_str() {
         "linearizable" => "the history is not linearizable".into(),
-        "no-lost-writes" => match verdict.figure("loss", "lost").filter(|lost| *lost > 0) {
+        "no-lost-writes" => match verdict.metric(Metric::Lost).filter(|lost| *lost > 0) {
             Some(1) => "1 acknowledged write was lost".into(),
             Some(lost) => format!("{} acknowledged writes were lost", thousands(lost)),
             None => "data is not what was acknowledged".into(),
         },
         "no-stale-reads" => {
-            let stale = verdict.figure("stale", "stale_reads").unwrap_or(1);
-            let worst = verdict.figure("stale", "behind_max_us");
+            let stale = verdict.metric(Metric::StaleReads).unwrap_or(1);
+            let worst = verdict.metric(Metric::BehindMaxUs);
             let worst = worst.map_or(String::new(), |us| format!(", up to {}", micros(us)));
             let were = if stale == 1 { "was" } else { "were" };
             format!("{} {were} stale{worst}", many(stale, "read"))
@@ -105,23 +106,28 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
 
 /// What happened and what to conclude, in a few sentences with the totals; the first is a headline.
 pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
-    let figure = |checker, name| verdict.figure(checker, name).unwrap_or(0);
     let is_violated = |claim| {
         let claim = verdict.claim(claim);
         claim.is_some_and(|claim| claim.verdict == Verdict::Violated)
     };
-    let (lost, stale) = (figure("loss", "lost"), figure("stale", "stale_reads"));
+    let (lost, stale) = (
+        verdict.total(Metric::Lost),
+        verdict.total(Metric::StaleReads),
+    );
     let is_lossy = lost > 0 && is_violated(Claim::NO_LOST_WRITES);
     let is_stale = stale > 0 && is_violated(Claim::NO_STALE_READS);
     if !is_lossy && !is_stale && verdict.status != Status::Held {
         return [vec![headline(verdict)], isolation::documentation(verdict)].concat();
     }
     let (subject, circumstance) = (capital(&system(verdict)), circumstance(verdict));
-    let reads = thousands(figure("stale", "reads_judged"));
-    let worst = micros(figure("stale", "behind_max_us"));
+    let reads = thousands(verdict.total(Metric::ReadsJudged));
+    let worst = micros(verdict.total(Metric::BehindMaxUs));
     let mut sentences = Vec::new();
     if is_lossy {
-        let (lost, all) = (thousands(lost), thousands(figure("loss", "acknowledged")));
+        let (lost, all) = (
+            thousands(lost),
+            thousands(verdict.total(Metric::Acknowledged)),
+        );
         sentences.push(format!(
             "{subject} lost {lost} of {all} acknowledged writes{circumstance}."
         ));
@@ -150,7 +156,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
     if is_violated(Claim::LINEARIZABLE) {
         sentences.push("The history is not linearizable.".into());
     }
-    let writable = verdict.figure("availability", "writable_permille");
+    let writable = verdict.metric(Metric::WritablePermille);
     if let Some(writable) = writable.filter(|share| *share < 990) {
         let blocked = permille(1000 - writable);
         sentences.push(format!(

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checkers::Verdict;
 use checkers::calls::Calls;
 use checkers::history::Nanos;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::table::thousands;
@@ -15,6 +16,23 @@ use crate::trial::evidence::Observed;
 
 /// Its entry among the figures of a verdict.
 pub(super) const DRILL: &str = "drill";
+
+/// That entry.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Figures {
+    acknowledged: i64,
+    lost: i64,
+    first_lost_us: Option<i64>,
+    rpo_us: i64,
+    rto_us: i64,
+    rto_is_lower_bound: bool,
+    without_lasting_write_us: i64,
+    reads: i64,
+    stale_reads: i64,
+    settings: Value,
+    advice: Value,
+}
 
 /// None unless the load ran to its end.
 pub(super) fn figures(calls: &Calls) -> Option<Value> {
@@ -54,18 +72,20 @@ pub(super) fn figures(calls: &Calls) -> Option<Value> {
         times(|is_lost| is_lost).max(),
     );
     let (durability, outage) = (Observed::of(calls)?.seen.durability?, longest_gap(|_| true));
-    Some(json!({
-        "acknowledged": writes.len(),
-        "lost": lost.len(),
-        "first_lost_us": first.map(|first| (first - begun) / 1000),
-        "rpo_us": first.zip(last).map_or(0, |(first, last)| (last - first) / 1000),
-        "rto_us": outage.0 / 1000,
-        "rto_is_lower_bound": outage.1 == ended,
-        "without_lasting_write_us": longest_gap(|is_lost| !is_lost).0 / 1000,
-        "reads": succeeded(calls, "read-set").count(),
-        "stale_reads": stale_reads(calls, &lost),
-        "settings": durability["settings"],
-        "advice": durability["advice"],
+    let us = |time: Nanos| (time / 1000).cast_signed();
+    let count = |count: usize| count as i64;
+    Some(json!(Figures {
+        acknowledged: count(writes.len()),
+        lost: count(lost.len()),
+        first_lost_us: first.map(|first| us(first - begun)),
+        rpo_us: first.zip(last).map_or(0, |(first, last)| us(last - first)),
+        rto_us: us(outage.0),
+        rto_is_lower_bound: outage.1 == ended,
+        without_lasting_write_us: us(longest_gap(|is_lost| !is_lost).0),
+        reads: count(succeeded(calls, "read-set").count()),
+        stale_reads: count(stale_reads(calls, &lost)),
+        settings: durability["settings"].clone(),
+        advice: durability["advice"].clone(),
     }))
 }
 
@@ -100,20 +120,15 @@ fn stale_reads(calls: &Calls, lost: &BTreeSet<u32>) -> usize {
 
 /// What the terminal and the page show, each with its label.
 pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
-    let Some(figures) = verdict.figures.get(DRILL) else {
+    let Some(Ok(figures)) = verdict.figures.get(DRILL).map(Figures::deserialize) else {
         return Vec::new();
     };
-    let figure = |checker, name| verdict.figure(checker, name).unwrap_or(0);
-    let (count, time) = (
-        |name| thousands(figure(DRILL, name)),
-        |name| micros(figure(DRILL, name)),
-    );
     let held = |claim| {
         verdict
             .claim(claim)
             .is_some_and(|claim| claim.verdict == Verdict::Held)
     };
-    let has_lost = figure(DRILL, "lost") > 0;
+    let has_lost = figures.lost > 0;
     let failover = verdict
         .faults
         .iter()
@@ -125,12 +140,15 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
         match (has_lost, held(Claim::NO_LOST_WRITES)) {
             (true, _) => format!(
                 "{} of {} acknowledged writes lost, in a window of {} from {} into the load",
-                count("lost"),
-                count("acknowledged"),
-                time("rpo_us"),
-                time("first_lost_us")
+                thousands(figures.lost),
+                thousands(figures.acknowledged),
+                micros(figures.rpo_us),
+                micros(figures.first_lost_us.unwrap_or(0))
             ),
-            (false, true) => format!("0 of {} acknowledged writes lost", count("acknowledged")),
+            (false, true) => format!(
+                "0 of {} acknowledged writes lost",
+                thousands(figures.acknowledged)
+            ),
             (false, false) => {
                 let why = verdict
                     .claim(Claim::NO_LOST_WRITES)
@@ -140,7 +158,7 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
             }
         },
     ));
-    let at_least = if figures["rto_is_lower_bound"] == true {
+    let at_least = if figures.rto_is_lower_bound {
         "at least "
     } else {
         ""
@@ -148,22 +166,27 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
     let lasting = has_lost.then(|| {
         format!(
             ", {} without one that lasted",
-            time("without_lasting_write_us")
+            micros(figures.without_lasting_write_us)
         )
     });
     answers.push((
         "RTO",
         format!(
             "{at_least}{} without an acknowledged write{}",
-            time("rto_us"),
+            micros(figures.rto_us),
             lasting.unwrap_or_default()
         ),
     ));
     answers.push((
         "stale reads",
-        format!("{} of {}", count("stale_reads"), count("reads")),
+        format!(
+            "{} of {}",
+            thousands(figures.stale_reads),
+            thousands(figures.reads)
+        ),
     ));
-    let settings = figures["settings"]
+    let settings = figures
+        .settings
         .as_object()
         .into_iter()
         .flatten()
@@ -182,7 +205,8 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
         "the server reports none",
     ));
     if has_lost {
-        let advice = figures["advice"]
+        let advice = figures
+            .advice
             .as_array()
             .into_iter()
             .flatten()

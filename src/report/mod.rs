@@ -18,6 +18,7 @@ pub(crate) mod junit;
 pub(crate) mod known;
 pub(crate) mod ledger;
 pub(crate) mod markdown;
+pub(crate) mod metric;
 pub(crate) mod promise;
 pub mod recorded;
 pub mod results;

@@ -6,6 +6,7 @@ use checkers::Verdict;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::metric::Metric;
 use super::table::thousands;
 use super::verdict::{RunVerdict, Status};
 pub use crate::compat::functions::Results;
@@ -226,22 +227,22 @@ impl<'a> TrialRuns<'a> {
         refuting.or(self.runs.first()).copied()
     }
 
-    /// A figure of a checker, from every run that has it, in rising order.
-    pub(crate) fn figures(&self, checker: &str, name: &str) -> Vec<i64> {
+    /// A metric, from every run that has it, in rising order.
+    pub(crate) fn figures(&self, metric: Metric) -> Vec<i64> {
         let runs = self.runs.iter();
-        let mut figures: Vec<i64> = runs.filter_map(|run| run.figure(checker, name)).collect();
+        let mut figures: Vec<i64> = runs.filter_map(|run| run.metric(metric)).collect();
         figures.sort_unstable();
         figures
     }
 
     /// The sum of a figure over all runs.
-    pub(crate) fn sum(&self, checker: &str, name: &str) -> i64 {
-        self.figures(checker, name).iter().sum()
+    pub(crate) fn sum(&self, metric: Metric) -> i64 {
+        self.figures(metric).iter().sum()
     }
 
     /// The median of a figure over all runs.
-    pub(crate) fn median(&self, checker: &str, name: &str) -> Option<i64> {
-        middle(&self.figures(checker, name))
+    pub(crate) fn median(&self, metric: Metric) -> Option<i64> {
+        middle(&self.figures(metric))
     }
 }
 

@@ -4,30 +4,21 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::campaign::{self, AnyVerdict};
+use super::metric::Metric;
 use super::table::thousands;
 use super::verdict::{RunVerdict, Status};
 use super::words::{many, permille};
 
-/// A figure that is followed: its name, its checker, its name there, and how it is written.
-type Followed = (&'static str, &'static str, &'static str, fn(i64) -> String);
+/// A figure that is followed: its title, its metric, and how it is written.
+type Followed = (&'static str, Metric, fn(i64) -> String);
 
 const FOLLOWED: [Followed; 6] = [
-    ("lost writes", "loss", "lost", thousands),
-    ("stale reads", "stale", "stale_reads", thousands),
-    (
-        "write p50, ms",
-        "availability",
-        "write_p50_us",
-        milliseconds,
-    ),
-    (
-        "write p99, ms",
-        "availability",
-        "write_p99_us",
-        milliseconds,
-    ),
-    ("read p99, ms", "availability", "read_p99_us", milliseconds),
-    ("writable", "availability", "writable_permille", permille),
+    ("lost writes", Metric::Lost, thousands),
+    ("stale reads", Metric::StaleReads, thousands),
+    ("write p50, ms", Metric::WriteP50Us, milliseconds),
+    ("write p99, ms", Metric::WriteP99Us, milliseconds),
+    ("read p99, ms", Metric::ReadP99Us, milliseconds),
+    ("writable", Metric::WritablePermille, permille),
 ];
 
 fn milliseconds(us: i64) -> String {
@@ -75,8 +66,8 @@ pub(crate) fn rows(trends: &Trends, limit: usize) -> Vec<Vec<String>> {
             dash,
             last.name().replace('-', " "),
         ]);
-        for (title, checker, figure, written) in FOLLOWED {
-            let values: Vec<_> = runs.iter().map(|run| run.figure(checker, figure)).collect();
+        for (title, metric, written) in FOLLOWED {
+            let values: Vec<_> = runs.iter().map(|run| run.metric(metric)).collect();
             let known = || values.iter().copied().flatten();
             if let (Some(least), Some(most), Some(last)) =
                 (known().min(), known().max(), known().last())

@@ -17,6 +17,7 @@ use schemars::generate::SchemaSettings;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use super::metric::Metric;
 use crate::hosts::facts::HostFacts;
 use crate::nemesis::scheduler::record::Record;
 use crate::settings;
@@ -225,20 +226,17 @@ fn is_false(value: &bool) -> bool {
     !value
 }
 
-/// The figures of a run that a campaign keeps, by checker.
-const ROW_FIGURES: [(&str, &[&str]); 4] = [
-    (EVIDENCE, &["differ", "may_differ"]),
-    ("loss", &["acknowledged", "lost"]),
-    ("stale", &["reads_judged", "stale_reads", "behind_max_us"]),
-    (
-        "availability",
-        &[
-            "write_p50_us",
-            "write_p99_us",
-            "read_p99_us",
-            "writable_permille",
-        ],
-    ),
+/// The metrics of a run that a campaign keeps.
+const ROW_METRICS: [Metric; 9] = [
+    Metric::Acknowledged,
+    Metric::Lost,
+    Metric::ReadsJudged,
+    Metric::StaleReads,
+    Metric::BehindMaxUs,
+    Metric::WriteP50Us,
+    Metric::WriteP99Us,
+    Metric::ReadP99Us,
+    Metric::WritablePermille,
 ];
 
 /// One contradiction and its proof.
@@ -557,16 +555,16 @@ impl RunVerdict {
         for claim in &mut self.claims {
             claim.findings.truncate(1);
         }
-        let figures = ROW_FIGURES.into_iter().filter_map(|(checker, names)| {
-            let all = self.figures.get(checker)?;
-            let figures = names.iter().filter_map(|name| {
-                let figure = all.get(name)?.clone();
-                Some(((*name).to_owned(), figure))
-            });
-            Some((checker.to_owned(), Value::Object(figures.collect())))
+        let of_evidence = [(EVIDENCE, "differ"), (EVIDENCE, "may_differ")];
+        let kept = [&ROW_METRICS.map(Metric::path)[..], &of_evidence].concat();
+        self.figures.retain(|checker, figures| {
+            if let Value::Object(figures) = figures {
+                figures.retain(|name, _| kept.contains(&(checker, name)));
+            }
+            kept.iter().any(|(other, _)| other == checker)
         });
         Self {
-            figures: figures.collect(),
+            figures: self.figures,
             findings,
             recovery: Recovery {
                 equal: self.recovery.equal,

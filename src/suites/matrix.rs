@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::report::document::{Document, Table};
 use crate::report::html::grid::{self, Colour, Square};
 use crate::report::html::pages;
+use crate::report::metric::Metric;
 use crate::report::results::{ClaimCount, TrialRuns, word};
 use crate::report::table::{Charset, render, thousands};
 use crate::trial::catalog::Trial;
@@ -66,8 +67,8 @@ impl Cell {
     /// Sums up the runs of a trial.
     pub(crate) fn new(trial: &Trial, results: &TrialRuns<'_>) -> Self {
         let claims = results.claims();
-        let mean = |name| {
-            let figures = results.figures("availability", name);
+        let mean = |metric| {
+            let figures = results.figures(metric);
             let count = i64::try_from(figures.len()).ok()?;
             figures.iter().sum::<i64>().checked_div(count)
         };
@@ -87,16 +88,16 @@ impl Cell {
                 .iter()
                 .filter(|run| run.recovery.equal == Some(false))
                 .count(),
-            write_p50_us: results.median("availability", "write_p50_us"),
-            write_p99_us: results.median("availability", "write_p99_us"),
-            writable_permille: mean("writable_permille"),
-            before_permille: mean("writable_before_permille"),
-            during_permille: mean("writable_during_permille"),
-            after_permille: mean("writable_after_permille"),
-            acknowledged: results.sum("loss", "acknowledged"),
-            lost: results.sum("loss", "lost"),
-            reads: results.sum("stale", "reads_judged"),
-            stale_reads: results.sum("stale", "stale_reads"),
+            write_p50_us: results.median(Metric::WriteP50Us),
+            write_p99_us: results.median(Metric::WriteP99Us),
+            writable_permille: mean(Metric::WritablePermille),
+            before_permille: mean(Metric::WritableBeforePermille),
+            during_permille: mean(Metric::WritableDuringPermille),
+            after_permille: mean(Metric::WritableAfterPermille),
+            acknowledged: results.sum(Metric::Acknowledged),
+            lost: results.sum(Metric::Lost),
+            reads: results.sum(Metric::ReadsJudged),
+            stale_reads: results.sum(Metric::StaleReads),
             as_expected: not_valid == 0
                 && !runs.is_empty()
                 && claims.iter().all(|claim| claim.as_expected),

@@ -4,6 +4,7 @@ use checkers::Verdict;
 use fixtures::config::{Replication, Switch};
 use serde::Serialize;
 
+use crate::report::metric::Metric;
 use crate::report::results::TrialRuns;
 use crate::report::surface::{Square, squares};
 use crate::report::table::{Charset, render};
@@ -77,23 +78,23 @@ impl Point {
         let outcomes = || runs.iter().flat_map(|run| run.coverage.values());
         let violated = runs.iter().filter_map(|run| run.claim(Claim::LINEARIZABLE));
         let violated = violated.filter(|claim| claim.verdict == Verdict::Violated);
-        let latency = |name| results.median("availability", name);
+        let latency = |metric| results.median(metric);
         Self {
             r: mode.r,
             w: mode.w,
             sloppy: mode.sloppy == Switch::On,
             runs: runs.len(),
             not_linearizable: violated.count(),
-            reads: results.sum("stale", "reads_judged"),
-            stale: results.sum("stale", "stale_reads"),
-            acknowledged: results.sum("loss", "acknowledged"),
-            lost: results.sum("loss", "lost"),
+            reads: results.sum(Metric::ReadsJudged),
+            stale: results.sum(Metric::StaleReads),
+            acknowledged: results.sum(Metric::Acknowledged),
+            lost: results.sum(Metric::Lost),
             failed: outcomes().map(|of| of.fail + of.info).sum(),
             operations: outcomes().flat_map(Outcomes::counts).sum(),
-            read_p50_us: latency("read_p50_us"),
-            read_p99_us: latency("read_p99_us"),
-            write_p50_us: latency("write_p50_us"),
-            write_p99_us: latency("write_p99_us"),
+            read_p50_us: latency(Metric::ReadP50Us),
+            read_p99_us: latency(Metric::ReadP99Us),
+            write_p50_us: latency(Metric::WriteP50Us),
+            write_p99_us: latency(Metric::WriteP99Us),
         }
     }
 

@@ -195,10 +195,7 @@ impl Summary {
                     .is_some_and(|of| of.verdict == Verdict::Held),
             );
         }
-        let proven = verdict
-            .faults
-            .iter()
-            .filter(|step| step.done.get("proven").is_some());
+        let proven = verdict.faults.iter().filter(|step| step.record().proven);
         for kind in proven.filter_map(|step| {
             faults
                 .iter()

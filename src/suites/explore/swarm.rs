@@ -14,6 +14,7 @@ use super::deck::Decks;
 use super::promises::Promises;
 use super::templates::Templates;
 use crate::nemesis::fault::Fault;
+use crate::report::metric::Metric;
 
 use crate::report::verdict::RunVerdict;
 use crate::systems::description::Exploring;
@@ -209,10 +210,7 @@ impl Swarm {
     }
 
     pub(crate) fn calibrate(&mut self, failing: &RunVerdict) {
-        let gap = failing
-            .figure("availability", "longest_write_gap_ms")
-            .unwrap_or(0)
-            .unsigned_abs();
+        let gap = failing.total(Metric::LongestWriteGapMs).unsigned_abs();
         let starts = failing
             .faults
             .iter()
@@ -244,20 +242,20 @@ impl Swarm {
         );
         if !syncs.is_empty()
             && syncs.iter().all(|step| step.had_no_target())
-            && verdict.figure("availability", "answered_permille") > Some(500)
+            && verdict.metric(Metric::AnsweredPermille) > Some(500)
         {
             self.kinds.retain(|(kind, _)| *kind != "disk-slow");
         }
         if plan.load.rate >= Some(FULL_RATE)
             && let Some(acknowledged) = verdict
-                .figure("availability", "writes_ok")
+                .metric(Metric::WritesOk)
                 .and_then(|ok| u32::try_from(ok).ok())
         {
             self.throughput =
                 (f64::from(acknowledged) / plan.load.time.as_secs_f64()).max(self.throughput * 0.7);
         }
         self.slack = match verdict
-            .figure("availability", "answered_permille")
+            .metric(Metric::AnsweredPermille)
             .filter(|_| timed > 0)
         {
             Some(..200) => (self.slack * 1.4).min(8.0),
