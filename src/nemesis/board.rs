@@ -95,6 +95,12 @@ pub(super) struct Layer {
     pub is_injected: bool,
 }
 
+impl Layer {
+    fn keeps_down(&self) -> bool {
+        self.outage == Outage::Down && self.is_injected
+    }
+}
+
 impl NodeState {
     pub(super) fn is(&self, outage: Outage) -> bool {
         self.layers.iter().any(|layer| layer.outage == outage)
@@ -106,6 +112,13 @@ impl NodeState {
 
     pub(super) fn responds(&self) -> bool {
         !self.has_outage() && self.started_by.is_none()
+    }
+
+    /// Ends the reservation of a fault if another has taken the node down.
+    pub(super) fn give_way(&mut self, id: usize) {
+        if self.layers.iter().any(Layer::keeps_down) {
+            self.layers.retain(|layer| layer.id != id);
+        }
     }
 
     /// A fault has just got hold of the node.
@@ -141,6 +154,13 @@ impl State {
             Stage::Undone => !is_any_parked,
             _ => live.stalled == 0 || !is_any_parked,
         })
+    }
+
+    /// Whether a fault is due and can still start. It cannot if all wait for one that outlasts the load.
+    pub(super) fn has_waiting(&self) -> bool {
+        let any = |stage| self.faults.values().any(|live| live.stage == stage);
+        let is_stuck = |live: &Live| live.stage == Stage::Parked || live.stalled > 0;
+        any(Stage::Waiting) && !(any(Stage::Parked) && self.faults.values().all(is_stuck))
     }
 
     /// Whether that time has come. If not, tasks are polled when it has.
@@ -244,15 +264,8 @@ impl Spot<'_> {
             let node = &mut state.nodes[self.node];
             let own = node.layers.iter().position(|layer| layer.id == self.id);
             if let Some(own) = own.filter(|_| self.role == Role::Ends)
-                && let Layer {
-                    outage: Outage::Down,
-                    is_injected: true,
-                    ..
-                } = node.layers.remove(own)
-                && !node
-                    .layers
-                    .iter()
-                    .any(|other| other.outage == Outage::Down && other.is_injected)
+                && node.layers.remove(own).keeps_down()
+                && !node.layers.iter().any(Layer::keeps_down)
             {
                 node.started_by = Some(self.id);
                 node.locks.retain(|_, holder| *holder != self.id);

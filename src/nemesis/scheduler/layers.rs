@@ -125,10 +125,15 @@ impl<B: Backend> Life<'_, B> {
     async fn inject_on(&self, spot: Spot<'_>) -> Proof {
         let (effect, name) = (&self.fault.effect, &self.backend.names()[spot.node]);
         self.lock(spot).await;
+        let below = self.of_same_kind(spot).pop();
+        // A kill at a step reserves no node, so it may have come first.
+        if below.is_none() && effect.nature().outage == Outage::Down {
+            self.board
+                .change(|state| state.nodes[spot.node].give_way(self.id));
+        }
         if self.own_layer(spot).is_none() {
             return Err(Failure::Missed(format!("{name} was killed just then")));
         }
-        let below = self.of_same_kind(spot).pop();
         self.board
             .change(|state| state.nodes[spot.node].begin(self.layer()));
         match (below, effect.nature().overlap) {
@@ -185,7 +190,7 @@ impl<B: Backend> Life<'_, B> {
 
     async fn inject_undisturbed(&self, effect: &Effect, spot: Spot<'_>) -> Proof {
         let inject = async |is_again: bool| {
-            if is_again && effect.nature().overlap != Overlap::Overwrites {
+            if is_again && matches!(effect.nature().overlap, Overlap::Apart | Overlap::Replaces) {
                 drop(
                     self.backend
                         .heal(
@@ -221,18 +226,15 @@ impl<B: Backend> Life<'_, B> {
 
     /// Tries again if another fault made it fail: by a reboot, or by silencing a node that it asks.
     async fn undisturbed(&self, spot: Spot<'_>, act: impl AsyncFn(bool) -> Proof) -> Proof {
-        if self.restarts() {
+        let nature = self.fault.effect.nature();
+        if nature.outage == Outage::Down || nature.restarts_at_end && spot.role == Role::Ends {
             return Box::pin(act(false)).await;
         }
         let disturbances = || {
             let state = self.board.state();
             (
                 state.reboots.len(),
-                self.fault
-                    .effect
-                    .nature()
-                    .asks_node
-                    .then_some(state.nodes[spot.node].outages),
+                nature.asks_node.then_some(state.nodes[spot.node].outages),
             )
         };
         let mut is_again = false;

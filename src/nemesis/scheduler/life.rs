@@ -71,7 +71,9 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     pub(super) async fn run(&self) {
-        if self.board.during_load(|state| self.is_clear(state)).await {
+        let is_due = |state: &mut State| state.is_ending || self.is_clear(state);
+        self.spot(0, Role::Swaps).stall(is_due).await;
+        if !self.board.state().is_ending {
             self.steps().await;
         }
         if self.is_in_force() {

@@ -28,7 +28,7 @@ use self::life::Life;
 use self::record::Record;
 use super::NemesisError;
 use super::backend::{Backend, Failure};
-use super::board::{Board, Stage};
+use super::board::Board;
 use super::effects::Effect;
 use super::fault::Fault;
 use super::timetable::{self, Occurrence};
@@ -213,12 +213,10 @@ impl Scheduler {
             });
         }
         let (stepped, mut state) = (shared.stepped.take(), board.state());
-        let waits = state
-            .faults
-            .values()
-            .any(|live| live.stage == Stage::Waiting);
-        let is_done =
-            self.coming.is_empty() && shared.armed.get() == 0 && !waits && !state.is_busy();
+        let is_done = self.coming.is_empty()
+            && shared.armed.get() == 0
+            && !state.has_waiting()
+            && !state.is_busy();
         if self.done_at.get().is_none() && (is_done || state.is_past(shared.limit())) {
             self.done_at.get_or_init(|| shared.origin + now);
         }
