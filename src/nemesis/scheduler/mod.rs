@@ -1,12 +1,49 @@
 //! Runs every occurrence of a fault as a task of its own, in real or in virtual time.
 //!
-//! A step waits until the steps that were planned before it are applied, which takes milliseconds. It
-//! never waits for their proofs. Only faults that were planned apart wait for more, to stay apart.
+//! All tasks run on one thread and share the [`Board`]. After any change to it all are polled again, so a
+//! task waits by naming a condition, and nothing changes between two of its `await`s.
+//!
+//! # States
+//!
+//! An occurrence goes through the stages of the board. Its steps are the start, perhaps a promotion,
+//! and the end.
+//!
+//! ```text
+//! Waiting ─► Starting ─► InForce ─► Ending ─► Undone ─► removed
+//!    │          └───────────┴─► Parked ─┘
+//!    └─► removed, if it finds no node or the load ends
+//! ```
+//!
+//! `Starting` and `Ending` last until the step is *applied* on all nodes; its proof comes later. A fault
+//! is `Parked` if its end is after the load, or after an error. Each node has a *layer* for each of its
+//! faults, from when it is chosen until the end is applied. A fault that waits for another is *stalled*.
+//!
+//! # Invariants
+//!
+//! `tests` checks them with random faults against a model of the nodes.
+//!
+//! 1. Every order in the history gets one result. An occurrence starts first, and takes each step once, one
+//!    at a time.
+//! 2. No step is early. A step waits until those planned before it are applied, but not for their proofs,
+//!    and not for one that is slow, stalled, or looking for a node.
+//! 3. Faults of one kind that were planned apart stay apart. If no two faults were planned to overlap, or the
+//!    cluster is attached, each also waits until the nodes have recovered from those before it.
+//! 4. A node gets one call at a time for its process, and one for each other kind of fault. Only a running
+//!    process is killed, and only a dead one started. There is one promotion or fault at a step at a time.
+//! 5. Between steps the nodes have what the history says. Of several faults of a kind the newest is in force,
+//!    and when it ends the one before it is again. A kill ends a pause, and a reboot ends what was in memory.
+//! 6. No fault makes another fail: what a reboot or an outage disturbed is tried again. Only a fault
+//!    at a step fails, if others keep its nodes from that step.
+//! 7. A triggered fault comes `delay` after its trigger, which fires no earlier than `at`.
+//! 8. After [`Scheduler::end`] nothing is ordered, and all is healed, also what failed half-way.
+//! 9. Faults never wait for each other in a cycle, so the load and the healing end.
 
 mod choice;
 mod layers;
 mod life;
 pub(crate) mod record;
+#[cfg(test)]
+mod tests;
 mod triggers;
 
 use std::cell::{Cell, RefCell};
