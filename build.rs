@@ -20,7 +20,9 @@ fn main() {
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
     fs::write(out.join("trials.rs"), list + "];\n").expect("the list of trials can be written");
-    fs::write(out.join("databases.rs"), databases(&root)).expect("the list can be written");
+    let (databases, about) = databases(&root);
+    fs::write(out.join("databases.rs"), databases).expect("the list can be written");
+    fs::write(out.join("about.rs"), about).expect("the list can be written");
     clock_library(
         &root.join("fixtures/clock/library.rs"),
         &out.join("clock.so"),
@@ -59,15 +61,22 @@ fn clock_library(source: &Path, to: &Path) {
     );
 }
 
-/// The files of each directory of `fixtures/databases`.
-fn databases(root: &Path) -> String {
+/// The files of each directory of `fixtures/databases`, and apart from them its `about.toml`.
+fn databases(root: &Path) -> (String, String) {
     let place = root.join("fixtures/databases");
     println!("cargo::rerun-if-changed={}", place.display());
     let mut list = String::from("const DATABASES: &[(&str, &[(&str, &str)])] = &[\n");
+    let mut abouts = String::from("const FILES: &[(&str, &str)] = &[\n");
     for directory in entries(&place) {
+        let about = directory.join("about.toml");
+        let text = fs::read_to_string(&about).unwrap_or_default();
+        writeln!(abouts, "({:?}, {text:?}),", name(&directory)).expect("a string takes all text");
         writeln!(list, "({:?}, &[", name(&directory)).expect("a string takes all text");
         let is_page = |file: &PathBuf| file.extension().is_some_and(|kind| kind == "md");
-        for file in entries(&directory).iter().filter(|file| !is_page(file)) {
+        for file in entries(&directory)
+            .iter()
+            .filter(|file| !is_page(file) && **file != about)
+        {
             // Links lead to files that others change.
             println!("cargo::rerun-if-changed={}", file.display());
             let text = format!("({:?}, include_str!({file:?})),", name(file));
@@ -75,7 +84,7 @@ fn databases(root: &Path) -> String {
         }
         list += "]),\n";
     }
-    list + "];\n"
+    (list + "];\n", abouts + "];\n")
 }
 
 fn entries(directory: &Path) -> Vec<PathBuf> {

@@ -10,6 +10,8 @@ use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use regex_lite::{Captures, Regex};
 use serde_json::Value as Data;
 
+use crate::databases;
+
 /// Shorter secrets would garble text if they were scrubbed.
 const SHORTEST: usize = 4;
 /// A secret of this length is also hidden where nothing says that it is one.
@@ -28,10 +30,12 @@ static INLINE: LazyLock<Regex> = LazyLock::new(|| {
         r"(?:password|passwd|pwd|secret|secret_access_key|token|_auth|api_?key)=",
         r"\bpassword += *",
         r"(?:--password|--pass|requirepass|masterauth|bearer|identified by) +",
-        r"(?:redis|valkey)-cli\b[^\n;|]*? -a +",
-        r"(?:mysql|mariadb)\w*(?: [^\n;|]*?)? (?-i:-p)",
         r"(?: -u|--user)[ =]\w+:",
     ];
+    let of_tools = databases::all()
+        .iter()
+        .filter_map(|database| database.before_password.as_deref());
+    let before = Vec::from_iter(before.into_iter().chain(of_tools));
     let value = r#"(?:'((?:[^'\\\n]|\\.)+)'|"([^"\n]+)"|([^\s&;'"]+))"#;
     pattern(&format!(
         r"(?i)(?:{}){value}|://[^\s:/@]*:([^\s/]+)@|password +'([^'\n]+)'",

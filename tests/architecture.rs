@@ -9,9 +9,24 @@ const CRATES: [&str; 4] = ["checkers", "workloads", "fixtures", "schism"];
 
 /// The folders and files below `src`, each of which imports only those before it, so that no
 /// circle of imports crosses a folder.
-const MODULES: [&str; 16] = [
-    "exit", "suggest", "settings", "secrets", "store", "hosts", "systems", "nemesis", "trial",
-    "report", "run", "judge", "suites", "commands", "cli", "compat",
+const MODULES: [&str; 17] = [
+    "exit",
+    "suggest",
+    "settings",
+    "databases",
+    "secrets",
+    "store",
+    "hosts",
+    "systems",
+    "nemesis",
+    "trial",
+    "report",
+    "run",
+    "judge",
+    "suites",
+    "commands",
+    "cli",
+    "compat",
 ];
 
 fn root() -> &'static Path {
@@ -214,6 +229,57 @@ fn only_the_loader_and_the_re_exports_know_the_released_forms() {
             );
         }
     }
+}
+
+/// What is particular to a database is in its directory of `fixtures/databases`.
+#[test]
+fn no_code_names_a_shipped_database() {
+    // Older file formats, the built-in protocol clients, and examples in the help.
+    const EXEMPT: [&str; 6] = [
+        "compat",
+        "systems/clients/redis",
+        "systems/clients/resp",
+        "systems/clients/sql",
+        "cli/help",
+        "cli/reference",
+    ];
+    let entries = fs::read_dir(root().join("fixtures/databases")).unwrap();
+    let names =
+        Vec::from_iter(entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()));
+    assert!(names.len() > 10, "{names:?}");
+    let (mut files, mut found) = (Vec::new(), Vec::new());
+    rust_files(&root().join("src"), &mut files);
+    for file in files {
+        let module = file
+            .strip_prefix(root().join("src"))
+            .unwrap()
+            .with_extension("");
+        if EXEMPT.iter().any(|exempt| module.starts_with(exempt))
+            || module.iter().any(|part| part == "tests")
+        {
+            continue;
+        }
+        let code = code(&file).to_lowercase();
+        for line in code
+            .lines()
+            .take_while(|line| !line.ends_with("mod tests {"))
+        {
+            let has = |name: &String| match name.as_str() {
+                // It is also the name of a protocol, as in `client.redis`.
+                "redis" => line.contains("\"redis\""),
+                name => line
+                    .split(|c: char| !c.is_alphanumeric())
+                    .any(|word| word == name),
+            };
+            if names.iter().any(has) {
+                found.push(format!("{}: {line}", module.display()));
+            }
+        }
+    }
+    assert!(
+        found.is_empty(),
+        "say it in the database's about.toml: {found:#?}"
+    );
 }
 
 /// What a certificate proves must not be verified by the code that wrote it.

@@ -44,7 +44,10 @@ fn every_shipped_file_is_accepted() {
         let files = toml_files(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory));
         assert!(files.len() > 5, "{directory}: {files:?}");
         // An attach.toml is only a part of a system file. The drills load it.
-        for file in files.iter().filter(|file| !file.ends_with("attach.toml")) {
+        // An about.toml is neither.
+        let is_whole =
+            |file: &&PathBuf| !file.ends_with("attach.toml") && !file.ends_with("about.toml");
+        for file in files.iter().filter(is_whole) {
             let text = fs::read_to_string(file).unwrap();
             let is_system = text.parse::<toml::Table>().unwrap().contains_key("client");
             let result = if is_system {

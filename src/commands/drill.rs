@@ -11,6 +11,7 @@ use serde_json::json;
 use super::image::{self, ImagesArgs};
 use super::run::Common;
 use super::{Console, Refused};
+use crate::databases::{self, Setting};
 use crate::hosts::connect;
 use crate::hosts::inventory::{self, Host, SERVICE_NAME};
 
@@ -89,8 +90,9 @@ impl DrillArgs {
             failover["at"] = text(at + Duration::from_millis(100)).into();
         }
         // Without leaders a partition causes no failover.
-        if self.inventory.is_none() || self.failover.is_some() || plan.system.name() != "cassandra"
-        {
+        let is_leaderless =
+            databases::find(plan.system.name()).is_some_and(|database| database.leaderless);
+        if self.inventory.is_none() || self.failover.is_some() || !is_leaderless {
             faults.push(failover);
         }
         plan.faults = settings::of_data(faults.into()).map_err(Refused::failed)?;
@@ -114,14 +116,13 @@ pub(super) fn attach(
     console: &Console,
 ) -> Result<Scenario, Refused> {
     let mut url = Url::parse(url).map_err(Refused::usage)?;
-    let of_libpq = |name| {
-        std::env::var(name)
-            .ok()
-            .filter(|_| url.system == "postgresql")
-    };
-    let port = of_libpq("PGPORT").and_then(|port| port.parse().ok());
+    let login = &url.system.login;
+    let port = login
+        .variable(Setting::Port)
+        .and_then(|port| port.parse().ok());
     if url.hosts.is_empty() {
-        let host = of_libpq("PGHOST")
+        let host = login
+            .variable(Setting::Host)
             .ok_or_else(|| Refused::usage("the URL has no host; write SCHEME://HOST"))?;
         url.hosts.push((host, port));
     }
@@ -178,10 +179,10 @@ fn without_host((address, port): &Endpoint, all: &[Endpoint], url: &Url) -> Host
     };
     let mut host = Host::local(&name.replace(':', "-"));
     host.service_port = Some(*port);
-    match url.system {
-        // A region is no name in DNS.
-        "dynamodb" => drop(host.vars.insert(SERVICE_NAME.into(), address.clone())),
-        _ => host.address.clone_from(address),
+    if url.system.url.host_is_region {
+        host.vars.insert(SERVICE_NAME.into(), address.clone());
+    } else {
+        host.address.clone_from(address);
     }
     host
 }

@@ -156,7 +156,7 @@ fn of_url(
         .insert(URL.into(), Choice::Free(Word::Text(text)));
     (own.hosts, own.allow, own.directory) =
         (plan.hosts(&[]), vec![Permission::Failover], PathBuf::new());
-    let client = shipped_files(url.system)
+    let client = shipped_files(url.system.name)
         .unwrap_or_default()
         .iter()
         .filter(|(file, _)| !file.ends_with(".toml"));

@@ -10,6 +10,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
+use crate::databases;
 use crate::hosts::remote::{Command, on_all, quote};
 use crate::hosts::{Db, DbError, Node};
 
@@ -357,12 +358,12 @@ async fn close(nodes: &[Node], ports: &[u16], logins: &[Login]) -> Result<(), Db
 
 /// What to do about a program that listens on a port which a run needs.
 fn who_listens(port: &str) -> String {
-    let usual = match port {
-        "5432" => "PostgreSQL",
-        "6379" | "26379" => "Redis",
-        "2379" | "2380" => "etcd",
-        _ => "system",
-    };
+    let mut all = databases::all().iter();
+    let usual = all.find(|database| {
+        port.parse()
+            .is_ok_and(|port| database.ports.contains(&port))
+    });
+    let usual = usual.map_or("system", |database| database.title());
     format!(
         "This trial installs its own {usual} on these hosts; the one that runs there is not tested \
          and must not be stopped for it: name other hosts, or none for a lab on this machine. What \

@@ -10,6 +10,7 @@ use super::table::thousands;
 use super::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
 use super::words::{capital, many, micros, permille, spaced};
 use super::{anomaly, isolation, promise};
+use crate::databases;
 use crate::systems::{Promise, SystemName};
 use crate::trial::claim::Claim;
 
@@ -224,14 +225,13 @@ pub(crate) fn background(verdict: &RunVerdict) -> Vec<String> {
 /// The system under test: its name and version, or the mode of the reference nodes.
 pub(super) fn system(verdict: &RunVerdict) -> String {
     let environment = &verdict.environment;
-    let name = match environment.system.as_str() {
-        "redis" => "Redis",
-        "postgresql" => "PostgreSQL",
-        "mariadb" => "MariaDB",
-        "mongodb" => "MongoDB",
-        "etcd" => "etcd",
+    let name = match (
+        environment.system.as_str(),
+        databases::find(&environment.system),
+    ) {
+        (_, Some(database)) => database.title(),
         // A system of the user's own has the name that its file gives.
-        name if !SystemName::ALL.iter().any(|system| system.as_str() == name) => name,
+        (name, _) if !SystemName::ALL.iter().any(|system| system.as_str() == name) => name,
         _ => {
             let mode = verdict.label.as_ref().map(|label| label.mode.as_str());
             return mode.map_or("the system".into(), |mode| format!("{mode} replication"));

@@ -248,12 +248,7 @@ impl SystemFile {
         let tls = match (&client.sql, &client.http, &client.redis) {
             // The user's variables are not for a server that schism deploys.
             (Some(sql), ..) => {
-                return sql::login::access(
-                    &sql.connect,
-                    places,
-                    if self.deploy { "" } else { "postgresql" },
-                    &self.directory,
-                );
+                return sql::login::access(&sql.connect, places, !self.deploy, &self.directory);
             }
             (_, Some(http), _) => http
                 .tls

@@ -9,6 +9,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use super::{ImageError, Item, Kind, Recipe, key};
+use crate::databases;
 
 /// Lists of packages older than this are fetched again when something is not in them.
 const LISTS_ARE_OLD: Duration = Duration::from_secs(3600);
@@ -174,11 +175,14 @@ impl Builder<'_> {
         }
     }
 
-    /// What to choose if this release has PostgreSQL or Java in another version than the package.
+    /// What to choose if this release has a database or Java in another version than the package.
     fn other_versions(&mut self, package: &str) -> Option<String> {
         let (family, rest) = package.split_once('-')?;
+        let mut versioned = databases::all()
+            .iter()
+            .flat_map(|database| &database.versioned_package);
         let option = match family {
-            "postgresql" => "version",
+            _ if versioned.any(|package| package == family) => "version",
             "openjdk" => "java-version",
             _ => return None,
         };

@@ -1,7 +1,8 @@
 //! What the makers of databases document about their isolation levels.
 
-use checkers::{Level, Verdict};
+use checkers::Verdict;
 
+use crate::databases::Documented;
 use crate::report::html::is_fault;
 use crate::report::verdict::RunVerdict;
 use crate::report::words::spaced;
@@ -9,66 +10,7 @@ use crate::report::words::spaced;
 /// The assessment where no documented level can be compared with the verdict.
 pub(crate) const UNKNOWN: &str = "schism does not know whether the makers document this behaviour.";
 
-/// A statement of the makers about one value of the option `isolation`.
-pub(crate) struct Documented {
-    systems: &'static [&'static str],
-    configured: &'static str,
-    /// The level that the quotation defines, if it defines one.
-    pub(super) level: Option<Level>,
-    quote: &'static str,
-    source: &'static str,
-}
-
-const POSTGRESQL: &[&str] = &["postgresql", "patroni"];
-const POSTGRESQL_MANUAL: &str = "https://www.postgresql.org/docs/15/transaction-iso.html";
-
-static STATEMENTS: [Documented; 4] = [
-    Documented {
-        systems: POSTGRESQL,
-        configured: "read committed",
-        level: Some(Level::ReadCommitted),
-        quote: "When a transaction uses this isolation level, a SELECT query (without a FOR \
-                UPDATE/SHARE clause) sees only data committed before the query began […] two \
-                successive SELECT commands can see different data, even though they are within a \
-                single transaction",
-        source: POSTGRESQL_MANUAL,
-    },
-    Documented {
-        systems: POSTGRESQL,
-        configured: "repeatable read",
-        level: Some(Level::Snapshot),
-        quote: "The Repeatable Read isolation level is implemented using a technique known in \
-                academic database literature and in some other database products as Snapshot \
-                Isolation.",
-        source: POSTGRESQL_MANUAL,
-    },
-    Documented {
-        systems: POSTGRESQL,
-        configured: "serializable",
-        level: Some(Level::Serializable),
-        quote: "This level emulates serial transaction execution for all committed transactions; \
-                as if transactions had been executed one after another, serially, rather than \
-                concurrently.",
-        source: POSTGRESQL_MANUAL,
-    },
-    Documented {
-        systems: &["mariadb", "galera"],
-        configured: "repeatable read",
-        level: None,
-        quote: "All consistent reads within the same transaction read the snapshot established by \
-                the first read.",
-        source: "https://mariadb.com/docs/server/reference/sql-statements/transactions/transactions-repeatable-read",
-    },
-];
-
 impl Documented {
-    pub(crate) fn find(system: &str, configured: &str) -> Option<&'static Self> {
-        STATEMENTS.iter().find(|statement| {
-            statement.systems.contains(&system)
-                && statement.configured.eq_ignore_ascii_case(configured)
-        })
-    }
-
     pub(crate) fn quotation(&self) -> String {
         format!(
             "Their documentation says: “{}” ({})",
@@ -78,7 +20,7 @@ impl Documented {
 
     /// Whether the runs stayed within the documented level.
     pub(crate) fn assess(&self, runs: &[RunVerdict]) -> String {
-        let Some(level) = self.level.map(Level::name) else {
+        let Some(level) = self.level.as_deref() else {
             return UNKNOWN.into();
         };
         let verdicts = runs.iter().map(|run| {

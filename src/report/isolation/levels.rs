@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checkers::lattice::{Standing, find};
 use checkers::{Level, Report, Verdict};
 
-use super::documented::Documented;
+use crate::databases::Documented;
 use crate::report::verdict::{Finding, RunVerdict, Status};
 use crate::report::words::many;
 use crate::report::{anomaly, describe};

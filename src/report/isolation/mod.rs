@@ -7,10 +7,10 @@ pub(crate) mod transactions;
 
 use checkers::{Level, Verdict, lattice};
 
-use self::documented::Documented;
 use super::verdict::{ClaimVerdict, Finding, RunVerdict};
 use super::words::{capital, spaced};
 use super::{anomaly, describe};
+use crate::databases::Documented;
 
 /// Whether a claim is an isolation level.
 pub(crate) fn is_level(claim: &str) -> bool {
@@ -37,7 +37,8 @@ pub(crate) fn lead(verdict: &RunVerdict) -> Option<&Finding> {
     if !violated(verdict).all(|claim| is_level(&claim.claim)) {
         return None;
     }
-    let promised = documented(verdict).and_then(|documented| documented.level);
+    let promised =
+        documented(verdict).and_then(|documented| Level::find(documented.level.as_ref()?));
     let claim = violated(verdict).min_by_key(|claim| {
         let level = Level::find(&claim.claim);
         (level != promised, level)

@@ -7,49 +7,25 @@ use std::path::PathBuf;
 use serde::Serialize;
 
 use super::url::Url;
+use crate::databases::{Login, Setting};
 use crate::secrets;
 use crate::systems::tls::{Tls, TlsMode};
 
-/// Each setting by its name in libpq, and by its other names in lower case and without `-` and `_`.
-const NAMES: [&[&str]; 7] = [
-    &["user", "username"],
-    &["password"],
-    &["dbname"],
-    &["sslmode", "tls", "ssl"],
-    &["sslrootcert", "sslca", "sslcacerts", "tlscafile", "cacert"],
-    &["sslcert", "sslcertfile", "tlscertificatekeyfile", "cert"],
-    &["sslkey", "sslkeyfile", "key"],
-];
-
-/// The variables of each database, in the order of [`NAMES`].
-const VARIABLES: [(&str, [&str; 7]); 5] = [
+/// The names of each setting in a URL, in lower case and without `-` and `_`.
+const NAMES: [(Setting, &[&str]); 7] = [
+    (Setting::User, &["user", "username"]),
+    (Setting::Password, &["password"]),
+    (Setting::DbName, &["dbname"]),
+    (Setting::SslMode, &["sslmode", "tls", "ssl"]),
     (
-        "postgresql",
-        [
-            "PGUSER",
-            "PGPASSWORD",
-            "PGDATABASE",
-            "PGSSLMODE",
-            "PGSSLROOTCERT",
-            "PGSSLCERT",
-            "PGSSLKEY",
-        ],
+        Setting::SslRootCert,
+        &["sslrootcert", "sslca", "sslcacerts", "tlscafile", "cacert"],
     ),
-    ("mariadb", ["", "MYSQL_PWD", "", "", "", "", ""]),
-    ("redis", ["", "REDISCLI_AUTH", "", "", "", "", ""]),
     (
-        "etcd",
-        [
-            "ETCDCTL_USER",
-            "ETCDCTL_PASSWORD",
-            "",
-            "",
-            "ETCDCTL_CACERT",
-            "ETCDCTL_CERT",
-            "ETCDCTL_KEY",
-        ],
+        Setting::SslCert,
+        &["sslcert", "sslcertfile", "tlscertificatekeyfile", "cert"],
     ),
-    ("cassandra", ["", "", "", "", "SSL_CERTFILE", "", ""]),
+    (Setting::SslKey, &["sslkey", "sslkeyfile", "key"]),
 ];
 
 /// The password of a URL, for any database.
@@ -104,40 +80,35 @@ impl Access {
                     .or_insert_with(|| value.clone());
             }
         }
-        let mut access = Self::of(url.system, settings, url.wants_tls)?;
+        let mut access = Self::of(&url.system.login, settings, url.wants_tls)?;
         access.tls = access
             .tls
             .relative_to(&std::env::current_dir().unwrap_or_default());
-        if let (None, "postgresql", Some((host, port))) =
-            (&access.password, url.system, url.hosts.first())
-        {
-            access.password = access
-                .in_pgpass(host, port.unwrap_or(5432))
+        if let (None, Some((host, port))) = (&access.password, url.hosts.first()) {
+            access.password = port
+                .or(url.system.ports.first().copied())
+                .and_then(|port| access.in_passfile(&url.system.login, host, port))
                 .inspect(|password| secrets::remember(password));
         }
         Ok(access)
     }
 
-    /// The variables of `system` fill in what the settings lack.
+    /// The variables and files of `login` fill in what the settings lack.
     pub(crate) fn of(
-        system: &str,
+        login: &Login,
         mut parameters: BTreeMap<String, String>,
         wants_tls: bool,
     ) -> Result<Self, String> {
-        let variables = VARIABLES
-            .into_iter()
-            .find(|(known, _)| *known == system)
-            .unwrap_or_default()
-            .1;
-        let [mut user, mut password, database, mode, ca, cert, key] = std::array::from_fn(|at| {
-            let is_it =
-                |name: &&String| NAMES[at].contains(&&*name.to_lowercase().replace(['-', '_'], ""));
-            let name = parameters.keys().find(is_it).cloned();
-            name.and_then(|name| parameters.remove(&name))
-                .or_else(|| variable(variables[at]))
-        });
-        if let ("etcd", None, Some((name, secret))) = (
-            system,
+        let [mut user, mut password, database, mode, ca, cert, key] =
+            NAMES.map(|(setting, names)| {
+                let is_it =
+                    |name: &&String| names.contains(&&*name.to_lowercase().replace(['-', '_'], ""));
+                let name = parameters.keys().find(is_it).cloned();
+                name.and_then(|name| parameters.remove(&name))
+                    .or_else(|| login.variable(setting))
+            });
+        if let (true, None, Some((name, secret))) = (
+            login.user_may_have_password,
             &password,
             user.as_deref().and_then(|user| user.split_once(':')),
         ) {
@@ -146,7 +117,7 @@ impl Access {
         password
             .iter()
             .for_each(|password| secrets::remember(password));
-        let negotiates = matches!(system, "postgresql" | "mariadb");
+        let negotiates = login.negotiates_tls;
         let mode = match mode.as_deref().map(TlsMode::named).transpose()? {
             Some(TlsMode::Require) if ca.is_some() => TlsMode::VerifyCa,
             Some(mode) => mode,
@@ -156,19 +127,18 @@ impl Access {
             None if negotiates => TlsMode::Prefer,
             None => TlsMode::Disable,
         };
-        let usual = |file| in_home(file).filter(|_| system == "postgresql");
         let tls = Tls {
             mode,
             ca: ca
                 .map(PathBuf::from)
-                .or_else(|| usual(".postgresql/root.crt"))
+                .or_else(|| login.file(Setting::SslRootCert))
                 .filter(|ca| ca.as_os_str() != "system"),
             cert: cert
                 .map(PathBuf::from)
-                .or_else(|| usual(".postgresql/postgresql.crt")),
+                .or_else(|| login.file(Setting::SslCert)),
             key: key
                 .map(PathBuf::from)
-                .or_else(|| usual(".postgresql/postgresql.key")),
+                .or_else(|| login.file(Setting::SslKey)),
         };
         Ok(Self {
             user,
@@ -179,10 +149,12 @@ impl Access {
         })
     }
 
-    fn in_pgpass(&self, host: &str, port: u16) -> Option<String> {
-        let file = variable("PGPASSFILE")
+    /// Its lines are `HOST:PORT:DATABASE:USER:PASSWORD`.
+    fn in_passfile(&self, login: &Login, host: &str, port: u16) -> Option<String> {
+        let file = login
+            .variable(Setting::PassFile)
             .map(PathBuf::from)
-            .or_else(|| in_home(".pgpass"))?;
+            .or_else(|| login.file(Setting::PassFile))?;
         let user = self.user.clone().or_else(|| variable("USER"))?;
         let wanted = [
             host,
@@ -213,6 +185,12 @@ fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-fn in_home(file: &str) -> Option<PathBuf> {
-    Some(std::env::home_dir()?.join(file)).filter(|file| file.is_file())
+impl Login {
+    pub(crate) fn variable(&self, setting: Setting) -> Option<String> {
+        variable(self.variables.get(&setting)?)
+    }
+
+    fn file(&self, setting: Setting) -> Option<PathBuf> {
+        Some(std::env::home_dir()?.join(self.files.get(&setting)?)).filter(|file| file.is_file())
+    }
 }

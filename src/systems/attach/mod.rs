@@ -40,7 +40,7 @@ pub(crate) struct Members {
 
 impl SystemFile {
     pub(crate) fn of_url(url: &Url) -> Result<Self, String> {
-        let files = shipped::files(url.system).unwrap_or_default();
+        let files = shipped::files(url.system.name).unwrap_or_default();
         let read = |name| {
             let text = files
                 .iter()
@@ -70,24 +70,13 @@ impl SystemFile {
                 own.choose([(name, choice.cloned().unwrap_or(Word::Text(value)))].into())?;
             }
         }
-        // The other drivers check their parameters themselves.
-        let known: &[&str] = if url.system == "redis" {
-            &["master", "sentinel_username", "sentinel_password"]
-        } else {
-            &[]
-        };
+        let known = &url.system.url.parameters;
         let others = Access::of_url(&url)?.parameters;
-        let unknown = others.keys().find(|name| !known.contains(&name.as_str()));
-        if let Some(name) =
-            unknown.filter(|_| !matches!(url.system, "postgresql" | "mongodb" | "kafka"))
-        {
+        let unknown = others.keys().find(|name| !known.contains(name));
+        if let Some(name) = unknown.filter(|_| !url.system.url.driver_checks_parameters) {
             let tls = ["sslmode", "sslrootcert", "sslcert", "sslkey"];
             let options = own.chosen();
-            let names = options
-                .keys()
-                .map(String::as_str)
-                .chain(known.iter().copied())
-                .chain(tls);
+            let names = options.keys().chain(known).map(String::as_str).chain(tls);
             return Err(suggest::unknown("parameter", name, Vec::from_iter(names)));
         }
         own.hosts.clear();

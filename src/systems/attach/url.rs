@@ -5,25 +5,8 @@ use std::fmt;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
+use crate::databases::{self, Database};
 use crate::suggest;
-
-/// Each scheme, the shipped database that serves it, and whether it asks for TLS.
-const SCHEMES: [(&str, &str, bool); 14] = [
-    ("postgresql", "postgresql", false),
-    ("postgres", "postgresql", false),
-    ("mysql", "mariadb", false),
-    ("mariadb", "mariadb", false),
-    ("redis", "redis", false),
-    ("rediss", "redis", true),
-    ("valkey", "redis", false),
-    ("valkeys", "redis", true),
-    ("mongodb", "mongodb", false),
-    ("etcd", "etcd", false),
-    ("etcds", "etcd", true),
-    ("cassandra", "cassandra", false),
-    ("kafka", "kafka", false),
-    ("dynamodb", "dynamodb", true),
-];
 
 const WORD: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 const PATH: &AsciiSet = &WORD.remove(b'/').remove(b':');
@@ -36,7 +19,7 @@ const MALFORMED: &str = "the URL is malformed; write SCHEME://USER:PASSWORD@HOST
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Url {
     pub scheme: &'static str,
-    pub system: &'static str,
+    pub system: &'static Database,
     pub wants_tls: bool,
     pub user: Option<String>,
     pub password: Option<String>,
@@ -57,11 +40,9 @@ impl Url {
             .split_once("://")
             .filter(|(scheme, _)| !scheme.contains('@'))
             .ok_or(MALFORMED)?;
-        let known = SCHEMES
-            .into_iter()
-            .find(|(known, ..)| known.eq_ignore_ascii_case(scheme));
+        let known = schemes().find(|(known, ..)| known.eq_ignore_ascii_case(scheme));
         let (scheme, system, wants_tls) = known.ok_or_else(|| {
-            suggest::unknown("scheme", scheme, SCHEMES.map(|(scheme, ..)| scheme))
+            suggest::unknown("scheme", scheme, schemes().map(|(scheme, ..)| scheme))
         })?;
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
@@ -93,6 +74,24 @@ impl Url {
             parameters: parameters.collect::<Option<_>>().ok_or(MALFORMED)?,
         })
     }
+}
+
+/// Each scheme, the shipped database that serves it, and whether it asks for TLS.
+fn schemes() -> impl Iterator<Item = (&'static str, &'static Database, bool)> + Clone {
+    databases::all().iter().flat_map(|database| {
+        let plain = database
+            .url
+            .schemes
+            .iter()
+            .map(move |scheme| (&**scheme, database, false));
+        plain.chain(
+            database
+                .url
+                .tls_schemes
+                .iter()
+                .map(move |scheme| (&**scheme, database, true)),
+        )
+    })
 }
 
 /// Reads `host`, `host:port`, `[::1]:port`, or `::1:port` as servers write it.

@@ -9,16 +9,17 @@ use regex_lite::Regex;
 use tokio_postgres::Config;
 use tokio_postgres::config::SslMode;
 
+use crate::databases::{self, Login};
 use crate::systems::attach::access::Access;
 use crate::systems::attach::url::Url;
 use crate::systems::clients::template::Places;
 use crate::systems::tls::{self, TlsMode};
 
-/// Reads a connection string for one node. `system` says whose variables apply.
+/// Reads a connection string for one node. The variables and files of libpq apply if it `is_attached`.
 pub(crate) fn access(
     connect: &str,
     places: Places<'_>,
-    system: &str,
+    is_attached: bool,
     directory: &Path,
 ) -> Result<Access, String> {
     let filled = places.fill(connect, str::to_owned)?;
@@ -48,7 +49,12 @@ pub(crate) fn access(
             "client.sql.connect must be a URL, or NAME=VALUE pairs; quote a value with blanks",
         )?,
     };
-    let mut access = Access::of(system, settings, false)?;
+    let (libpq, none) = (
+        databases::find("postgresql").filter(|_| is_attached),
+        Login::default(),
+    );
+    let login = libpq.map_or(&none, |database| &database.login);
+    let mut access = Access::of(login, settings, false)?;
     access.tls = access.tls.relative_to(directory);
     Ok(access)
 }

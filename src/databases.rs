@@ -1,0 +1,156 @@
+//! What is particular to each shipped database: `about.toml` in its directory of `fixtures/databases`.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use serde::Deserialize;
+
+// FILES: the name of each directory, and the text of that file; empty if it has none.
+include!(concat!(env!("OUT_DIR"), "/about.rs"));
+
+/// An `about.toml`. Every key is optional.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct Database {
+    #[serde(skip)]
+    pub name: &'static str,
+    /// How reports write its name, if not as its directory does.
+    title: Option<String>,
+    /// A message about one of these ports, if it is taken, names this database.
+    pub ports: Vec<u16>,
+    /// Debian's packages are called so, followed by `-` and the option `version`.
+    pub versioned_package: Option<String>,
+    /// A regular expression for what precedes a password on the command line of its tools.
+    pub before_password: Option<String>,
+    /// A partition causes no failover.
+    pub leaderless: bool,
+    pub url: Urls,
+    pub login: Login,
+    isolation: Vec<Documented>,
+    /// The database whose `isolation` also holds for this one.
+    isolation_of: Option<String>,
+}
+
+/// Its connection URLs. They need an `attach.toml`.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct Urls {
+    pub schemes: Vec<String>,
+    /// Those that ask for TLS.
+    pub tls_schemes: Vec<String>,
+    /// What its client takes beside options and TLS settings.
+    pub parameters: Vec<String>,
+    /// Any other parameter goes to the driver.
+    pub driver_checks_parameters: bool,
+    /// The host is no name in DNS.
+    pub host_is_region: bool,
+}
+
+/// The habits of its own tools.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct Login {
+    /// The environment variables that fill in what a URL lacks.
+    pub variables: BTreeMap<Setting, String>,
+    /// The default files, below the home directory.
+    pub files: BTreeMap<Setting, String>,
+    /// The server says whether it has TLS, so the default is to prefer it.
+    pub negotiates_tls: bool,
+    /// The user may be given as `NAME:PASSWORD`.
+    pub user_may_have_password: bool,
+}
+
+/// A setting of a connection, by its name in libpq.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Setting {
+    Host,
+    Port,
+    User,
+    Password,
+    PassFile,
+    DbName,
+    SslMode,
+    SslRootCert,
+    SslCert,
+    SslKey,
+}
+
+/// A statement of the makers about one value of the option `isolation`.
+#[derive(Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Documented {
+    configured: String,
+    /// The claim that the quotation defines, if it defines one.
+    pub level: Option<String>,
+    pub quote: String,
+    pub source: String,
+}
+
+pub(crate) fn all() -> &'static [Database] {
+    static ALL: LazyLock<Vec<Database>> = LazyLock::new(|| {
+        Vec::from_iter(FILES.iter().map(|(name, text)| Database {
+            name,
+            ..toml::from_str(text).unwrap_or_else(|error| panic!("{name}/about.toml: {error}"))
+        }))
+    });
+    &ALL
+}
+
+pub(crate) fn find(name: &str) -> Option<&'static Database> {
+    all().iter().find(|database| database.name == name)
+}
+
+impl Database {
+    pub(crate) fn title(&self) -> &str {
+        self.title.as_deref().unwrap_or(self.name)
+    }
+}
+
+impl Documented {
+    pub(crate) fn find(system: &str, configured: &str) -> Option<&'static Self> {
+        let own = find(system)?;
+        let statements = &own
+            .isolation_of
+            .as_deref()
+            .map_or(Some(own), find)?
+            .isolation;
+        statements
+            .iter()
+            .find(|one| one.configured.eq_ignore_ascii_case(configured))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use checkers::Level;
+
+    use super::*;
+
+    #[test]
+    fn every_file_is_read_and_names_only_what_exists() {
+        let mut schemes = BTreeSet::new();
+        for database in all() {
+            let name = database.name;
+            for scheme in database.url.schemes.iter().chain(&database.url.tls_schemes) {
+                assert!(schemes.insert(scheme), "{name}: {scheme} is taken");
+            }
+            for level in database
+                .isolation
+                .iter()
+                .filter_map(|one| one.level.as_ref())
+            {
+                assert!(Level::find(level).is_some(), "{name}: {level}");
+            }
+            if let Some(other) = &database.isolation_of {
+                assert!(
+                    find(other).is_some_and(|other| !other.isolation.is_empty()),
+                    "{name}: {other}"
+                );
+            }
+        }
+        assert!(!schemes.is_empty());
+    }
+}
