@@ -25,7 +25,7 @@ lint:
 	scripts/lint
 
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
-ON_HOSTS = conformance databases drills end_to_end faults installed lab operators oracle own_system page power remote sentinel slurm
+ON_HOSTS = conformance databases drills end_to_end faults installed lab operators oracle own_system page power remote sentinel server slurm
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 # Tests that need root, or the published histories, are reported as ignored without them.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)

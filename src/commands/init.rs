@@ -25,13 +25,16 @@ pub(crate) struct InitArgs {
     /// describes.
     #[arg(long, default_value = "python")]
     client: ClientKind,
-    /// For a system that schism installs, starts and wipes, in a lab on this machine. Without it a
-    /// cluster that runs already is tested, and stays as it is.
+    /// For a cluster that runs already, and stays as it is. Without it schism runs the server, in a lab on
+    /// this machine.
+    #[arg(long, conflicts_with = "deploy")]
+    attach: bool,
+    /// Have schism run the server. This is the default.
     #[arg(long)]
     deploy: bool,
     /// Write the files of a shipped database instead, such as postgresql, with one of its trials. With a
     /// connection URL they attach to that cluster.
-    #[arg(long, value_name = "DATABASE|URL", conflicts_with_all = ["client", "deploy"])]
+    #[arg(long, value_name = "DATABASE|URL", conflicts_with_all = ["client", "deploy", "attach"])]
     from: Option<String>,
     /// With a URL: the hosts of the cluster, so that trials can inject faults.
     #[arg(long, value_name = "FILE", requires = "from")]
@@ -171,7 +174,7 @@ fn of_url(
 }
 
 fn templates(args: &InitArgs) -> Vec<(&'static str, String)> {
-    let system = if args.deploy { DEPLOYED } else { ATTACHED };
+    let system = if args.attach { ATTACHED } else { DEPLOYED };
     let system = format!("{system}\n{}", args.client.section());
     let files = [("system.toml", system.as_str()), ("trial.toml", TRIAL)];
     let files = files.iter().chain(args.client.files());
@@ -219,7 +222,7 @@ pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused>
          {program} run {}     test the system",
         names.join(", "),
         place("system.toml"),
-        place("trial.toml")
+        place(args.from.as_ref().map_or("system.toml", |_| "trial.toml"))
     ))
 }
 

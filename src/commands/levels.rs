@@ -68,7 +68,7 @@ impl LevelsArgs {
             Err(unknown) => return Err(Refused::usage(unknown + "; or name a system file")),
         };
         self.options.apply(&mut plan)?;
-        plan.resize(3);
+        plan.resize(plan.system.nodes().unwrap_or(3));
         plan.load
             .rate
             .take_if(|_| plan.system.is(SystemFile::is_by_url));

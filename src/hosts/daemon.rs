@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::hosts::footprint::{CHILDREN, IS_GONE, as_user};
+use crate::hosts::footprint::{CHILDREN, IS_GONE, SERVER_PID, as_user};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 
@@ -161,8 +161,14 @@ impl Daemon {
 
     /// Sends SIGTERM to the main process; returns it and its descendants, for [`Self::await_exit`].
     pub(crate) async fn terminate(&self, node: &Node) -> Result<String, DbError> {
-        let term = "all=\"$pid $(children)\"\nkill -TERM $pid || exit 1\nkill -CONT $all 2>/dev/null\necho $all\n";
-        run(node, self.find() + &self.forget_pause() + term).await
+        // The shell of `process.run` passes no signal on.
+        let term = match self.found == Found::PidFile(SERVER_PID.to_owned()) {
+            true => "kill -TERM $(session) 2>/dev/null",
+            false => "kill -TERM $pid || exit 1",
+        };
+        let term =
+            format!("all=\"$pid $(children)\"\n{term}\nkill -CONT $all 2>/dev/null\necho $all\n");
+        run(node, self.find() + &self.forget_pause() + &term).await
     }
 
     /// Waits until these processes have exited; returns whether they did. After `grace` they are killed.

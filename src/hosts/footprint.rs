@@ -1,7 +1,7 @@
 //! Everything that schism creates on a host, and how it is removed: directories, processes, rules of the
 //! firewall, and a mark that says which run uses the host.
 //!
-//! Everything lies under [`HOME`]. The directories there belong to root and only root writes to
+//! Everything lies under [`HOME`], but for the directory of `process.run`. The directories there belong to root and only root writes to
 //! them; what a system under test writes itself is in a `data` directory of its own user, who has
 //! no rights. Its ports are open for the nodes and the control machine only.
 
@@ -29,6 +29,13 @@ pub const LOSS: &str = "inet schism_loss";
 /// A variable of the environment that marks what a step of a deployed system starts, wherever its
 /// program lies.
 pub const MARK: &str = "SCHISM_DEPLOYED";
+
+/// The working directory of the command of `process.run`.
+pub(crate) const DATA: &str = "/var/lib/schism-data";
+/// What is known of that command's process. It is in memory, so a reboot forgets it.
+pub(crate) const SERVER: &str = "/run/schism-server";
+/// The id of the shell that runs that command.
+pub(crate) const SERVER_PID: &str = "/run/schism-server/pid";
 
 /// How long after its planned end a fault ends by itself.
 pub const MARGIN: Duration = Duration::from_secs(10);
@@ -59,10 +66,19 @@ pub const IS_GONE: &str = "is_gone() {\n\
      }\n";
 
 /// Shell text: `children` prints all descendants of process `$pid`. A server can run behind
-/// wrappers, and can have a process for each connection.
+/// wrappers, and can have a process for each connection. Of `process.run` it also prints the orphans,
+/// which are known by their `session` or their environment.
 pub(crate) const CHILDREN: &str = r#"
+session() {
+  grep -lE "^[0-9]+ \(.*\) [^Z] [0-9]+ [0-9]+ $pid " /proc/[0-9]*/stat 2>/dev/null | cut -d/ -f3
+}
 children() {
   parents=$pid
+  if [ -e /run/schism-server/pid ] && grep -qsx "$pid" /run/schism-server/pid; then
+    known=$({ session; grep -lsxz SCHISM_SERVER=1 /proc/[0-9]*/environ | cut -d/ -f3; } | sort -u | grep -vx $pid)
+    [ -z "$known" ] || echo "$known"
+    parents="$pid $known"
+  fi
   while parents=$(grep -lE "^PPid:[[:space:]]*($(echo $parents | tr ' ' '|'))\$" /proc/[0-9]*/status 2>/dev/null |
     cut -d/ -f3) && [ -n "$parents" ]; do echo "$parents"; done
 }
@@ -133,6 +149,7 @@ remove_all() {
     continue_all
     end_all || failed=1
   remove_rules || failed=1
+  rm -rf $home-data /run/schism-server || failed=1
   [ ! -d $home ] ||
     find $home -mindepth 1 -maxdepth 1 ! -name bin ! -name run -exec rm -rf {} + || failed=1
   return $failed

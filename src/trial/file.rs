@@ -96,7 +96,7 @@ impl TrialFile {
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Lab {
-    /// How many hosts. Default: 5.
+    /// How many hosts. Default: `nodes` of the system file, or 5.
     pub nodes: Option<u8>,
     /// What its hosts have besides the machine's own software; left out, what the system needs.
     pub image: Option<Recipe>,

@@ -37,9 +37,10 @@ impl Scenario {
         if let SystemWord::BuiltIn(_) = file.system {
             return Self::resolve(file, Path::new(""));
         }
-        (file.name, file.lab.nodes) = ("probe".into(), Some(3));
+        file.name = "probe".into();
         file.load.recovery = Some(settings::Span(super::load::RECOVERY));
         let mut scenario = Self::resolve(file, Path::new(""))?;
+        scenario.resize(scenario.system.nodes().unwrap_or(3));
         let offered = scenario.system.operations();
         let fits =
             |workload: &&workloads::About| workload.operations.iter().all(|f| offered.contains(f));

@@ -27,7 +27,7 @@ impl Scenario {
         let beside = |name: &Path| path.parent().unwrap_or(Path::new("")).join(name);
         refuse_stray_tables(&file).map_err(wrong)?;
         let described = |system| Subject::Described(Box::new(system));
-        let system = match &file.system {
+        let mut system = match &file.system {
             SystemWord::BuiltIn(SystemName::LeaderFollower) => {
                 Subject::Reference(file.leader_follower.into())
             }
@@ -59,6 +59,11 @@ impl Scenario {
                 described(system)
             }
         };
+        system
+            .described_mut()
+            .into_iter()
+            .for_each(SystemFile::imply);
+        let lab = file.lab.nodes.or(system.nodes()).unwrap_or(LAB_NODES);
         if let Some(name) = &file.inventory {
             let hosts = inventory::load(&beside(name));
             file.hosts =
@@ -75,7 +80,7 @@ impl Scenario {
             seed: file.seed,
             label: file.label,
             purpose: file.purpose.unwrap_or_default(),
-            nodes: members(file.hosts, file.lab.nodes.unwrap_or(LAB_NODES), &system),
+            nodes: members(file.hosts, lab, &system),
             system,
             lab_image: file.lab.image,
             load: file.load,
@@ -256,6 +261,7 @@ fn locate(system: &mut SystemFile, file: &Path) -> Result<Vec<Host>, String> {
         .unwrap_or(Path::new("."))
         .canonicalize()
         .map_err(|error| error.to_string())?;
+    system.locate_images();
     let mut hosts = std::mem::take(&mut system.hosts);
     if let Some(group) = system.group.take() {
         hosts.extend(group.hosts(&system.directory)?);

@@ -130,6 +130,11 @@ impl Subject {
         self.described().is_some_and(test)
     }
 
+    /// The size of a lab that its file asks for.
+    pub(crate) fn nodes(&self) -> Option<u8> {
+        self.described()?.nodes
+    }
+
     /// Whether it was there before the run, and stays.
     pub(crate) fn is_attached(&self) -> bool {
         self.is(|system| !system.deploy)

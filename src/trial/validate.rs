@@ -5,7 +5,9 @@ use std::time::Duration;
 use super::resolve::truth;
 use super::scenario::{Subject, Waiver};
 use super::{Scenario, SystemName, check_name};
+use crate::hosts::inventory::Via;
 use crate::suggest;
+use crate::systems::clients::request::enough_for;
 
 impl Scenario {
     /// Refuses a trial that would never end. A stored one still opens.
@@ -39,9 +41,17 @@ impl Scenario {
                 let mut asked = other.operations.iter().filter(asked);
                 asked.all(|f| offered.contains(f))
             });
-            let possible: Vec<&str> = possible.map(|other| other.name).collect();
+            let remedy = match *f {
+                "cas" | "decrement" => {
+                    format!("; add {f} to its client, or set load.{f}-percent = 0")
+                }
+                _ => enough_for(possible),
+            };
             let (workload, system) = (workload.name, self.system.name());
-            let (offered, possible) = (offered.join(", "), possible.join(", "));
+            let offered = match offered.is_empty() {
+                true => "nothing".to_owned(),
+                false => offered.join(", "),
+            };
             let is_chosen = self.system.kind() == SystemName::MultiLeader;
             return Err(
                 if is_chosen && self.system.kind().operations().contains(f) {
@@ -52,7 +62,7 @@ impl Scenario {
                 } else {
                     format!(
                         "the workload {workload} asks for {f}, which {system} does not do; it does \
-                     {offered}, enough for the workloads: {possible}"
+                     {offered}{remedy}"
                     )
                 },
             );
@@ -94,6 +104,14 @@ impl Scenario {
                         .transpose()?;
                 }
                 system.check().map_err(|reason| format!("own: {reason}"))?;
+                let hosts = self.hosts(&[]);
+                if system.command().is_some() && hosts.iter().any(|host| host.via == Via::Local) {
+                    return Err(
+                        "process.run needs a host for each node, and via = \"local\" is this machine; remove \
+                         the hosts to get a lab"
+                            .into(),
+                    );
+                }
                 self.validate_consent(system)
             }
         }

@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use checkers::history::{F, Nanos, Op, Process, Value};
+use checkers::history::{F, Kind, Nanos, Op, Process, Value};
 use workloads::finals::{self, Finals};
 use workloads::generator::{self, Invocation};
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::{Interpreter, World, nanos};
 use crate::systems::clients::ANY_NODE;
+use crate::systems::description::FinalReads;
 use crate::trial::evidence::Settling;
 use crate::trial::evidence::replicas::Replicas;
 
@@ -47,27 +48,17 @@ impl<T: Observable> Phases<'_, T> {
         let mut last: Option<(Nanos, Replicas, Settling)> = None;
         let (events, settling) = loop {
             let began = self.now();
-            let (mut reads, mut retired) = (reads.clone(), Vec::new());
             if self.plan.is_attached() {
                 // An old connection may lead to where a proxy or a name no longer does.
                 interpreter.reconnect();
             }
-            if self.plan.has_failover() {
-                // What counts is what the primary has. The other nodes may be gone.
-                let leaders = self.all_roles().await.leaders;
-                retired = self
-                    .testbed
-                    .names()
+            let retired = self.retired(interpreter, &reads).await?;
+            let mut reads = reads.clone();
+            reads.retain(|read| {
+                retired
                     .iter()
-                    .map(ToString::to_string)
-                    .collect();
-                retired.retain(|name| !leaders.is_empty() && !leaders.contains(name));
-                reads.retain(|read| {
-                    retired
-                        .iter()
-                        .all(|name| Some(&**name) != read.node.as_deref())
-                });
-            }
+                    .all(|name| Some(&**name) != read.node.as_deref())
+            });
             let events = self.read_all(interpreter, reads).await?;
             let mut replicas = Replicas::default();
             events.iter().for_each(|op| replicas.take(op));
@@ -95,6 +86,38 @@ impl<T: Observable> Phases<'_, T> {
         self.record_final_reads(interpreter, events);
         self.drain(interpreter, drains, deadline).await?;
         Ok(settling)
+    }
+
+    /// The nodes that are not read, because only the leader counts. None while no node leads.
+    async fn retired(
+        &mut self,
+        interpreter: &mut Interpreter,
+        reads: &[Invocation],
+    ) -> Result<Vec<String>, RunError> {
+        let is_of_leader = self.plan.system.is(|system| {
+            system.client.final_reads == FinalReads::Leader && !system.client.forwards
+        });
+        // After a failover the other nodes may be gone.
+        if !is_of_leader && !self.plan.has_failover() {
+            return Ok(Vec::new());
+        }
+        let mut leaders = self.all_roles().await.leaders;
+        if is_of_leader && !self.plan.system.has_leader() {
+            // The leader is the node that serves reads.
+            let mut first = reads.to_vec();
+            first.dedup_by(|one, other| one.node == other.node);
+            let ends = self.read_all(interpreter, first).await?;
+            let served = ends.iter().filter(|op| op.kind == Kind::Ok);
+            leaders.extend(served.filter_map(|op| Some(op.node.as_ref()?.to_string())));
+        }
+        let names = self
+            .testbed
+            .names()
+            .into_iter()
+            .map(|name| name.to_string());
+        Ok(names
+            .filter(|name| !leaders.is_empty() && !leaders.contains(name))
+            .collect())
     }
 
     /// One round. Reads that fail are repeated on new connections, as long as that helps.

@@ -1,16 +1,18 @@
 //! Clients that are HTTP requests, described in a file. Nothing is sent twice or redirected.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use checkers::history::Value;
 use reqwest::Method;
+use reqwest::header::HeaderMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
 use super::Answer;
 use super::request::{Request, refused};
-use super::template::{Places, Target, check_data, described, find, pieces, plain};
+use super::template::{Places, Target, VERSION, check_data, described, find, pieces, plain};
 use crate::systems::http::no_answer;
 
 described! {
@@ -42,12 +44,19 @@ pub struct HttpOperation {
     /// The method.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub method: Option<String>,
+    /// Sent with this request, besides those of the client.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, String>,
     /// The body, as data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub body: Option<Json>,
     /// A JSON pointer to the result in the response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
+    /// Of `read`: a JSON pointer to the key's version in the response, or the name of a header. A `cas` that has
+    /// `{read.version}` reads the key first, and is sent only if that holds `old`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// The key is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absent: Option<Rule>,
@@ -168,6 +177,25 @@ impl Http {
                 .map_or(Ok(()), check_data)
                 .map_err(wrong)?;
             self.method_of(operation).map_err(wrong)?;
+            for value in operation.headers.values() {
+                pieces(value).map_err(wrong)?;
+            }
+            let has_version = self
+                .read
+                .as_ref()
+                .is_some_and(|read| read.version.is_some());
+            let mistake = match (name, operation.needs_version()) {
+                ("cas", true) if !has_version => {
+                    "it has {read.version}, and read has no version; write there, for example, \
+                     version = \"/index\" or version = \"ETag\""
+                }
+                (name, true) if name != "cas" => "only cas can have {read.version}; remove it",
+                (name, _) if name != "read" && operation.version.is_some() => {
+                    "only read can have a version; move it there"
+                }
+                _ => continue,
+            };
+            return Err(wrong(mistake.into()));
         }
         Ok(())
     }
@@ -179,7 +207,7 @@ impl Http {
             .map_err(|_| format!("{name:?} is no method of HTTP"))
     }
 
-    /// Sends the request for an operation once.
+    /// Has an operation carried out at most once.
     pub(crate) async fn ask(
         &self,
         client: &reqwest::Client,
@@ -187,13 +215,62 @@ impl Http {
         request: &Request,
         timeout: Duration,
     ) -> Answer {
+        if !self.of(request).is_ok_and(HttpOperation::needs_version) {
+            return self.send(client, target, request, timeout).await.0;
+        }
+        let begun = Instant::now();
+        let read = Request {
+            f: "read",
+            key: request.key.clone(),
+            ..Request::default()
+        };
+        let old = request.value.as_list().and_then(<[_]>::first);
+        let version = match self.send(client, target, &read, timeout).await {
+            (Answer::Ok(Value::Str(text)), _) => {
+                return Answer::Nonsense(format!("its read returned the text {text:?}; add |int"));
+            }
+            (Answer::Ok(held), _) if Some(&held) != old => return Answer::Fail("mismatch".into()),
+            (Answer::Ok(_), Some(version)) => version,
+            (Answer::Ok(_), None) => {
+                return Answer::Nonsense(
+                    "the response to its read has no version; correct client.http.read.version"
+                        .into(),
+                );
+            }
+            (Answer::Fail(why) | Answer::Unknown(why), _) => {
+                return Answer::Fail(format!("not sent: its read failed: {why}"));
+            }
+            (other, _) => return other,
+        };
+        let request = Request {
+            version: Some(version),
+            ..request.clone()
+        };
+        let left = timeout.saturating_sub(begun.elapsed());
+        match self.send(client, target, &request, left).await.0 {
+            // A version can change while the value stays, so this says nothing about the value.
+            Answer::Fail(why) if why == "mismatch" => {
+                Answer::Fail("refused: the version has changed".into())
+            }
+            answer => answer,
+        }
+    }
+
+    /// Sends one request. Returns its answer, and the version in it.
+    async fn send(
+        &self,
+        client: &reqwest::Client,
+        target: &Target,
+        request: &Request,
+        timeout: Duration,
+    ) -> (Answer, Option<Json>) {
         let places = Places {
             request: Some(request),
             target,
         };
         let (operation, sent) = match self.prepare(client, request, places) {
             Ok((operation, sent)) => (operation, sent.timeout(timeout)),
-            Err(reason) => return Answer::Fail(reason),
+            Err(reason) => return (Answer::Fail(reason), None),
         };
         const LONGEST: usize = 16 << 20;
         let answered = async {
@@ -203,17 +280,21 @@ impl Http {
             {
                 body.extend(chunk);
             }
-            Ok((answer.status().as_u16(), body))
+            Ok((answer, body))
         };
         match answered.await {
-            Err(error) => Answer::none(no_answer(&error)),
+            Err(error) => (Answer::none(no_answer(&error)), None),
             Ok((_, body)) if body.len() > LONGEST => {
-                Answer::Unknown(format!("the response is longer than {} MiB", LONGEST >> 20))
+                let why = format!("the response is longer than {} MiB", LONGEST >> 20);
+                (Answer::Unknown(why), None)
             }
-            Ok((status, body)) => {
+            Ok((answer, body)) => {
                 let text = String::from_utf8_lossy(&body);
                 let body = serde_json::from_str(&text).unwrap_or_else(|_| Json::from(&*text));
-                self.judge(operation, request, status, &body)
+                (
+                    self.judge(operation, request, answer.status().as_u16(), &body),
+                    operation.version_in(answer.headers(), &body),
+                )
             }
         }
     }
@@ -227,7 +308,14 @@ impl Http {
         let operation = self.of(request)?;
         let url = places.fill(&self.base, address)? + &places.fill(&operation.path, percent)?;
         let mut sent = client.request(self.method_of(operation)?, url);
-        for (name, value) in &self.headers {
+        let is_own = |name: &str| {
+            operation
+                .headers
+                .keys()
+                .any(|own| own.eq_ignore_ascii_case(name))
+        };
+        let shared = self.headers.iter().filter(|(name, _)| !is_own(name));
+        for (name, value) in shared.chain(&operation.headers) {
             sent = sent.header(name, places.fill(value, str::to_owned)?);
         }
         if let Some(body) = &operation.body {
@@ -257,7 +345,7 @@ impl Http {
             rule.is_some_and(|rule| rule.fits(status, body) && (!is_odd || rule.reads_body()))
         };
         if fits(&operation.absent) {
-            return Answer::Ok(checkers::history::Value::Nil);
+            return Answer::Ok(Value::Nil);
         }
         if fits(&operation.ok) {
             return operation.result(body);
@@ -275,6 +363,25 @@ impl Http {
 }
 
 impl HttpOperation {
+    fn needs_version(&self) -> bool {
+        let has = |text: &str| text.contains(&format!("{{{VERSION}"));
+        has(&self.path)
+            || self.headers.values().any(|value| has(value))
+            || self
+                .body
+                .as_ref()
+                .is_some_and(|body| has(&body.to_string()))
+    }
+
+    fn version_in(&self, headers: &HeaderMap, body: &Json) -> Option<Json> {
+        match self.version.as_deref()? {
+            place if place.starts_with('/') => {
+                find(body, place).ok().filter(|found| !found.is_null())
+            }
+            header => Some(headers.get(header)?.to_str().ok()?.into()),
+        }
+    }
+
     /// The result in a successful response. One that lacks it means "absent" only if it is plain
     /// data, and the file names no other response for that.
     fn result(&self, body: &Json) -> Answer {
@@ -334,7 +441,6 @@ fn percent(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use crate::settings;
-    use checkers::history::Value;
 
     use super::*;
 
@@ -422,6 +528,14 @@ mod tests {
             said.starts_with("client.http.read: ") && said.contains("`key`"),
             "{said}"
         );
+        for (operations, word) in [
+            ("cas.path = '/{read.version}'", "read has no version"),
+            ("write.headers.If-Match = '{read.version}'", "only cas"),
+            ("cas.version = 'ETag'", "only read"),
+        ] {
+            let store: Http = settings::read(operations).unwrap();
+            assert!(store.check().unwrap_err().contains(word), "{operations}");
+        }
         assert_eq!(percent("a b/ä"), "a%20b%2F%C3%A4");
     }
 }

@@ -83,6 +83,18 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    /// Whether the client has a final read for `f` that returns a node's own state.
+    pub(super) fn reads_locally(&self, f: &str) -> bool {
+        let client = &self.options.client;
+        if let Some(programs) = &self.programs {
+            return client.chooses || programs.reads_locally(f);
+        }
+        f == "read"
+            && (client.http.iter().any(|http| http.final_read.is_some())
+                || client.sql.iter().any(|sql| sql.final_read.is_some())
+                || client.redis.iter().any(|redis| redis.final_read.is_some()))
+    }
+
     /// A client that is connected to nothing yet.
     pub(super) fn open(self: &Arc<Self>, process: u32) -> Link {
         let way = match (&self.programs, &self.options.client) {
@@ -212,14 +224,7 @@ impl Connect for Clients {
     }
 
     fn reads_locally(&self, f: &str) -> bool {
-        let client = &self.shared.options.client;
-        if let Some(programs) = &self.shared.programs {
-            return client.chooses || programs.reads_locally(f);
-        }
-        f == "read"
-            && (client.http.iter().any(|http| http.final_read.is_some())
-                || client.sql.iter().any(|sql| sql.final_read.is_some())
-                || client.redis.iter().any(|redis| redis.final_read.is_some()))
+        self.shared.reads_locally(f)
     }
 }
 

@@ -58,6 +58,19 @@ pub(crate) struct Request {
     pub(crate) must_lead: bool,
     /// The token of the lock that is given back.
     pub(crate) token: Option<i64>,
+    /// The version that the read before a compare-and-set returned.
+    pub(crate) version: Option<serde_json::Value>,
+}
+
+/// Continues a list of a client's operations with the workloads that it can run.
+pub(crate) fn enough_for<'w>(possible: impl Iterator<Item = &'w workloads::About>) -> String {
+    match Vec::from_iter(possible.map(|workload| workload.name)).join(", ") {
+        none if none.is_empty() => {
+            ", which is enough for no workload; `schism list workloads` shows what each needs"
+                .into()
+        }
+        names => format!(", enough for the workloads: {names}"),
+    }
 }
 
 /// What it is called that an operation found something else than it needs; none if it needs nothing.

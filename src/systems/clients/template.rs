@@ -165,10 +165,13 @@ impl<T> Transaction<T> {
 }
 
 /// The names that may stand in braces, besides `env.NAME`.
-pub(crate) const PLACES: [&str; 14] = [
+pub(crate) const PLACES: [&str; 15] = [
     "key", "keys", "value", "old", "new", "token", "left", "right", "from", "to", "amount", "node",
-    "address", "port",
+    "address", "port", VERSION,
 ];
+
+/// The place of the version that a compare-and-set has read.
+pub(crate) const VERSION: &str = "read.version";
 
 /// What can follow the name, after `|`.
 const FILTERS: [&str; 3] = ["base64", "int", "json"];
@@ -263,6 +266,7 @@ impl Places<'_> {
                 .and_then(|request| request.token.map(Json::from))
                 .or_else(|| field("token")),
             "from" | "to" | "amount" => field(name),
+            VERSION => self.request.and_then(|request| request.version.clone()),
             "node" => Some(self.target.name.clone().into()),
             "address" => Some(self.target.address.clone().into()),
             "port" => Some(self.target.port.into()),

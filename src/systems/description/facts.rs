@@ -53,7 +53,7 @@ pub(crate) struct Exploring {
     pub claims: Vec<String>,
     /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`.
     pub survives: Vec<String>,
-    /// SystemFile that weaken no promise, with the values to draw from.
+    /// Options that weaken no promise, with the values to draw from.
     pub vary: BTreeMap<String, Vec<Word>>,
     /// Maintenance commands for the shell of a node, by name.
     pub actions: BTreeMap<String, String>,
@@ -76,7 +76,25 @@ impl SystemFile {
                 .is_some_and(|value| other.matches.0.is_match(value))
         };
         let other = self.image_for.iter().find(fits);
-        self.fill_in(other.map_or(&self.image, |other| &other.image))
+        let mut image = self.fill_in(other.map_or(&self.image, |other| &other.image));
+        let user = self.user().map(str::to_owned);
+        let user = user.filter(|user| !image.users.contains(user));
+        image.users.extend(user);
+        image
+    }
+
+    /// Makes the paths of its images relative to its directory. One that exists only in the working
+    /// directory stays, as earlier releases looked there.
+    pub(crate) fn locate_images(&mut self) {
+        let others = self.image_for.iter_mut().map(|other| &mut other.image);
+        for image in others.chain([&mut self.image, &mut self.client.drivers]) {
+            for path in image.directory.iter_mut().chain(&mut image.program) {
+                let beside = self.directory.join(&*path);
+                if beside.exists() || !path.exists() {
+                    *path = beside;
+                }
+            }
+        }
     }
 
     pub(super) fn check_facts(&self) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! The file that describes a system of the user's own.
 
 mod facts;
+pub(crate) mod process;
 pub(crate) mod refusals;
 pub(crate) mod shipped;
 mod steps;
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::facts::Exploring;
 use self::facts::{ImageFor, Probing};
+use self::process::Process;
 use self::refusals::Refusal;
 pub use self::steps::Step;
 pub(crate) use self::steps::Steps;
@@ -29,6 +31,10 @@ use crate::secrets;
 use crate::settings::{self, is_default};
 use crate::suggest;
 
+/// The remedy if followers refuse or forward final reads.
+pub(crate) const READ_THE_LEADER: &str =
+    "give the client a final-read that is local, or set client.final-reads = \"leader\"";
+
 /// A system of the user's own: how to steer its nodes, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -41,6 +47,8 @@ pub(crate) struct SystemFile {
     /// Its other ports, for replication or administration.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_ports: Vec<u16>,
+    /// How many nodes a lab gets, unless the trial sets `lab.nodes`.
+    pub nodes: Option<u8>,
     /// Variables that must be set where schism runs: for the client, and for steps there. They are
     /// neither sent nor recorded.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -64,7 +72,8 @@ pub(crate) struct SystemFile {
     /// The software that hosts of a lab need for it.
     #[serde(skip_serializing_if = "Recipe::is_empty")]
     pub image: Recipe,
-    /// Files for the hosts: from here, relative to this file, to where. Only if it is deployed.
+    /// Files for the hosts: from here, relative to this file, to where. Only if it is deployed. With `process.run`
+    /// a relative target is in the node's directory.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub upload: BTreeMap<PathBuf, String>,
     /// Files of the nodes that a run keeps.
@@ -200,18 +209,6 @@ fn is_empty(path: &Path) -> bool {
     path.as_os_str().is_empty()
 }
 
-/// How the process of a node is found: by exactly one of these keys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case")]
-pub(crate) enum Process {
-    /// It is the main process of this service of systemd.
-    Unit(String),
-    /// It runs this program. Its children may run it, too.
-    Program(String),
-    /// The file with its process id.
-    PidFile(String),
-}
-
 /// How clients ask the system: by a program, or by requests that are described here.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -237,9 +234,28 @@ pub(crate) struct Client {
     /// Whether another node than the one that is asked may serve a read. Histories then name no node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub forwards: bool,
+    /// Which nodes are read at the end of a run.
+    #[serde(skip_serializing_if = "is_default")]
+    pub final_reads: FinalReads,
+}
+
+/// Which nodes are read at the end of a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum FinalReads {
+    /// Every node returns what it holds itself. This is the default.
+    #[default]
+    EachNode,
+    /// Only the leader, because followers refuse reads or forward them. Final reads then do not compare the replicas.
+    Leader,
 }
 
 impl Client {
+    /// Whether a final read is meant to show what a follower holds.
+    pub(crate) fn reads_followers(&self) -> bool {
+        !self.forwards && self.final_reads == FinalReads::EachNode
+    }
+
     /// The operations that are described; none if a program says what it does.
     pub(crate) fn described(&self) -> Option<Vec<&'static str>> {
         let http = self.http.as_ref().map(Http::names);
@@ -364,7 +380,11 @@ impl SystemFile {
                 "the option {name} has the name of a part of each operation; give it another one"
             ));
         }
+        if self.nodes == Some(0) {
+            return Err("nodes is 0; give at least 1".into());
+        }
         self.check_client()?;
+        self.check_process()?;
         self.check_steps()?;
         self.check_facts()
     }
@@ -380,6 +400,13 @@ impl SystemFile {
         if ways.iter().filter(|way| **way).count() != 1 {
             return Err(
                 "[client] needs one of program = [\"python3\", \"client.py\"], http, sql and redis"
+                    .into(),
+            );
+        }
+        if client.final_reads == FinalReads::Leader && self.equals {
+            return Err(
+                "client.final-reads = \"leader\" needs a leader, and equals = true says that there is none; \
+                 remove one, or write client.forwards = true"
                     .into(),
             );
         }
@@ -403,10 +430,10 @@ impl SystemFile {
         } = &self.steps;
         if self.deploy {
             for (name, step) in [("start", start), ("wipe", wipe)] {
-                if step.is_none() {
+                if step.is_none() && self.command().is_none() {
                     return Err(format!(
-                        "deploy = true needs the step {name}; without deploy the system is attached, \
-                         and nothing is installed or wiped"
+                        "deploy = true needs the step {name}, or in place of start and wipe a foreground \
+                         command: process.run = \"server --port $PORT\""
                     ));
                 }
             }
@@ -501,6 +528,24 @@ mod tests {
             ("name = 'a'\nport = 1", "[client] needs one of"),
             (&format!("{CLIENT}steps.wipe = 'rm'"), "deploy = true"),
             (&format!("{CLIENT}deploy = true"), "needs the step start"),
+            (&format!("{CLIENT}nodes = 0"), "at least 1"),
+            (&format!("{CLIENT}process.run = ' '"), "is empty"),
+            (
+                &format!("{CLIENT}process = {{ run = 'x', unit = 'x' }}"),
+                "exactly one of run, unit",
+            ),
+            (
+                &format!("{CLIENT}process = {{ run = 'x', user = 'a; b' }}"),
+                "the name of a user",
+            ),
+            (
+                &format!("{CLIENT}process.run = 'x'\nsteps.start = 'x'"),
+                "both start the server",
+            ),
+            (
+                &format!("{CLIENT}equals = true\nclient.final-reads = 'leader'"),
+                "needs a leader",
+            ),
             (&format!("{CLIENT}allow = ['kil']"), "did you mean `kill`?"),
             (
                 &format!("{CLIENT}steps.leeds = 'x'"),

@@ -4,6 +4,7 @@ mod attached;
 mod clocks;
 mod pace;
 mod processes;
+mod server;
 mod settings;
 mod stage;
 
@@ -25,6 +26,7 @@ use crate::hosts::{
 use crate::secrets::scrub;
 use crate::store;
 use crate::systems::clients::Shared;
+use crate::systems::clients::request::enough_for;
 use crate::systems::clients::template::Target;
 use crate::systems::described::Tenure;
 use crate::systems::description::Permission;
@@ -80,6 +82,19 @@ impl Drop for Operator {
 
 fn held<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Why a command failed, without the command.
+fn cause(error: &RemoteError) -> String {
+    match error {
+        RemoteError::Failed {
+            exit, stderr_tail, ..
+        } => match Vec::from_iter(stderr_tail.trim().lines()).join("; ") {
+            nothing if nothing.is_empty() => format!("{exit}, and nothing on standard error"),
+            said => format!("{exit}: {said}"),
+        },
+        other => format!("failed to {other}"),
+    }
 }
 
 impl Operator {
@@ -146,15 +161,7 @@ impl Operator {
         };
         let done = self.stage().run(step, node, leader, limit).await;
         done.map_err(|error| {
-            let mut cause = match &error {
-                RemoteError::Failed {
-                    exit, stderr_tail, ..
-                } => {
-                    let said: Vec<&str> = stderr_tail.trim().lines().collect();
-                    format!("{exit}: {}", said.join("; "))
-                }
-                other => format!("failed to {other}"),
-            };
+            let mut cause = cause(&error);
             let packages = self.shared.options.chosen_image().packages;
             if name == "start" && !packages.is_empty() {
                 cause += &format!("; it needs the packages {}", packages.join(", "));
@@ -175,6 +182,23 @@ impl Operator {
     fn ready_limit(&self) -> Duration {
         let ready = self.shared.options.steps.ready.as_ref();
         ready.and_then(|ready| ready.timeout).unwrap_or(STEP_LIMIT)
+    }
+
+    /// Puts all on a node that it needs before its first start.
+    async fn install(&self, node: &Node) -> Result<(), DbError> {
+        let server = self.stage().server(node);
+        self.upload(node).await?;
+        let install = self.shared.options.steps.install.as_ref();
+        if install.is_some() {
+            if let Some(server) = &server {
+                server.furnish().await?;
+            }
+            self.step("install", install, node, None).await?;
+        }
+        match server {
+            Some(server) => server.furnish().await,
+            None => Ok(()),
+        }
     }
 
     async fn upload(&self, node: &Node) -> Result<(), DbError> {
@@ -345,13 +369,11 @@ impl Db for Operator {
                     let mut asked = other.operations.iter();
                     asked.all(|f| optional.contains(f) || speaks.iter().any(|word| word == f))
                 });
-                let possible: Vec<&str> = possible.map(|other| other.name).collect();
                 let cause = format!(
-                    "the workload {} asks for {f}, which your client does not do; it does {}, enough \
-                     for the workloads: {}",
+                    "the workload {} asks for {f}, which your client does not do; it does {}{}",
                     self.shared.names.workload,
                     speaks.join(", "),
-                    possible.join(", ")
+                    enough_for(possible)
                 );
                 return refused("begin", cause);
             }
@@ -361,18 +383,22 @@ impl Db for Operator {
 
     fn wipe<'a>(&'a self, node: &'a Node) -> Job<'a, ()> {
         let wipe = self.shared.options.steps.wipe.as_ref();
-        Box::pin(async move { self.step("wipe", wipe, node, None).await.map(drop) })
+        Box::pin(async move {
+            if let Some(server) = self.stage().server(node) {
+                server.wipe().await?;
+            }
+            self.step("wipe", wipe, node, None).await.map(drop)
+        })
     }
 
     fn setup<'a>(&'a self, node: &'a Node, _: &'a [Node]) -> Job<'a, ()> {
         Box::pin(async move {
             let options = &self.shared.options;
-            let steps = &options.steps;
-            if options.deploy && self.tenure != Tenure::Later {
-                self.upload(node).await?;
-                self.step("install", steps.install.as_ref(), node, None)
+            let is_new = options.deploy && self.tenure != Tenure::Later;
+            if is_new {
+                self.install(node).await?;
+                self.step("start", options.steps.start.as_ref(), node, None)
                     .await?;
-                self.step("start", steps.start.as_ref(), node, None).await?;
             }
             for file in &options.logs {
                 let script = format!("stat -Lc %s {} 2>/dev/null || echo 0", quote(file));
@@ -380,7 +406,10 @@ impl Db for Operator {
                 let key = (node.name.to_string(), file.clone());
                 held(&self.begun).insert(key, size.trim().parse().unwrap_or(0));
             }
-            Ok(())
+            match self.stage().server(node).filter(|_| is_new) {
+                Some(server) => server.start().await,
+                None => Ok(()),
+            }
         })
     }
 
@@ -388,13 +417,7 @@ impl Db for Operator {
         Box::pin(async move {
             let (stage, steps) = (self.stage(), &self.shared.options.steps);
             let limit = self.ready_limit().max(limit);
-            on_all(nodes, async |node| {
-                let ready = until(limit, || stage.answers(node)).await;
-                let Err(why) = ready else { return Ok(()) };
-                let last = stage.last_words(node).await;
-                Err(wrong("find it ready", &node.name, why + &last))
-            })
-            .await?;
+            on_all(nodes, async |node| stage.await_answer(node, limit).await).await?;
             let leader = match &steps.leads {
                 None => 0,
                 // If none leads, `prepare` gets the server's own words for that.
@@ -407,6 +430,10 @@ impl Db for Operator {
                 }
                 Some(_) => {
                     let leader = until(limit, || stage.leader(nodes)).await;
+                    for server in Vec::from_iter(nodes.iter().filter_map(|node| stage.server(node)))
+                    {
+                        server.check_runs().await?;
+                    }
                     leader.map_err(|why| wrong("find the leader", "the nodes", why))?
                 }
             };

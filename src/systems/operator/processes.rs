@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use super::{Operator, held};
 use crate::hosts::daemon::{Daemon, Found};
-use crate::hosts::footprint::{HOME, UNPRIVILEGED};
+use crate::hosts::footprint::{HOME, SERVER_PID, UNPRIVILEGED};
 use crate::hosts::remote::exec::Exec;
 use crate::hosts::remote::{Command, Remote, quote};
 use crate::hosts::{Chosen, Db, DbError, Job, Members, Node, Processes};
 use crate::systems::clients::template::Target;
-use crate::systems::description::{Process, Step};
+use crate::systems::description::Step;
 use crate::systems::host::{until, wrong};
 
 impl Operator {
@@ -51,18 +51,20 @@ async fn docker(node: &Node, name: &str, text: &str, state: &str) -> Result<Stri
 
 impl Processes for Operator {
     fn daemon(&self, _: &Node) -> Daemon {
-        let (found, program) = match &self.shared.options.process {
-            Some(Process::Unit(unit)) => (Found::Unit(unit.clone()), String::new()),
-            Some(Process::PidFile(file)) => (Found::PidFile(file.clone()), String::new()),
-            Some(Process::Program(program)) => (Found::Program, program.clone()),
-            None => (Found::Program, String::new()),
-        };
+        let process = self.shared.options.process.clone().unwrap_or_default();
+        let pid_file = process
+            .run
+            .map(|_| SERVER_PID.to_owned())
+            .or(process.pid_file);
+        let found = pid_file
+            .map(Found::PidFile)
+            .or(process.unit.map(Found::Unit));
         Daemon {
-            program,
+            program: process.program.unwrap_or_default(),
             args: Vec::new(),
             directory: format!("{HOME}/{}", self.shared.options.name),
             user: UNPRIVILEGED,
-            found,
+            found: found.unwrap_or(Found::Program),
         }
     }
 
@@ -146,14 +148,19 @@ impl Processes for Operator {
             if let Some(name) = &node.docker {
                 docker(node, name, "docker start \"$0\"", "running").await?;
             }
-            let by_unit = match &options.process {
-                Some(Process::Unit(unit)) => Some(Step {
-                    run: format!("systemctl start {}", quote(unit)),
-                    user: Some("root".into()),
-                    ..Step::default()
-                }),
-                _ => None,
-            };
+            if let Some(server) = self.stage().server(node) {
+                server.start().await?;
+                return self.await_start(node).await;
+            }
+            let unit = options
+                .process
+                .as_ref()
+                .and_then(|process| process.unit.as_ref());
+            let by_unit = unit.map(|unit| Step {
+                run: format!("systemctl start {}", quote(unit)),
+                user: Some("root".into()),
+                ..Step::default()
+            });
             let start = options.steps.start.as_ref().or(by_unit.as_ref());
             if start.is_none() && node.docker.is_none() {
                 return Err(wrong(
@@ -170,8 +177,7 @@ impl Processes for Operator {
     fn await_start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
             let (stage, options) = (self.stage(), &self.shared.options);
-            let answers = until(self.ready_limit(), || stage.answers(node)).await;
-            answers.map_err(|why| wrong("find it ready", &node.name, why))?;
+            stage.await_answer(node, self.ready_limit()).await?;
 
             if held(&self.shared.changed).contains_key(&node.name) {
                 let version = options.steps.version.as_ref();
@@ -203,6 +209,10 @@ impl Members for Operator {
         Box::pin(async move {
             let (node, join) = (&nodes[joins], &self.shared.options.steps.join);
             let other = self.another(nodes, joins).await?;
+            if self.shared.options.command().is_some() {
+                // Its uploads went with its directory.
+                self.install(node).await?;
+            }
             self.step("join", join.as_ref(), node, Some(other)).await?;
             self.start(node).await
         })

@@ -6,15 +6,16 @@ use std::time::{Duration, Instant};
 use checkers::history::Value;
 
 use super::pace::Pace;
-use super::{EVERY, GUARD_LIMIT, STEP_LIMIT, held};
+use super::{EVERY, GUARD_LIMIT, STEP_LIMIT, held, server};
 use crate::hosts::footprint::MARK;
 use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, quote};
-use crate::hosts::{Node, local};
+use crate::hosts::{DbError, Node, local};
 use crate::secrets::{self, scrub};
 use crate::systems::clients::Shared;
 use crate::systems::clients::program::Surroundings;
 use crate::systems::clients::template::Target;
-use crate::systems::description::Step;
+use crate::systems::description::{Choice, Step, Word};
+use crate::systems::host::{until, wrong};
 
 /// Variables that change how a shell or a program starts.
 const RESERVED: [&str; 10] = [
@@ -67,12 +68,17 @@ impl Stage {
 
     /// What the text can use: each a variable that is exported, also to programs that pass no
     /// environment on, since it is part of the text.
-    fn variables(&self, node: &Node, leader: Option<&Target>) -> String {
+    pub(super) fn variables(&self, node: &Node, leader: Option<&Target>) -> String {
         let targets = &self.shared.targets;
         let at = self.position(node);
         let target = &targets[at];
         let all =
             |part: fn(&Target) -> &str| targets.iter().map(part).collect::<Vec<_>>().join(" ");
+        let endpoints =
+            Vec::from_iter(targets.iter().map(|target| match target.ip.contains(':') {
+                true => format!("[{}]:{}", target.ip, target.port),
+                false => format!("{}:{}", target.ip, target.port),
+            }));
         let prefix = &self.shared.names.prefix;
         let mut variables = vec![
             ("NODE", target.name.clone()),
@@ -82,6 +88,7 @@ impl Stage {
             ("COUNT", targets.len().to_string()),
             ("NODES", all(|target| &target.name)),
             ("ADDRESSES", all(|target| &target.ip)),
+            ("ENDPOINTS", endpoints.join(",")),
             ("PREFIX", prefix.to_string()),
         ];
         let accounts = self.shared.names.accounts();
@@ -99,14 +106,7 @@ impl Stage {
             variables.push(("LEADER_ADDRESS", leader.ip.clone()));
         }
         let mut options = self.shared.options.chosen();
-        if let Some(changed) = held(&self.shared.changed).get(&node.name) {
-            let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-            options.extend(
-                changed
-                    .iter()
-                    .map(|(name, value)| (name.to_string(), text(value))),
-            );
-        }
+        options.extend(self.changed(node));
         let own = target.vars.iter().chain(&options);
         let own = own.map(|(name, value)| (variable(name), secrets::reveal(value)));
         let variables = variables
@@ -117,6 +117,26 @@ impl Stage {
             .collect()
     }
 
+    /// The options that a fault has changed on a node.
+    fn changed(&self, node: &Node) -> Vec<(String, String)> {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let changed = held(&self.shared.changed);
+        let changed = changed.get(&node.name).into_iter().flatten();
+        Vec::from_iter(changed.map(|(name, value)| (name.to_string(), text(value))))
+    }
+
+    /// Shell text that puts a command where `process.run` runs, if the file has that.
+    pub(super) fn surroundings(&self, node: &Node) -> String {
+        if self.shared.options.command().is_none() {
+            return String::new();
+        }
+        let mut system = self.shared.options.clone();
+        for (name, value) in self.changed(node) {
+            system.options.insert(name, Choice::Free(Word::Text(value)));
+        }
+        server::surroundings(&system)
+    }
+
     /// Runs a step for a node; what it printed.
     pub(super) async fn run(
         &self,
@@ -125,7 +145,11 @@ impl Stage {
         leader: Option<&Target>,
         limit: Duration,
     ) -> Result<String, RemoteError> {
-        let text = self.variables(node, leader) + &step.run;
+        let mut text = self.variables(node, leader);
+        if !step.here {
+            text += &self.surroundings(node);
+        }
+        text += &step.run;
         let limit = step.timeout.unwrap_or(limit);
         let done = match step.here {
             true => self.run_here(node, &text, limit).await,
@@ -285,16 +309,51 @@ impl Stage {
         }
     }
 
+    /// Waits until a node answers. A server that has ended is not waited for.
+    pub(super) async fn await_answer(&self, node: &Node, limit: Duration) -> Result<(), DbError> {
+        let server = self.server(node);
+        let answers = until(limit, || async {
+            let answers = self.answers(node).await;
+            if let Some(server) = &server
+                && let Err(ended) = server.check_runs().await
+            {
+                return Ok(Err(ended));
+            }
+            answers.map(Ok)
+        });
+        let why = match answers.await {
+            Ok(result) => return result,
+            Err(why) => why,
+        };
+        let deafness = match &server {
+            Some(server) => server.deafness().await,
+            None => None,
+        };
+        let why = deafness.map_or(why, |why| format!("after {} s {why}", limit.as_secs()));
+        let last = self.last_words(node).await;
+        Err(wrong("find it ready", &node.name, why + &last))
+    }
+
     /// The end of a node's first log, for an error message.
     pub(super) async fn last_words(&self, node: &Node) -> String {
         let Some(log) = self.shared.options.logs.first() else {
             return String::new();
         };
-        let tail = Command::shell(format!("tail -n 3 {}", quote(log)));
-        let said = node.remote.run(&tail).await;
-        said.map_or(String::new(), |said| {
-            format!("; its log ends: {:?}", scrub(said.stdout.trim()))
-        })
+        let tail = format!(
+            "tail -n 50 {} | grep -a . | tail -n 5 | cut -c 1-300",
+            quote(log)
+        );
+        let Ok(said) = node.remote.run(&Command::shell(tail)).await else {
+            return String::new();
+        };
+        let name = self.shared.options.command().map_or("log", |_| "output");
+        match Vec::from_iter(said.stdout.lines().map(str::trim)).join(" | ") {
+            nothing if nothing.is_empty() => format!("; its {name} is empty"),
+            lines => format!(
+                "; its {name} ends: {}",
+                scrub(&lines).replace(char::is_control, " ")
+            ),
+        }
     }
 
     /// The node that says that it leads, by position; or why there is none.

@@ -207,11 +207,12 @@ struct Probe<'a> {
 impl Probe<'_> {
     async fn run(&mut self, network: &dyn Network) -> Result<(), DbError> {
         self.steps().await?;
+        let mut are_served = true;
         if self.speaks.contains(&"read") && self.speaks.contains(&"write") {
             if !self.values().await {
                 return Ok(());
             }
-            self.who_is_asked().await;
+            are_served = self.who_is_asked().await;
             if !self.shared.options.client.chooses {
                 self.follower().await;
             }
@@ -236,7 +237,10 @@ impl Probe<'_> {
         };
         self.outage(&subjects, processes).await?;
         self.long_reads_after_restart(&long, processes).await?;
-        self.partition(&subjects, network).await
+        match are_served {
+            true => self.partition(&subjects, network).await,
+            false => Ok(()),
+        }
     }
 
     fn say(&self, mark: Mark, text: impl Into<String>) {

@@ -120,7 +120,7 @@ impl Probe<'_> {
 
     async fn read_at_paused(&self, node: usize, subjects: &[Subject]) {
         let reads = ["read", "read-set", "poll"].into_iter().filter(|f| {
-            !self.shared.options.client.forwards
+            self.shared.options.client.reads_followers()
                 && subjects.iter().any(|subject| subject.shown_by == *f)
         });
         ask_all(&Vec::from_iter(reads), async |f| {

@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use super::cases::{Case, Subject, count};
-use super::{Mark, Probe, TIMEOUT};
+use super::{Mark, Probe, TIMEOUT, said};
 use crate::hosts::{DbError, Job};
 use crate::systems::clients::Answer;
 use crate::systems::clients::request::Request;
+use crate::systems::description::READ_THE_LEADER;
 use crate::systems::host::until;
 
 /// How long the other nodes may take to acknowledge a write without the follower.
@@ -30,9 +31,9 @@ impl Probe<'_> {
         let subject = subjects
             .iter()
             .find(|subject| matches!(subject.f, "write" | "add" | "send"));
-        let (Some(subject), false, 2..) = (
+        let (Some(subject), true, 2..) = (
             subject,
-            self.shared.options.client.forwards,
+            self.shared.options.client.reads_followers(),
             self.nodes.len(),
         ) else {
             return Ok(());
@@ -74,7 +75,16 @@ impl Probe<'_> {
                 Mark::Wrong,
                 format!("a final {f} at a partitioned follower has a new write, so another node served it; correct that, or set client.forwards = true"),
             ),
-            _ => self.say(Mark::Fine, format!("a final {f} at a partitioned follower lacks a new write")),
+            Answer::Ok(_) => self.say(Mark::Fine, format!("a final {f} at a partitioned follower lacks a new write")),
+            // Some servers take no clients without a quorum.
+            other if self.shared.reads_locally(f) => self.say(
+                Mark::Open,
+                format!("a final {f} at a partitioned follower gave {}, which does not show whether it is local", said(&other)),
+            ),
+            other => self.say(
+                Mark::Wrong,
+                format!("a final {f} at a partitioned follower gave {}, so it needs other nodes and does not show what this one holds; {READ_THE_LEADER}", said(&other)),
+            ),
         }
     }
 }

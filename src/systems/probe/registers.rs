@@ -8,6 +8,7 @@ use super::relay::Relay;
 use super::{Mark, Probe, TIMEOUT, said};
 use crate::systems::clients::Answer;
 use crate::systems::clients::request::Request;
+use crate::systems::description::{FinalReads, READ_THE_LEADER};
 
 /// How long a follower may take to get a write.
 const LAG_LIMIT: Duration = Duration::from_secs(5);
@@ -84,16 +85,30 @@ impl Probe<'_> {
         read == Answer::Ok(Value::Int(7))
     }
 
-    /// Whether a read that names a node goes there and nowhere else.
-    pub(super) async fn who_is_asked(&mut self) {
+    /// Whether a read that names a node goes there and nowhere else. Returns whether all were served.
+    pub(super) async fn who_is_asked(&mut self) -> bool {
+        let (mut refusing, mut refusal) = (Vec::new(), String::new());
         for node in 0..self.nodes.len() {
+            if self.shared.options.client.final_reads == FinalReads::Leader && node != self.leader {
+                continue;
+            }
             let before: Vec<u64> = self.relays.iter().map(Relay::sent).collect();
             let begun = Instant::now();
-            while self.read(node).await != Answer::Ok(Value::Int(7)) && begun.elapsed() < LAG_LIMIT
-            {
+            let mut read = self.read(node).await;
+            while read != Answer::Ok(Value::Int(7)) && begun.elapsed() < LAG_LIMIT {
                 tokio::time::sleep(Duration::from_millis(20)).await;
+                read = self.read(node).await;
             }
             let (lag, name) = (begun.elapsed(), self.name(node));
+            let options = &self.shared.options;
+            if !matches!(read, Answer::Ok(_))
+                && options.client.reads_followers()
+                && !options.is_by_url()
+            {
+                refusing.push(name);
+                refusal = said(&read);
+                continue;
+            }
             let asked = self.relays.iter().zip(before).enumerate();
             let asked = asked.filter(|(_, (relay, before))| relay.sent() > *before);
             let asked: Vec<usize> = asked.map(|(at, _)| at).collect();
@@ -132,6 +147,14 @@ impl Probe<'_> {
                 wrong,
             );
         }
+        if !refusing.is_empty() {
+            let nodes = refusing.join(" and ");
+            self.say(
+                Mark::Wrong,
+                format!("a final read at {nodes} gave {refusal}, so no run can be held; {READ_THE_LEADER}"),
+            );
+        }
+        refusing.is_empty()
     }
 
     /// What the client makes of a node that does not lead.

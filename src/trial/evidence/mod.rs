@@ -50,7 +50,7 @@ pub(crate) struct Settling {
     pub leaders: Vec<String>,
     /// The nodes that were asked for their role and did not say it.
     pub silent: Vec<String>,
-    /// After a failover: the nodes that do not lead, and so were not read.
+    /// Where only the leader is read: the other nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub retired: Vec<String>,
     /// Whether roles and final reads had stopped changing.
