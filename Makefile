@@ -106,7 +106,7 @@ fuzz: setup
 			-max_total_time=$(FUZZ_SECONDS) -max_len=2048 -rss_limit_mb=2000 -timeout=20); \
 	done
 
-# A tar archive and a Debian package, in target/dist.
+# A tar archive, a Debian package and a container image, in target/dist.
 dist:
 	@scripts/setup dist
 	scripts/dist
