@@ -143,7 +143,7 @@ fn duckdb() -> Option<PathBuf> {
 
 #[test]
 fn the_queries_of_the_documentation_run() {
-    let queries: Vec<String> = text("docs/analysis.md")
+    let queries: Vec<String> = text("docs/results.md")
         .split("```sql\n")
         .skip(1)
         .filter_map(|rest| Some(rest.split_once("```")?.0.to_owned()))

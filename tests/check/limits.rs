@@ -1,4 +1,4 @@
-//! The limits of `docs/limits.md`, with 3 GB of address space.
+//! The limits of `docs/performance.md`, with 3 GB of address space.
 
 use std::process::Command;
 
