@@ -18,6 +18,7 @@ use crate::hosts::{doctor, lab};
 use crate::report::escape::output;
 use crate::report::table::Charset;
 use crate::run::live::HeldLog;
+use crate::run::progress::Mode;
 
 /// The exit code after wrong arguments.
 #[deprecated(note = "moved to `exit`")]
@@ -60,7 +61,7 @@ enum Command {
     Matrix(commands::matrix::MatrixArgs),
     /// Measure staleness, loss and latency for all quorum sizes.
     Quorum(commands::quorum::QuorumArgs),
-    /// Test what a failover costs your cluster, by its URL.
+    /// Test your own cluster for data loss in a failover.
     Drill(commands::drill::DrillArgs),
     /// Test which anomalies each isolation level allows.
     Levels(commands::levels::LevelsArgs),
@@ -108,7 +109,7 @@ enum Command {
     Doctor(doctor::DoctorArgs),
     /// Undo leftover faults; kill and wipe nodes that schism deployed.
     Heal(commands::heal::HealArgs),
-    /// List systems, workloads, faults, claims or models.
+    /// List systems, trials, workloads, faults, claims or models.
     List(commands::list::ListArgs),
     /// Explain a term, a claim, an anomaly or a finding.
     Explain(commands::explain::ExplainArgs),
@@ -135,6 +136,11 @@ fn command() -> clap::Command {
 pub fn main() -> u8 {
     if let Some(code) = crate::hosts::agent::main() {
         return code;
+    }
+    // clap's own command `help` takes no flags.
+    if std::env::args_os().skip(1).eq(["help", "--all"]) {
+        print(help::all(command()).trim_end());
+        return 0;
     }
     let matches = command().try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
@@ -238,6 +244,7 @@ impl Command {
         let common = match self {
             Self::Run(args) => &args.common,
             Self::Demo(args) => &args.common,
+            Self::Levels(args) => return args.progress == Mode::Live,
             _ => return false,
         };
         common.is_watched()

@@ -91,10 +91,7 @@ fn the_composite_action_does_what_it_says() {
     );
     assert!(run.status.success(), "the next step reports a violation");
     let ran = fs::read_to_string(place.0.join("ran")).expect("it was called");
-    assert_eq!(
-        ran.trim(),
-        "run --progress plain --partition 1/2 a.toml b.toml"
-    );
+    assert_eq!(ran.trim(), "run --progress plain --part 1/2 a.toml b.toml");
     let report = bash(&place, &scripts[1], &[("KNOWN", ""), ("EXPECT", "")]);
     assert_reported(&place, "runs/latest", &report);
     let report = bash(
@@ -151,7 +148,7 @@ fn the_queries_of_the_documentation_run() {
     assert_eq!(queries.len(), 3);
     let python = duckdb().expect("`scripts/setup tests` installs DuckDB");
     let place = stage("duckdb");
-    let output = bash(&place, "schism export latest --to .", &[]);
+    let output = bash(&place, "schism export latest --out .", &[]);
     assert!(
         output.status.success(),
         "{}",

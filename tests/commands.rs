@@ -162,7 +162,7 @@ fn the_first_commands_after_a_campaign_work() {
         );
     }
     place.run(0, "export latest");
-    place.run(0, "export latest --to csv");
+    place.run(0, "export latest --out csv");
     for directory in ["runs/latest", "csv"] {
         read(
             &place,
@@ -352,7 +352,7 @@ fn two_runs_are_compared() {
     runs::simulated(&place.0.join("b"), 2);
     let text = read(&place, "b/verdict.json").replace("lost-write", "odd-write");
     place.file("b/verdict.json", &text);
-    let text = place.run(0, "diff a b --html d.html");
+    let text = place.run(0, "diff a b --page d.html");
     has(
         &text,
         &["new", "resolved", "ongoing", "seed", "no-lost-writes"],
@@ -364,8 +364,7 @@ fn two_runs_are_compared() {
 fn counts_of_simulated_parts_are_added_up() {
     let place = Place::new("counts");
     let whole = place.run(0, "sim async-leader-killed --seeds 1..6");
-    let part =
-        |part| format!("sim async-leader-killed --seeds 1..6 --into parts --partition {part}");
+    let part = |part| format!("sim async-leader-killed --seeds 1..6 --into parts --part {part}");
     place.run(0, &part("1/3"));
     place.run(0, &part("3/3"));
     let text = place.run(3, "merge parts");
@@ -373,7 +372,7 @@ fn counts_of_simulated_parts_are_added_up() {
         &text,
         &[
             "parts 2 of 3 are missing; again: ",
-            "--seeds 1..6 --into parts --partition 2/3",
+            "--seeds 1..6 --into parts --part 2/3",
         ],
     );
     place.run(0, &part("2/3"));
@@ -386,7 +385,7 @@ fn counts_of_simulated_parts_are_added_up() {
     };
     assert_eq!(table(&merged), table(&whole));
     has(&place.run(0, &part("2/3")), &["was there already"]);
-    let other = "sim sync-leader-killed --seeds 1..3 --partition 1/3 --into";
+    let other = "sim sync-leader-killed --seeds 1..3 --part 1/3 --into";
     has(&place.run(3, &format!("{other} parts")), &["other trials"]);
     place.run(0, &format!("{other} other"));
     place.file(
@@ -412,9 +411,9 @@ fn parts_of_a_campaign_are_merged() {
     assert!(place.0.join(history).exists());
     place.run(0, "ci latest");
     place.run(64, "merge nothing");
-    place.run(64, "demo --partition 4/3");
+    place.run(64, "demo --part 4/3");
     // One run alone is in the first part.
-    place.run(4, "demo --only sync-no-fault --partition 2/2");
+    place.run(4, "demo --only sync-no-fault --part 2/2");
 }
 
 #[test]

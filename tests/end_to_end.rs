@@ -834,7 +834,7 @@ fn a_campaign_is_resumed(stage: &Stage<'_>) {
     let into = stage.place.join("shared");
     let shared = into.to_string_lossy();
     let part = |part| {
-        let flags = ["--seeds", "1..4", "--into", &shared, "--partition", part];
+        let flags = ["--seeds", "1..4", "--into", &shared, "--part", part];
         let mut command = stage.command(&trial, &flags);
         command.args(["--progress", "none"]);
         command

@@ -210,7 +210,7 @@ fn run_resumes_only_the_same_programs_and_repeats_what_was_not_valid() {
     let place = Place::new("run-into");
     // As with a hosted service, nothing listens on the port of its file.
     drop(attach(&place, "register"));
-    let part = "--seeds 1..2 --into c --partition 1/2";
+    let part = "--seeds 1..2 --into c --part 1/2";
     place.file("broken", "");
     run(&place, 3, part);
     fs::remove_file(place.0.join("broken")).unwrap();

@@ -33,7 +33,7 @@
     - rm -rf runs/latest schism-run
     - code=0 agrees=
     - if [ "$SCHISM_ATTACHED" = true ]; then agrees=--yes; fi
-    - schism run --progress plain --partition "${CI_NODE_INDEX:-1}/${CI_NODE_TOTAL:-1}" $agrees $SCHISM_TRIALS || code=$?
+    - schism run --progress plain --part "${CI_NODE_INDEX:-1}/${CI_NODE_TOTAL:-1}" $agrees $SCHISM_TRIALS || code=$?
     - case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit $code ;; esac
     - cp -rL runs/latest schism-run
     - schism ci schism-run ${SCHISM_KNOWN:+--known "$SCHISM_KNOWN"}

@@ -23,7 +23,7 @@ spec:
       containers:
         - name: part
           image: registry.example/schism:0.2.0
-          command: [sh, -c, 'schism run /trials/*.toml --seeds 1..100 --into /runs/1 --partition $((JOB_COMPLETION_INDEX + 1))/8 || [ $? -le 4 ]']
+          command: [sh, -c, 'schism run /trials/*.toml --seeds 1..100 --into /runs/1 --part $((JOB_COMPLETION_INDEX + 1))/8 || [ $? -le 4 ]']
           securityContext:
             procMount: Unmasked
             appArmorProfile: { type: Unconfined } # the default one forbids mounts
@@ -81,7 +81,7 @@ spec:
             - -c
             - >-
               schism sim raft --seeds 1..1000000 --into /runs/sim
-              --partition $((JOB_COMPLETION_INDEX + 1))/100 || [ $? -le 4 ]
+              --part $((JOB_COMPLETION_INDEX + 1))/100 || [ $? -le 4 ]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -14,7 +14,7 @@ if [ -z "${SLURM_JOB_ID:-}" ]; then # where it is typed
     # A violation is a failed job, and must not keep the rest from being merged.
     sbatch --dependency="afterany:$job" --output="$directory/merge.log" "$0" "$directory" "$parts" "$@"
 elif [ -n "${SLURM_ARRAY_TASK_ID:-}" ]; then
-    exec schism run "$@" --into "$directory" --partition "$SLURM_ARRAY_TASK_ID/$parts" --progress none
+    exec schism run "$@" --into "$directory" --part "$SLURM_ARRAY_TASK_ID/$parts" --progress none
 else # when all parts have ended
     exec schism merge "$directory" --tally
 fi

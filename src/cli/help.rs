@@ -2,15 +2,22 @@
 
 use clap::Command;
 
-/// The commands by task, those for a newcomer first.
+/// The commands by task. `--help` shows the first [`MAIN`] groups.
 #[rustfmt::skip]
 pub(super) const GROUPS: &[(&str, &[&str])] = &[
-    ("Start here", &["demo", "drill", "run", "check", "levels", "show", "explain"]),
-    ("Test your own system", &["init", "probe", "explore", "shrink", "plan", "heal", "clean"]),
+    ("Test a system", &["demo", "init", "probe", "run", "explore", "shrink", "drill", "levels"]),
+    ("Check and look up", &["check", "show", "explain", "list"]),
+    ("Prepare and clean up", &["doctor", "plan", "heal", "clean", "lab", "image", "schema", "completions"]),
     ("Simulate replication", &["sim", "matrix", "quorum", "selftest"]),
     ("Read results", &["runs", "report", "serve", "ledger", "diff", "trend"]),
     ("Share and manage results", &["ci", "pack", "verify", "export", "convert", "merge", "prune"]),
-    ("Set up and look up", &["doctor", "lab", "image", "list", "schema", "completions"]),
+];
+const MAIN: usize = 2;
+
+/// Shared flags that do nothing useful for a command. It accepts them, but its help omits them.
+const IDLE: &[(&str, &[&str])] = &[
+    ("demo", &["images"]),
+    ("drill", &["node-binary", "stop-on-first", "part", "into"]),
 ];
 
 /// Command lines without the program. Each appears in the help of the command that it begins with.
@@ -49,7 +56,7 @@ const EXAMPLES: &[&str] = &[
     "ci latest --known known.toml",
     "pack latest",
     "verify history.edn proof",
-    "export latest --to csv",
+    "export latest --out csv",
     "convert history.edn history.jsonl",
     "merge part-1/latest part-2/latest --tally",
     "prune --older-than 7d --keep-violated --dry-run",
@@ -76,10 +83,23 @@ pub(super) fn examples(path: &str) -> Vec<String> {
 
 /// Groups the commands, and gives each its examples.
 pub(super) fn extend(program: Command) -> Command {
+    overview(program, &GROUPS[..MAIN])
+        .after_help("`schism help --all` lists all commands, and `schism help COMMAND` its flags.")
+        .mut_subcommands(|command| with_examples(without_idle_flags(command), "schism"))
+}
+
+/// The page of `schism help --all`.
+pub(super) fn all(program: Command) -> String {
+    let footer = "`schism help COMMAND` shows the flags of a command, and examples.";
+    let mut program = overview(program, GROUPS).after_help(footer);
+    program.render_help().to_string()
+}
+
+fn overview(program: Command, groups: &[(&str, &[&str])]) -> Command {
     let styles = program.get_styles();
     let (header, literal) = (styles.get_header(), styles.get_literal());
     let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
-    for (task, names) in GROUPS {
+    for (task, names) in groups {
         template += &format!("\n{header}{task}:{header:#}\n");
         for name in *names {
             let about = program.find_subcommand(name).and_then(Command::get_about);
@@ -88,10 +108,16 @@ pub(super) fn extend(program: Command) -> Command {
         }
     }
     template += &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}");
-    program
-        .help_template(template)
-        .after_help("`schism help COMMAND` shows the flags of a command, and examples.")
-        .mut_subcommands(|command| with_examples(command, "schism"))
+    program.help_template(template)
+}
+
+fn without_idle_flags(command: Command) -> Command {
+    let idle = IDLE.iter().find(|idle| idle.0 == command.get_name());
+    let idle = idle.map_or(&[][..], |idle| idle.1);
+    command.mut_args(|arg| match arg.get_long() {
+        Some(long) if idle.contains(&long) => arg.hide(true),
+        _ => arg,
+    })
 }
 
 fn with_examples(command: Command, parent: &str) -> Command {
@@ -125,10 +151,25 @@ mod tests {
     }
 
     #[test]
-    fn the_overview_fits_80_columns() {
-        let help = command().term_width(80).render_help().to_string();
-        assert!(help.contains("Start here:\n  demo "), "{help}");
-        assert_eq!(help.lines().find(|line| line.len() > 80), None);
+    fn the_overview_has_twelve_commands_and_fits_80_columns() {
+        let commands = |help: &str| {
+            assert_eq!(help.lines().find(|line| line.len() > 80), None);
+            let words = help
+                .lines()
+                .filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+            let program = command();
+            words
+                .filter(|word| program.find_subcommand(word).is_some())
+                .count()
+        };
+        assert_eq!(
+            commands(&command().term_width(80).render_help().to_string()),
+            12
+        );
+        assert_eq!(
+            commands(&all(command().term_width(80))),
+            visible(&command()).count()
+        );
     }
 
     #[test]

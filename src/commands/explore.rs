@@ -62,7 +62,7 @@ pub(crate) struct ExploreArgs {
     #[arg(long, value_name = "TIME", default_value = "3m", value_parser = humantime_serde::re::humantime::parse_duration)]
     follow_up: Duration,
     /// Be shard I of N, with a seed of its own.
-    #[arg(long, value_name = "I/N", value_parser = partition)]
+    #[arg(long = "part", alias = "partition", value_name = "I/N", value_parser = partition)]
     partition: Option<Part>,
     /// Write into this directory, which shards can share.
     #[arg(long, value_name = "DIR")]

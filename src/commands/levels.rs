@@ -39,6 +39,9 @@ pub(crate) struct LevelsArgs {
     /// Where runs are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     pub(crate) runs: PathBuf,
+    /// How progress is shown.
+    #[arg(long, default_value = "auto", env = "SCHISM_PROGRESS")]
+    pub(crate) progress: crate::run::progress::Mode,
 }
 
 impl LevelsArgs {

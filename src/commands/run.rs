@@ -65,7 +65,7 @@ pub(crate) struct Common {
     #[arg(long, default_value = "auto", env = "SCHISM_PROGRESS")]
     progress: Mode,
     /// Watch the run on the whole screen: the same as --progress live.
-    #[arg(long, conflicts_with = "progress")]
+    #[arg(long, hide = true, conflicts_with = "progress")]
     live: bool,
     /// What is printed on standard output.
     #[arg(long, default_value = "human", env = "SCHISM_FORMAT")]
@@ -81,7 +81,7 @@ pub(crate) struct Common {
     expect: Vec<Wanted>,
     /// Only a part of the runs, such as 2/3 for the second of three machines; `schism merge` puts
     /// the parts together.
-    #[arg(long, value_name = "I/N", value_parser = partition)]
+    #[arg(long = "part", alias = "partition", value_name = "I/N", value_parser = partition)]
     partition: Option<Part>,
     /// The directory of the campaign, instead of a new one. Resumes an interrupted campaign: runs
     /// that have ended there are not run again. Machines that share a disk can share it.
@@ -371,7 +371,11 @@ pub(crate) fn levels(args: &LevelsArgs, console: &Console) -> Result<u8, Refused
         summary: Some(&|verdicts, directory| levels::report(verdicts, directory, console)),
         ..Job::default()
     };
-    run_job(job, &Common::recording_in(&args.runs, None), console)
+    let common = Common {
+        progress: args.progress,
+        ..Common::recording_in(&args.runs, None)
+    };
+    run_job(job, &common, console)
 }
 
 /// Runs a campaign, and records it from the beginning, however it ends.

@@ -36,7 +36,7 @@ pub(crate) struct SimArgs {
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
     /// Only a part of the runs, such as 2/3 for the second of three machines.
-    #[arg(long, value_name = "I/N", value_parser = partition, requires = "into")]
+    #[arg(long = "part", alias = "partition", value_name = "I/N", value_parser = partition, requires = "into")]
     partition: Option<Part>,
     /// Write the counts into this directory, where schism merge adds up those of all parts. A part
     /// that is there already is not run again.
@@ -222,7 +222,7 @@ pub(super) fn merge(directory: &Path, console: &Console) -> Result<Option<(Strin
         Some(number) => {
             let (names, place) = (missing.join(", "), directory.display());
             let why = format!(
-                "parts {names} of {of} are missing; again: {command} --into {place} --partition \
+                "parts {names} of {of} are missing; again: {command} --into {place} --part \
                  {number}/{of}"
             );
             (format!("{text}\n  {why}"), Status::NotValid.exit_code())

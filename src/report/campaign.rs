@@ -211,14 +211,14 @@ impl RunList {
             (0 | 1, _) => (String::new(), String::new()),
             (of, [one]) => (
                 format!(", in part {one} of {of}"),
-                format!(" --partition {one}/{of}"),
+                format!(" --part {one}/{of}"),
             ),
             (of, some) => {
                 let names: Vec<String> = some.iter().map(ToString::to_string).collect();
                 let names = names.join(", ");
                 (
                     format!(", in parts {names} of {of}"),
-                    format!(" --partition {}/{of}", some[0]),
+                    format!(" --part {}/{of}", some[0]),
                 )
             }
         };

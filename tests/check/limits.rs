@@ -24,7 +24,7 @@ fn huge_trials_are_streamed_or_refused() {
     capped(
         &place,
         0,
-        "sim t.toml --seeds 1..1000000 --into c --partition 1/1000000",
+        "sim t.toml --seeds 1..1000000 --into c --part 1/1000000",
     );
     capped(
         &place,

@@ -44,7 +44,7 @@ fn a_search_passes_only_with_clean_episodes_under_faults_in_every_shard() {
         &schism(
             &place,
             2,
-            "explore system.toml --nodes 1 --time 1s --into s --partition 2/2",
+            "explore system.toml --nodes 1 --time 1s --into s --part 2/2",
         ),
         &["too few clean episodes"],
     );
@@ -52,7 +52,7 @@ fn a_search_passes_only_with_clean_episodes_under_faults_in_every_shard() {
         &schism(
             &place,
             0,
-            "explore system.toml --nodes 1 --time 20s --into s --partition 1/2",
+            "explore system.toml --nodes 1 --time 20s --into s --part 1/2",
         ),
         &["NOTHING FOUND"],
     );

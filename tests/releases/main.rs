@@ -83,16 +83,15 @@ fn commands_keep_their_exit_codes() {
 
 #[test]
 fn commands_keep_their_flags() {
+    let unknown = schism(root(), "run --no-such-flag --help").stderr;
+    assert!(String::from_utf8_lossy(&unknown).contains("unexpected argument"));
     for release in releases() {
         for line in lines(&release.join("flags.txt")) {
-            let (command, flag) = line.split_once("--").unwrap_or((&line, "help"));
-            let help =
-                String::from_utf8(schism(&release, &format!("{command} --help")).stdout).unwrap();
-            let mut words = help.split(|c: char| !c.is_alphanumeric() && c != '-');
-            assert!(
-                words.any(|word| word.strip_prefix("--") == Some(flag)),
-                "{release:?}: {line}"
-            );
+            // Some are hidden, so the parser is asked. It ends at `--help`, before anything is done.
+            let output = schism(&release, &format!("{line} --help"));
+            let error = String::from_utf8_lossy(&output.stderr);
+            let is_known = output.status.success() || error.contains("a value is required for");
+            assert!(is_known, "{release:?}: {line}: {error}");
         }
     }
 }

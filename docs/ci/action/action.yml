@@ -78,7 +78,7 @@ runs:
         rm -f runs/latest
         code=0
         # shellcheck disable=SC2086 # a pattern may name several files
-        schism run --progress plain --partition "$PARTITION" ${AGREES:+--yes} $TRIALS || code=$?
+        schism run --progress plain --part "$PARTITION" ${AGREES:+--yes} $TRIALS || code=$?
         case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit "$code" ;; esac
     - id: tell
       shell: bash
