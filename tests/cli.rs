@@ -617,3 +617,15 @@ fn a_pipe_is_no_history() {
         assert_ne!(status.code(), Some(0));
     }
 }
+
+#[test]
+fn entries_of_lists_fit_one_line() {
+    let place = Place::new("short-lists");
+    for what in ["systems", "trials", "workloads", "faults", "models"] {
+        let list = output(
+            0,
+            place.command(&format!("list {what}")).env("COLUMNS", "500"),
+        );
+        assert_eq!(list.lines().find(|line| line.chars().count() > 80), None);
+    }
+}

@@ -96,11 +96,11 @@ macro_rules! systems {
 systems! {
     /// the reference node for leader–follower replication
     LeaderFollower = reference::LEADER_FOLLOWER,
-    /// the reference node for consensus by Raft
+    /// the reference node for Raft
     Raft = reference::RAFT,
-    /// the reference node for replication with several leaders
+    /// the reference node for multi-leader replication
     MultiLeader = reference::MULTI_LEADER,
-    /// the reference node for replication without leaders
+    /// the reference node for leaderless replication
     Leaderless = reference::LEADERLESS,
     /// a system of your own, which a file describes
     Own = described::ABOUT,

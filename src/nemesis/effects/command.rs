@@ -73,7 +73,7 @@ impl Injection for Action {
         "action",
         "",
         &["run", "proof"],
-        "An operator's command runs on hosts, and is not undone.",
+        "An operator command runs on hosts, and is not undone.",
     );
     const NATURE: Nature = Nature {
         is_slow: true,
