@@ -154,7 +154,12 @@ fn about(story: &Story<'_>, shown: &Shown, lanes: &Lanes) -> serde_json::Value {
         .collect();
     let events: Vec<_> = (story.recorded.verdict.faults.iter())
         .take(1000)
-        .map(|fault| json!([cut(&fault.fault), fault.begun_ms]))
+        .map(|fault| {
+            // The node that a promotion chose.
+            let node = fault.done.get("leader").or(fault.done.get("node"));
+            let node = node.and_then(serde_json::Value::as_str).map(cut);
+            json!([cut(&fault.fault), fault.begun_ms, node])
+        })
         .collect();
     let phases: Vec<_> = (story.phases.iter())
         .map(|(name, at)| json!([cut(name), at / MICRO]))

@@ -273,19 +273,45 @@ pub(crate) fn trade_off(squares: &[Square]) -> Markup {
     let latencies = modes.values().map(|mode| mode.0);
     let (least, most) = (latencies.clone().min(), latencies.max());
     let (from, to) = (log(least.unwrap_or(1)) - 0.1, log(most.unwrap_or(1)) + 0.1);
-    let top = modes.values().map(|mode| mode.1).fold(0.01, f64::max);
+    let worst = modes.values().map(|mode| mode.1).fold(0.01, f64::max);
+    let steps = [0.002, 0.005, 0.01, 0.02, 0.05, 0.1];
+    let step = steps
+        .into_iter()
+        .find(|step| worst <= step * 5.0)
+        .unwrap_or(0.2);
+    let top = step * 5.0;
     let x = |us: i64| LEFT + (log(us) - from) / (to - from) * WIDE;
     let y = |lost: f64| 20.0 + (1.0 - lost / top) * HIGH;
-    let percent = format!("{:.1} %", top * 100.0);
     page.add(
         r#"<section><h2>What a mode costs, and what it loses</h2><div class="fig" tabindex="0"
         role="region" aria-label="Loss against latency"><svg class="chart" role="img" width="900"
         height="330" viewBox="0 0 900 330"
-        aria-label="Loss against write latency, a dot for each mode"><text class="t3" x="0"
-        y="24">{}</text><text class="t3" x="0" y="284">0 %</text><path class="axis"
-        d="M60 20V280H800"/>"#,
-        &[&percent],
+        aria-label="Loss against write latency, a dot for each mode">"#,
+        &[],
     );
+    for tick in (0..=5).map(f64::from) {
+        let percent = format!("{} %", (tick * step * 1000.0).round() / 10.0);
+        let height = y(tick * step);
+        // Two digits are enough for a label.
+        let exact = 10_f64.powf(from + (to - from) * (tick + 0.5) / 6.0);
+        let unit = 10_f64.powf(exact.log10().floor() - 1.0);
+        #[expect(clippy::cast_possible_truncation, reason = "it is a rounded latency")]
+        let latency = ((exact / unit).round() * unit) as i64;
+        page.add(
+            r#"<path class="lane" d="M60 {}H800"/><text class="t3" text-anchor="end" x="52"
+            y="{}">{}</text><path class="axis" d="M{} 280v5"/><text class="t3" text-anchor="middle"
+            x="{}" y="300">{}</text>"#,
+            &[
+                &height,
+                &(height + 4.0),
+                &percent,
+                &x(latency),
+                &x(latency),
+                &micros(latency),
+            ],
+        );
+    }
+    page.add(r#"<path class="axis" d="M60 20V280H800"/>"#, &[]);
     // Names stand to the right of their dots, and above those of dots further to the right. So no
     // line from a dot to its name crosses another name.
     let mut dots = Vec::from_iter(modes);
@@ -304,7 +330,7 @@ pub(crate) fn trade_off(squares: &[Square]) -> Markup {
         taken.push((at, line));
         let class = if lost > 0.0 { "s-bad" } else { "s-ok" };
         page.add(
-            r#"<path class="lane" d="M{} {}V{}h5"/><circle class="{}" cx="{}" cy="{}" r="5"/><text
+            r#"<path class="axis" d="M{} {}V{}h5"/><circle class="{}" cx="{}" cy="{}" r="5"/><text
             class="t2" x="{}" y="{}">{}</text>"#,
             &[
                 &at,
@@ -320,16 +346,10 @@ pub(crate) fn trade_off(squares: &[Square]) -> Markup {
         );
     }
     page.add(
-        r#"<text class="t3" x="{}" y="300">{}</text><text class="t3" x="{}" y="300">{}</text><text
-        class="t2" x="60" y="320">median latency of a write, on a logarithmic scale</text></svg></div><p
-        class="note">Up: the largest share of acknowledged writes that was lost under a
+        r#"<text class="t2" x="60" y="320">median latency of a write, on a logarithmic scale</text></svg></div><p
+        class="note">Vertical axis: the largest share of acknowledged writes that was lost under a
         fault.</p></section>"#,
-        &[
-            &x(least.unwrap_or(1)),
-            &micros(least.unwrap_or(0)),
-            &x(most.unwrap_or(1)),
-            &micros(most.unwrap_or(0)),
-        ],
+        &[],
     );
     page
 }

@@ -168,10 +168,11 @@ pub(crate) fn page(recorded: &Recorded) -> String {
         if *id == "findings" {
             for group in findings::groups(verdict) {
                 page.add(
-                    r##"<li class="sub"><a href="#{}">{}<b>{}</b></a></li>"##,
+                    r##"<li class="sub"><a href="#{}"><span>{} <small>{}</small></span><b>{}</b></a></li>"##,
                     &[
                         &group.first(),
                         &anomaly::title(group.anomaly),
+&group.claim,
                         &group.count(),
                     ],
                 );

@@ -279,7 +279,14 @@
       c.fillStyle = C.bg; c.fillRect(px, rowOf(row) + 1, tw + 8, 15); c.fillStyle = C.ink; c.fillText(text, px + 4, rowOf(row) + nodeHigh / 2);
     }
     c.strokeStyle = C.ink2;
-    for (const [name, ms] of about.events) { const px = x(ms * 1000); if (px < G || px > W - R) continue; c.fillStyle = C.ink2; c.fillRect(px, nodeTop - 5, 1.5, 5); if (name === "promote") { c.font = sans; const tw = c.measureText(name).width; c.fillStyle = C.bg; c.fillRect(px + 2, rowOf(shownNodes.length - 1) + 1, tw + 6, 15); c.fillStyle = C.ink; c.fillText(name, px + 5, rowOf(shownNodes.length - 1) + nodeHigh / 2); } }
+    for (const [name, ms, node] of about.events) {
+      const px = x(ms * 1000), n = shownNodes.indexOf(node); if (px < G || px > W - R) continue;
+      c.fillStyle = C.ink2; c.fillRect(px, nodeTop - 5, 1.5, 5);
+      if (name !== "promote" || n < 0) continue;
+      /* left of its moment, where it leaves the new leader's bar free */
+      c.font = sans; const tw = c.measureText(name).width, left = Math.max(G, px - tw - 8);
+      c.fillStyle = C.bg; c.fillRect(left, rowOf(n) + 1, tw + 6, 15); c.fillStyle = C.ink; c.fillText(name, left + 3, rowOf(n) + nodeHigh / 2);
+    }
     /* what ended when: from single operations where they are there, else from counts */
     const { counted, heat, busy, worst } = ops && !about.near ? columns(cols, dt) : binned(cols, dt);
     let visible = ops && !about.near ? ops.lanes.reduce((sum, list) => sum + first(list, ops.start, v1) - Math.max(0, first(list, ops.start, v0) - 2), 0) : 0;
