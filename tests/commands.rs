@@ -142,6 +142,18 @@ fn the_first_commands_after_a_campaign_work() {
         );
         assert!(text.ends_with(&end), "{text}");
     }
+    let text = place.run(0, "show latest");
+    has(
+        &text,
+        &["lost the most writes", "no-lost-writes is violated"],
+    );
+    let (_, ledger) = text
+        .split_once(&format!("all of them  {program} "))
+        .expect("a command");
+    has(
+        &place.run(0, ledger.lines().next().expect("it ends")),
+        &[",lost"],
+    );
     // A finding belongs to one run, and the refusal names a command that shows it.
     for arguments in ["show latest F1", "explain F1"] {
         let text = place.run(64, arguments);

@@ -6,14 +6,18 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::{Console, Found, Refused, campaign_end, find_recorded, one_run, verdict_in};
+use crate::hosts::remote::quote;
 use crate::report::campaign::{self, AnyVerdict, missing_runs, summarise};
+use crate::report::escape::one_line;
 use crate::report::html::REPORT;
 use crate::report::isolation::levels;
 use crate::report::recorded::Recorded;
 use crate::report::table::Charset;
 use crate::report::terminal::{self, Summary};
 use crate::report::timeline;
+use crate::report::verdict::Finding;
 use crate::suggest;
+use crate::trial::claim::Claim;
 
 /// Flags of `schism show`.
 #[derive(Debug, Args)]
@@ -54,8 +58,9 @@ pub(crate) fn run(args: &ShowArgs, console: &Console) -> Result<String, Refused>
     })?;
     let bars = timeline::recorded_bars(&recorded, finding);
     let text = terminal::describe(verdict, finding, &bars, width, charset);
+    let text = terminal::fold(&text, width);
     let first = &verdict.reproduce[..verdict.reproduce.len().min(1)];
-    Ok(format!("{text}\n{}", terminal::closing(None, first)))
+    Ok(format!("{text}{}", terminal::closing(None, first)))
 }
 
 fn summary(recorded: &Recorded, width: usize, charset: Charset) -> String {
@@ -71,9 +76,16 @@ fn summary(recorded: &Recorded, width: usize, charset: Charset) -> String {
 /// The table of a campaign, and under it the runs without a verdict that can be read.
 fn table(directory: &Path, runs: &[PathBuf], console: &Console) -> String {
     let (mut verdicts, mut unread) = (Vec::new(), String::new());
+    let mut worst = (0, None);
     for run in runs {
         match verdict_in(run) {
-            Ok(verdict) => verdicts.push(verdict.row()),
+            Ok(verdict) => {
+                let lost = verdict.figure("loss", "lost").unwrap_or(0);
+                if lost > worst.0 {
+                    worst = (lost, Some(run));
+                }
+                verdicts.push(verdict.row());
+            }
             Err(refused) => unread += &format!("  {}\n", refused.sentence),
         }
     }
@@ -98,5 +110,24 @@ fn table(directory: &Path, runs: &[PathBuf], console: &Console) -> String {
         false => terminal::campaign(&merged.runs, console.width, console.charset),
     };
     let end = campaign_end(&merged, merged.exit_code, directory, console);
-    format!("{table}\n\n{unread}{}", end.trim_end())
+    let loss = worst.1.and_then(|run| lost_write(run, directory, console));
+    let loss = loss.unwrap_or_default();
+    format!("{table}\n\n{loss}{unread}{}", end.trim_end())
+}
+
+/// One lost write of the run that lost the most, and the command that lists all of its campaign.
+fn lost_write(run: &Path, campaign: &Path, console: &Console) -> Option<String> {
+    let recorded = Recorded::read(run);
+    let verdict = &recorded.verdict;
+    let is_loss = |finding: &&Finding| finding.claim == Claim::NO_LOST_WRITES.as_str();
+    let finding = verdict.findings.iter().find(is_loss)?;
+    let bars = timeline::recorded_bars(&recorded, finding);
+    let text = terminal::describe(verdict, finding, &bars, console.width, console.charset);
+    let text = terminal::fold(&text, console.width);
+    Some(format!(
+        "{} lost the most writes. One of them:\n\n{text}  all of them  {} ledger {} --fate lost\n\n",
+        one_line(&run.file_name()?.to_string_lossy()),
+        console.program,
+        quote(&campaign.to_string_lossy()),
+    ))
 }
