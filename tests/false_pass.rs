@@ -1,5 +1,5 @@
 //! Runs and checks in which nothing could have been found, or in which something around the run
-//! went wrong. None of them may end with exit code 0.
+//! went wrong. None of them may end with exit code 0, and each must say why.
 
 #[path = "runs/place.rs"]
 mod place;
@@ -50,9 +50,10 @@ fn schism(place: &Path, args: &str) -> (i32, String) {
     (output.status.code().unwrap_or(-1), text)
 }
 
-fn assert_no_pass(place: &Path, name: &str, args: &str) {
+fn assert_no_pass(place: &Path, name: &str, args: &str, reason: &str) {
     let (code, text) = schism(place, args);
     assert!((1..=64).contains(&code), "{name}: exit {code}\n{text}");
+    assert!(text.contains(reason), "{name}: no {reason:?} in\n{text}");
     // Of a campaign some runs may be held.
     assert!(
         !args.starts_with("check") || !text.contains("✓ HELD"),
@@ -105,57 +106,58 @@ fn renumbered(mut ops: Vec<Op>) -> Vec<Op> {
 
 type Change = fn(&mut Vec<Op>);
 
-/// What may go wrong around a run, as its history shows it.
-const CHANGES: [(&str, Change); 16] = [
-    ("killed before the first fault", |ops| {
+/// What may go wrong around a run, as its history shows it, and the reason that is given.
+#[rustfmt::skip]
+const CHANGES: [(&str, &str, Change); 16] = [
+    ("killed before the first fault", "ended before its time, in the phase load", |ops| {
         ops.truncate(order(ops, "kill", 0).0);
     }),
-    ("killed while a fault lasts", |ops| {
+    ("killed while a fault lasts", "ended before its time, in the phase load", |ops| {
         ops.truncate(order(ops, "kill", 0).1 + 1);
     }),
-    ("killed in its final reads", |ops| {
+    ("killed in its final reads", "ended before its time, in the phase final", |ops| {
         ops.truncate(phase(ops, "final") + 3);
     }),
-    ("killed before it was done", |ops| {
+    ("killed before it was done", "ended before its time, in the phase final", |ops| {
         ops.truncate(phase(ops, "done"));
     }),
-    ("interrupted", |ops| {
+    ("interrupted", "the run was interrupted", |ops| {
         let done = phase(ops, "done");
         ops[done].value = Value::str("interrupted");
     }),
-    ("failed after the load", |ops| {
+    ("failed after the load", "failed to heal", |ops| {
         let done = phase(ops, "done");
         ops[done].value = Value::str("failed");
         ops[done].error = Some("failed to heal".to_owned());
     }),
-    ("a fault that failed", |ops| {
+    ("a fault that failed", "failed to kill", |ops| {
         let (_, done) = order(ops, "kill", 0);
         ops[done].error = Some("failed to kill".to_owned());
     }),
-    ("a fault that found no node to hit", |ops| {
+    ("a fault that found no node to hit", "nothing proves that the kill planned at 1.1s", |ops| {
         let (_, done) = order(ops, "kill", 1);
         ops[done].value = Value::map([("no-target", Value::str("no node says that it leads"))]);
     }),
-    ("a fault without proof", |ops| {
+    ("a fault without proof", "nothing proves that the kill planned at 300ms", |ops| {
         let (_, done) = order(ops, "kill", 0);
         ops[done].value = Value::map([("nodes", Value::List(vec![Value::str("n1")]))]);
     }),
-    ("a fault that was over at once, as it came late", |ops| {
+    ("a fault that was over at once, as it came late", "the kill planned at 300ms", |ops| {
         let (_, done) = order(ops, "kill", 0);
         let mut late = ops.remove(done);
         let (undone, _) = order(ops, "start", 0);
         late.time = ops[undone].time;
         ops.insert(undone, late);
     }),
-    ("a second fault that never came", |ops| {
+    ("a second fault that never came", "the kill planned at 1.1s never came", |ops| {
         let (given, done) = order(ops, "kill", 1);
         ops.remove(done);
         ops.remove(given);
     }),
-    ("a promotion that never came", |ops| {
+    ("a promotion that never came", "the promote planned at 400ms never came", |ops| {
         ops.retain(|op| op.f != *"promote");
     }),
-    ("a fault that met no operation", |ops| {
+    ("a fault that met no operation", "the kill planned at 1.1s met no operation", |ops| {
         let (from, to) = (order(ops, "kill", 1).0, phase(ops, "heal"));
         let early: Vec<Op> = ops[..from].to_vec();
         let open = |op: &Op| {
@@ -183,11 +185,11 @@ const CHANGES: [(&str, Change); 16] = [
         ends.extend(nemesis);
         ops.splice(from..to, ends);
     }),
-    ("no answer after a fault", |ops| {
+    ("no answer after a fault", "no operation succeeded between the kill at 1.1s", |ops| {
         let from = order(ops, "kill", 1).0;
         unanswered_from(ops, from);
     }),
-    ("no answer in the whole load", |ops| {
+    ("no answer in the whole load", "no operation of the load succeeded", |ops| {
         let begun = phase(ops, "load");
         unanswered_from(ops, begun);
         // Without a write there is nothing to read in the end.
@@ -195,7 +197,7 @@ const CHANGES: [(&str, Change); 16] = [
         let reads = ops[end..].iter_mut().filter(|op| op.f == *"final-read");
         reads.for_each(|op| op.value = Value::Nil);
     }),
-    ("no answer after the first moments", |ops| {
+    ("no answer after the first moments", "no operation succeeded between the kill at 300ms", |ops| {
         let (begun, from) = (phase(ops, "load"), order(ops, "kill", 0).0);
         unanswered_from(ops, begun + (from - begun) / 2);
     }),
@@ -218,15 +220,15 @@ fn a_run_that_something_spoiled_is_never_held() {
         let (code, text) = schism(&place.0, "check good");
         assert_eq!(code, 0, "the run is held before it is spoiled:\n{text}");
     }
-    for ((name, change), plan) in CHANGES
+    for ((name, reason, change), plan) in CHANGES
         .iter()
         .flat_map(|one| [(one, &whole), (one, &stopping), (one, &irregular)])
     {
         let mut ops = ops.clone();
         change(&mut ops);
         leave(&place.0.join("bad"), plan, &renumbered(ops), "");
-        assert_no_pass(&place.0, name, "check bad");
-        assert_no_pass(&place.0, name, "check bad --claim linearizable");
+        assert_no_pass(&place.0, name, "check bad", reason);
+        assert_no_pass(&place.0, name, "check bad --claim linearizable", reason);
     }
     // What the run alone could see is in its verdict.
     let mut not_valid = verdict.clone();
@@ -234,15 +236,18 @@ fn a_run_that_something_spoiled_is_never_held() {
     not_valid["why"] = json!("failed to write history.jsonl.zst: no space left on device");
     let mut unequal = verdict.clone();
     unequal["recovery"]["equal"] = json!(false);
-    for verdict in [not_valid, unequal] {
+    for (verdict, reason) in [
+        (not_valid, "no space left"),
+        (unequal, "did not become equal"),
+    ] {
         leave(&place.0.join("bad"), &whole, &ops, &verdict.to_string());
-        assert_no_pass(&place.0, "recorded trouble", "check bad");
+        assert_no_pass(&place.0, "recorded trouble", "check bad", reason);
     }
     let history = place.0.join("bad").join(schism::store::HISTORY);
     fs::write(&history, "").expect("it can be written");
-    assert_no_pass(&place.0, "an empty history", "check bad");
+    assert_no_pass(&place.0, "an empty history", "check bad", "never came");
     fs::remove_file(&history).expect("it is there");
-    assert_no_pass(&place.0, "no history", "check bad");
+    assert_no_pass(&place.0, "no history", "check bad", "failed to open");
 }
 
 #[test]
@@ -267,8 +272,19 @@ fn a_history_that_could_not_refute_anything_is_never_held() {
     ];
     for (name, text) in histories {
         fs::write(place.0.join("h.jsonl"), text).expect("it can be written");
-        assert_no_pass(&place.0, name, "check h.jsonl");
-        assert_no_pass(&place.0, name, "check h.jsonl --claim no-lost-writes");
+        let reason = match name {
+            "blank lines" => "nothing but blanks",
+            "unknown functions" => "is no operation that schism knows",
+            "no history at all" => "the file begins with \"hello\"",
+            _ => "NOTHING TO CHECK",
+        };
+        assert_no_pass(&place.0, name, "check h.jsonl", reason);
+        assert_no_pass(
+            &place.0,
+            name,
+            "check h.jsonl --claim no-lost-writes",
+            reason,
+        );
     }
 }
 
@@ -329,9 +345,20 @@ fn a_build_does_not_pass_on_a_verdict_that_says_nothing() {
     ];
     for (name, text) in verdicts {
         fs::write(run.join("verdict.json"), text).expect("it can be written");
-        assert_no_pass(&place.0, name, "ci run");
-        assert_no_pass(&place.0, name, "ci run --undecided pass");
-        assert_no_pass(&place.0, name, "ci run --expect no-lost-writes");
+        let reason = match name {
+            "violated without findings" => "must hold, and is violated",
+            "everything undecided" => "must hold, and is undecided",
+            "not valid" => "NOT VALID",
+            "nothing to check" => "NOTHING TO CHECK",
+            _ => "its verdict.json cannot be used",
+        };
+        assert_no_pass(&place.0, name, "ci run", reason);
+        assert_no_pass(&place.0, name, "ci run --undecided pass", reason);
+        let reason = match reason.starts_with("must hold") {
+            true => "no-lost-writes must hold, and was not checked",
+            false => reason,
+        };
+        assert_no_pass(&place.0, name, "ci run --expect no-lost-writes", reason);
     }
 }
 
@@ -383,17 +410,38 @@ fn a_campaign_with_runs_missing_does_not_pass() {
         let (code, text) = schism(&place.0, args);
         assert_eq!(code, 0, "{args:?}:\n{text}");
     }
-    assert_no_pass(&place.0, "half of the parts", "merge one");
-    assert_no_pass(&place.0, "cut short", "merge whole cut");
-    assert_no_pass(&place.0, "cut short", "ci cut");
+    assert_no_pass(
+        &place.0,
+        "half of the parts",
+        "merge one",
+        "runs are missing: 1 of 2",
+    );
+    assert_no_pass(
+        &place.0,
+        "cut short",
+        "merge whole cut",
+        "it ended after 1 of 3 runs",
+    );
+    assert_no_pass(
+        &place.0,
+        "cut short",
+        "ci cut",
+        "it ended after 1 of 3 runs",
+    );
     fs::remove_file(place.0.join("whole/verdict.json")).expect("it is there");
-    assert_no_pass(&place.0, "no verdict on the whole", "ci whole");
+    assert_no_pass(
+        &place.0,
+        "no verdict on the whole",
+        "ci whole",
+        "failed to read the verdict of the campaign",
+    );
     // A run that expects nothing counts by its verdict, beside one whose expectations are met.
     let mut violated = verdict.clone();
     violated["status"] = json!("violated");
+    violated["claims"][0]["verdict"] = json!("violated");
     violated["name"] = json!("stale");
     leave(&place.0.join("stale"), &plan, &ops, &violated.to_string());
-    assert_no_pass(&place.0, "one is violated", "merge two one stale");
+    assert_no_pass(&place.0, "one is violated", "merge two one stale", "exit 1");
 }
 
 #[test]
@@ -412,9 +460,24 @@ fn a_run_that_could_not_begin_is_the_latest() {
     assert_eq!(code, 0, "the earlier run passes:\n{text}");
     fs::write(place.0.join("t.toml"), "name = \"t\"\nsystem = \"redis\"\n").expect("it is written");
     let run = "run t.toml --images /dev/null/nowhere";
-    assert_no_pass(&place.0, "no image can be had", run);
-    assert_no_pass(&place.0, "the latest run", "ci");
-    assert_no_pass(&place.0, "the latest run", "check runs/latest");
+    assert_no_pass(
+        &place.0,
+        "no image can be had",
+        run,
+        "failed to write /dev/null/nowhere",
+    );
+    assert_no_pass(
+        &place.0,
+        "the latest run",
+        "ci",
+        "failed to write /dev/null/nowhere",
+    );
+    assert_no_pass(
+        &place.0,
+        "the latest run",
+        "check runs/latest",
+        "failed to open runs/latest/history",
+    );
 }
 
 #[test]
@@ -436,7 +499,11 @@ fn a_trial_whose_faults_cannot_come_is_refused() {
     fs::write(place.0.join("hosts.toml"), host).expect("it can be written");
     for (name, text) in trials {
         fs::write(place.0.join("t.toml"), text).expect("it can be written");
-        assert_no_pass(&place.0, name, "run t.toml");
-        assert_no_pass(&place.0, name, "sim t.toml --seeds 1..2");
+        let reason = match name.starts_with("a late") {
+            true => "after the load",
+            false => "needs at least two nodes",
+        };
+        assert_no_pass(&place.0, name, "run t.toml", reason);
+        assert_no_pass(&place.0, name, "sim t.toml --seeds 1..2", reason);
     }
 }

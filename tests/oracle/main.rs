@@ -107,6 +107,7 @@ fn verdicts_agree_with_the_ledger() {
     });
     const CORRECT: &str = "correct store and set-up";
     let (mut counts, mut wrong) = (BTreeMap::<_, [usize; 5]>::new(), 0);
+    let (mut defective, mut found) = (0_usize, 0);
     for (case, outcome) in runs.into_inner().unwrap() {
         let truth = match (outcome.is_defective, case.defect, case.mistake) {
             (true, defect, _) => defect,
@@ -119,6 +120,8 @@ fn verdicts_agree_with_the_ledger() {
             true => outcome.code == 0,
             false => outcome.accuses && !outcome.has_dropped,
         };
+        defective += usize::from(outcome.is_defective);
+        found += usize::from(outcome.is_defective && outcome.code == 1);
         wrong += usize::from(is_wrong);
         if is_wrong || truth == CORRECT && outcome.code != 0 {
             println!("{case:?}: {truth}\n{}", outcome.said);
@@ -130,7 +133,13 @@ fn verdicts_agree_with_the_ledger() {
     }
     assert_eq!(wrong, 0, "false passes and false accusations");
     let correct = counts.get(CORRECT).copied().unwrap_or_default();
-    assert!(correct[0] * 100 >= correct.iter().sum::<usize>() * 98);
+    // A harness that never decides is never wrong.
+    let floor = (correct.iter().sum::<usize>() * 98).div_ceil(100).max(1);
+    assert!(correct[0] >= floor, "too few correct runs held");
+    assert!(
+        found >= defective.div_ceil(2).max(1),
+        "too few defects were found"
+    );
 }
 
 #[track_caller]
