@@ -30,10 +30,12 @@ TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/mai
 # Tests that need root, or the published histories, are reported as ignored without them.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)
 WITH_HISTORIES = $(if $(and $(wildcard ../shared/histories),$(wildcard ../shared/cases/isolation)),--include-ignored)
+WITH_SYSTEMS = $(if $(wildcard ../shared/cases/systems),--include-ignored)
 test-on-hosts:
 	cargo test --workspace --no-fail-fast $(ON_HOSTS:%=--test %) -- $(AS_ROOT)
+	cargo test --workspace --test standard -- $(WITH_SYSTEMS)
 test-the-rest:
-	nice -n 19 cargo test --workspace --no-fail-fast --lib --bins $(patsubst %,--test %,$(filter-out $(ON_HOSTS),$(TESTS))) \
+	nice -n 19 cargo test --workspace --no-fail-fast --lib --bins $(patsubst %,--test %,$(filter-out $(ON_HOSTS) standard,$(TESTS))) \
 		-- $(WITH_HISTORIES)
 	nice -n 19 cargo test --workspace --doc
 

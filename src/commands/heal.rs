@@ -71,7 +71,9 @@ pub(crate) fn run(args: &HealArgs) -> Result<String, Refused> {
     for plan in deployed {
         let nodes = connect::nodes(&plan.hosts(&[])).map_err(Refused::usage)?;
         let wiped = runtime.block_on(async {
-            let db = plan.build(&nodes, "".as_ref(), Tenure::Whole)?.db;
+            let db = plan
+                .build(&nodes, "".as_ref(), Tenure::Whole, Default::default())?
+                .db;
             on_all(&nodes, |node| db.wipe(node)).await
         });
         wiped.map_err(|error| Refused::not_valid(format!("failed to {error}")))?;

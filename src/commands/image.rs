@@ -195,13 +195,7 @@ pub(super) fn plans_of(word: &str) -> Result<Vec<Scenario>, PlanError> {
         return Ok(vec![plan]);
     }
     let path = Path::new(word);
-    let text = crate::store::open(path)
-        .and_then(std::io::read_to_string)
-        .unwrap_or_default();
-    if text
-        .parse::<toml::Table>()
-        .is_ok_and(|file| file.contains_key("client"))
-    {
+    if crate::trial::read::is_system_file(path) {
         return Ok(vec![Scenario::of_system_file(path)?]);
     }
     Ok(catalog::load(path)?

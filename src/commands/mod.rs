@@ -35,6 +35,7 @@ pub(crate) mod show;
 pub(crate) mod shrink;
 pub(crate) mod sim;
 pub(crate) mod trend;
+mod trials;
 pub(crate) mod verify;
 
 use std::path::{Path, PathBuf};

@@ -1,28 +1,40 @@
 //! `schism plan`: what a trial would do, and when; nothing is done.
 
-use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 
+use super::image::ImagesArgs;
+use super::trials::TrialArgs;
 use super::{Console, Refused};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::timetable::Step;
-use crate::trial::{Scenario, catalog};
+use crate::trial::Scenario;
 
 /// Flags of `schism plan`.
 #[derive(Debug, Args)]
 pub(crate) struct PlanArgs {
-    /// Trial files, or names from `schism list trials`.
-    #[arg(required = true)]
-    pub trials: Vec<PathBuf>,
+    #[command(flatten)]
+    trials: TrialArgs,
+    /// Print each as a trial file that stands alone, to be read or changed.
+    #[arg(long)]
+    toml: bool,
 }
 
 /// A table for each trial.
 pub(crate) fn run(args: &PlanArgs, console: &Console) -> Result<String, Refused> {
     let mut tables = Vec::new();
-    for file in &args.trials {
-        let trials = catalog::load(file).map_err(|error| Refused::usage(error.to_string()))?;
-        tables.extend(trials.iter().map(|trial| planned(&trial.plan, console)));
+    for file in &args.trials.trials {
+        let trials = args
+            .trials
+            .of(file, &ImagesArgs::of_environment(), console)?;
+        tables.extend(trials.iter().map(|plan| {
+            if args.toml {
+                plan.to_toml()
+            } else {
+                planned(plan, console)
+            }
+        }));
     }
     Ok(tables.join("\n\n"))
 }
@@ -39,16 +51,20 @@ fn planned(plan: &Scenario, console: &Console) -> String {
         } else {
             String::new()
         };
-        rows.push(row(&format!("{at:?}"), fault.name_of(step), &how));
+        rows.push(row(&time(at), fault.name_of(step), &how));
     }
     for fault in faults.iter().filter(|fault| fault.trigger().is_some()) {
         rows.push(row(
-            &format!("from {:?}", fault.at),
+            &format!("from {}", time(fault.at)),
             fault.kind(),
             &how(fault),
         ));
     }
-    let end = format!("{:?}", load.time);
+    let end = format!(
+        "{}{:?}",
+        if plan.ends_after_faults() { "by " } else { "" },
+        load.time
+    );
     rows.push(row(&end, "heal", "all that is still broken"));
     let then = format!("nodes get {:?} to become equal", load.recovery());
     rows.push(row(&end, "final reads", &then));
@@ -58,6 +74,14 @@ fn planned(plan: &Scenario, console: &Console) -> String {
         plan.seed,
         console.table(&["at", "what", "whom, and how"], &rows)
     )
+}
+
+fn time(at: Duration) -> String {
+    if at.is_zero() {
+        "0s".to_owned()
+    } else {
+        format!("{at:?}")
+    }
 }
 
 fn row(at: &str, what: &str, how: &str) -> Vec<String> {
@@ -74,6 +98,12 @@ fn how(fault: &Fault) -> String {
             .iter()
             .map(|(name, value)| format!("{name} {value}")),
     );
+    parts.extend(fault.reaction.heal_when.as_ref().map(
+        |trigger| match fault.reaction.heal_delay {
+            Some(delay) => format!("or until {delay:?} after {trigger}"),
+            None => format!("or until {trigger}"),
+        },
+    ));
     if let Some(trigger) = fault.trigger() {
         let delay = fault.reaction.delay.map(|delay| format!("{delay:?} "));
         parts.push(format!("{}after {trigger}", delay.unwrap_or_default()));

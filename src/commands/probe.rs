@@ -71,7 +71,12 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             console.print(&format!("{mark}{}", lines[mark.len()..].trim_end()));
         };
         let db = plan
-            .build(&nodes, &doctor::node_program(), Tenure::Whole)
+            .build(
+                &nodes,
+                &doctor::node_program(),
+                Tenure::Whole,
+                Default::default(),
+            )
             .map_err(Refused::failed)?
             .db;
         let cluster = Cluster { nodes, db };

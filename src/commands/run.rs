@@ -15,26 +15,28 @@ use super::levels::{self, LevelsArgs};
 use super::matrix::{MatrixArgs, OnHosts};
 use super::ranges::{SeedRange, partition, seed_range};
 use super::selftest::{self, SelftestArgs};
+use super::trials::TrialArgs;
 use super::{Console, Format, Refused, campaign_commands, campaign_end, json, matrix, merge};
 use crate::hosts::doctor;
 use crate::hosts::inventory::Host;
 use crate::hosts::lab::{self, Entered, LabError, LabSpec, UserNamespace};
 use crate::hosts::remote::quote;
 use crate::report::campaign::{CampaignVerdict, Part, RunList, directory_of, summarise, worse};
+use crate::report::describe::headline;
 use crate::report::html::REPORT;
 use crate::report::recorded::Recorded;
 use crate::report::results::{COLUMNS, TrialRuns, rows};
 use crate::report::table::plain;
 use crate::report::terminal::{self, Summary};
 use crate::report::verdict::{RunVerdict, Status};
-use crate::report::{isolation, timeline};
+use crate::report::{isolation, situations, timeline};
 use crate::run::RunContext;
 use crate::run::campaign::Campaign;
 use crate::run::live::Screen;
 use crate::run::progress::Mode;
 use crate::store;
 use crate::suites::selection::select;
-use crate::trial::catalog::{built_in, load};
+use crate::trial::catalog::built_in;
 use crate::trial::expect::Wanted;
 use crate::trial::{Scenario, digest};
 
@@ -92,9 +94,8 @@ pub(crate) struct Common {
 /// Flags of `schism run`.
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// Trial files, or names from `schism list trials`.
-    #[arg(required = true)]
-    trials: Vec<PathBuf>,
+    #[command(flatten)]
+    trials: TrialArgs,
     /// The seed, instead of the trial's own.
     #[arg(long, env = "SCHISM_SEED", conflicts_with = "seeds")]
     seed: Option<u64>,
@@ -189,12 +190,12 @@ impl Common {
 /// Runs trial files.
 pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     let (mut plans, mut own_hosts) = (Vec::new(), String::new());
-    for file in &args.trials {
-        let trials = load(file).map_err(|error| Refused::usage(error.to_string()))?;
-        if trials.iter().any(|trial| !trial.plan.uses_lab()) {
+    for file in &args.trials.trials {
+        let trials = args.trials.of(file, &args.common.images, console)?;
+        if trials.iter().any(|trial| !trial.uses_lab()) {
             own_hosts += &format!(" {}", quote(&file.to_string_lossy()));
         }
-        plans.extend(trials.into_iter().map(|trial| trial.plan));
+        plans.extend(trials);
     }
     if let Some(seeds) = &args.seeds {
         plans = seeds.plans(&plans)?;
@@ -218,17 +219,23 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     }
     let name = match plans.as_slice() {
         [plan] => plan.name.clone(),
+        [
+            Scenario {
+                label: Some(label),
+                reach,
+                ..
+            },
+            ..,
+        ] if !reach.is_empty() && args.trials.trials.len() == 1 => label.mode.clone(),
         _ => "campaign".into(),
     };
     let heal = format!("{} heal{own_hosts}", console.program);
-    let files = args
-        .trials
-        .iter()
-        .map(|file| quote(&file.to_string_lossy()));
-    let command = [console.program.clone(), "run".to_owned()]
-        .into_iter()
-        .chain(files);
-    let command = command.collect::<Vec<_>>().join(" ") + &seeds(args.seeds.as_ref(), args.seed);
+    let command = format!(
+        "{} run {}{}",
+        console.program,
+        args.trials.words(),
+        seeds(args.seeds.as_ref(), args.seed)
+    );
     let job = Job {
         plans,
         name: &name,
@@ -506,6 +513,7 @@ async fn run_campaign(
         stop: Arc::clone(&stop),
     };
     let (mut done, all) = (0, campaign.plans.len());
+    let mut has_shown = false;
     let report = |verdict: &RunVerdict| {
         done += 1;
         if all > 1 && common.format == Format::Human {
@@ -519,6 +527,19 @@ async fn run_campaign(
             console.warn(&format!(
                 "[{done}/{all}] {name} seed {seed}: {status}{unexpected}"
             ));
+            let is_standard = campaign
+                .plans
+                .iter()
+                .any(|plan| plan.name == *name && !plan.reach.is_empty());
+            if is_standard && verdict.refutes() && !verdict.as_expected() {
+                let place = campaign.directory.join(directory_of(name, seed));
+                console.warn(&violation(
+                    verdict,
+                    &place,
+                    !std::mem::replace(&mut has_shown, true),
+                    console,
+                ));
+            }
         }
     };
     let verdict = campaign
@@ -563,6 +584,57 @@ async fn run_campaign(
     print_verdict(campaign, verdict, code, job.tally, common.format, console);
     unmet.iter().for_each(|sentence| console.warn(sentence));
     Ok(code)
+}
+
+/// What a run found, while the campaign goes on. Only the first comes with its proof.
+fn violation(verdict: &RunVerdict, place: &Path, with_proof: bool, console: &Console) -> String {
+    let mut text = format!("  {}\n", headline(verdict));
+    let claim = verdict
+        .claims
+        .iter()
+        .find(|claim| !claim.as_expected && !claim.findings.is_empty());
+    if let Some(finding) = claim
+        .and_then(|claim| verdict.finding(&claim.findings[0]))
+        .filter(|_| with_proof)
+    {
+        let bars = timeline::recorded_bars(&Recorded::read(place), finding);
+        text += &format!(
+            "\n{}\n",
+            terminal::describe(verdict, finding, &bars, console.width, console.charset)
+        );
+    }
+    plain(&terminal::fold(&text, console.width), console.charset)
+}
+
+/// The result of trials that had to reach situations, and what they tested.
+fn tested(runs: &[RunVerdict], code: u8, width: usize) -> Option<String> {
+    let all = situations::of_runs(runs)?;
+    let failed = runs
+        .iter()
+        .filter(|run| run.exit_code == Status::Violated.exit_code());
+    let mut text = match failed.clone().next() {
+        Some(first) => format!(
+            "VIOLATED  in {} of {} trials. {}",
+            failed.count(),
+            runs.len(),
+            headline(first)
+        ),
+        None if code != 0 => {
+            "UNDECIDED  No violation was found, but not every trial is a pass.".to_owned()
+        }
+        None if runs.iter().any(RunVerdict::refutes) => {
+            "HELD  All that is promised held. What is marked as violated is not promised."
+                .to_owned()
+        }
+        None => format!("HELD  in all {} trials.", runs.len()),
+    };
+    if let Some(caveat) = all.caveat().filter(|caveat| !text.contains(caveat)) {
+        text += &format!(" {caveat}");
+    }
+    Some(terminal::fold(
+        &format!("{}\n{text}\n", situations::lines(&all)),
+        width,
+    ))
 }
 
 /// Whether this process was started so that it survives the terminal, as by `nohup`.
@@ -675,7 +747,11 @@ fn print_verdict(
                 terminal::campaign(&verdict.runs, width, charset)
             };
             let end = campaign_end(&verdict, code, directory, console);
-            let text = plain(&format!("{table}\n\n{}", end.trim_end()), charset);
+            let is_standard = campaign.plans.iter().all(|plan| !plan.reach.is_empty());
+            let tested = tested(&verdict.runs, code, width)
+                .filter(|_| is_standard)
+                .unwrap_or_default();
+            let text = plain(&format!("{table}\n\n{tested}{}", end.trim_end()), charset);
             let summary = directory.join("summary.txt");
             if let Err(error) = store::write_file(&summary, text.as_bytes()) {
                 tracing::warn!("failed to {error}");

@@ -40,7 +40,7 @@ pub(super) fn pack<T: DeserializeOwned>(data: &mut Data, stand_ins: &[(&str, &st
 }
 
 /// The reverse of [`pack`], in a table and in all tables within it.
-pub(super) fn unpack(table: toml::Table) -> Data {
+pub(super) fn unpack(table: &toml::Table) -> Data {
     fn within(data: &mut Data) {
         let packed = data
             .get_mut("options")

@@ -241,13 +241,19 @@ impl<M: config::Switches + Default + Into<Replication>> SystemOptions for Switch
         clientele: Clientele,
         binary: &Path,
     ) -> Result<System, DbError> {
-        reference::system(self.0.clone().into(), nodes, clientele, binary)
+        reference::system(
+            self.0.clone().into(),
+            nodes,
+            clientele,
+            binary,
+            Default::default(),
+        )
     }
 }
 
 impl Options {
     fn described(&self) -> Result<SystemFile, String> {
-        let mut described: SystemFile = packing::convert(packing::unpack(settings::table(self)))?;
+        let mut described: SystemFile = packing::convert(packing::unpack(&settings::table(self)))?;
         described
             .client
             .environment
@@ -281,6 +287,12 @@ impl SystemOptions for Options {
             node: "this machine".into(),
             cause,
         })?;
-        described.system(nodes, clientele, Tenure::Whole, self.moves_clocks)
+        described.system(
+            nodes,
+            clientele,
+            Tenure::Whole,
+            self.moves_clocks,
+            Default::default(),
+        )
     }
 }

@@ -155,7 +155,7 @@ impl Plan {
     /// The plan as a trial file.
     #[must_use]
     pub fn to_toml(&self) -> String {
-        settings::write(&packing::unpack(settings::table(self)))
+        settings::write(&packing::unpack(&settings::table(self)))
     }
 
     /// A trial of that system with the defaults. It is not validated.
@@ -244,7 +244,7 @@ impl Plan {
                 .any(|system| *system != self.system && system.as_str() == key)
         };
         table.retain(|key, _| !is_stray(key) && key != "inventory");
-        let mut file: TrialFile = packing::convert(packing::unpack(table))?;
+        let mut file: TrialFile = packing::convert(packing::unpack(&table))?;
         if let Some(system) = &mut file.own {
             system
                 .client

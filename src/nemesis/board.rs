@@ -2,7 +2,7 @@
 //!
 //! The scheduler polls all tasks again after any change, so a task waits by naming a condition.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
@@ -38,6 +38,10 @@ pub(super) struct State {
     pub reboots: Vec<usize>,
     /// How many are under way.
     pub rebooting: usize,
+    /// When the last acknowledged writes of each node were invoked. `None` is a node that clients do not name.
+    pub writes: BTreeMap<Option<usize>, VecDeque<Duration>>,
+    /// When the last occurrence was removed.
+    pub last_removal: Option<Duration>,
 }
 
 /// An occurrence of a fault.

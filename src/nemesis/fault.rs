@@ -39,6 +39,11 @@ pub(crate) struct Reaction {
     pub name: Option<String>,
     pub when: Option<Trigger>,
     pub delay: Option<Duration>,
+    /// What ends it before its time, and how much later.
+    pub heal_when: Option<Trigger>,
+    pub heal_delay: Option<Duration>,
+    /// The fault whose nodes it does not choose.
+    pub except: Option<String>,
 }
 
 /// What a fault waits for.
@@ -50,6 +55,23 @@ pub(crate) enum Trigger {
     Log(String),
     StartOf(String),
     EndOf(String),
+    /// Nodes that this fault has not hit acknowledge writes while it lasts.
+    WritesDuring(String),
+    /// It is healed, and writes are acknowledged again.
+    WritesAfter(String),
+}
+
+impl Trigger {
+    /// The fault that causes it.
+    fn fault(&self) -> Option<&String> {
+        match self {
+            Self::StartOf(name)
+            | Self::EndOf(name)
+            | Self::WritesDuring(name)
+            | Self::WritesAfter(name) => Some(name),
+            Self::NewLeader | Self::Starting | Self::Log(_) => None,
+        }
+    }
 }
 
 impl fmt::Display for Trigger {
@@ -60,6 +82,8 @@ impl fmt::Display for Trigger {
             Self::Log(pattern) => write!(f, "a log line that matches /{pattern}/"),
             Self::StartOf(name) => write!(f, "the start of {name}"),
             Self::EndOf(name) => write!(f, "the end of {name}"),
+            Self::WritesDuring(name) => write!(f, "writes at other nodes during {name}"),
+            Self::WritesAfter(name) => write!(f, "the recovery from {name}"),
         }
     }
 }
@@ -71,6 +95,18 @@ impl Fault {
 
     pub(crate) fn trigger(&self) -> Option<&Trigger> {
         self.reaction.when.as_ref()
+    }
+
+    pub(crate) fn waits_for(&self, trigger: &Trigger) -> bool {
+        [&self.reaction.when, &self.reaction.heal_when]
+            .into_iter()
+            .flatten()
+            .any(|own| own == trigger)
+    }
+
+    /// Whether it lasts until other nodes have taken over from its own.
+    pub(crate) fn awaits_failover(&self) -> bool {
+        matches!(&self.reaction.heal_when, Some(Trigger::WritesDuring(name)) if Some(name) == self.reaction.name.as_ref())
     }
 
     pub(crate) fn watches_logs(&self) -> bool {
@@ -149,6 +185,18 @@ impl Fault {
     }
 
     fn validate_trigger(&self) -> Result<(), String> {
+        match &self.reaction.heal_when {
+            None if self.reaction.heal_delay.is_some() => {
+                return Err("heal-delay needs heal-when".into());
+            }
+            Some(_) if self.effect.is_instant() => {
+                return Err("this fault is not undone; remove heal-when".into());
+            }
+            Some(trigger) if trigger.fault().is_none() => {
+                return Err("heal-when names a fault; write, for example, heal-when = { writes-during = \"NAME\" }".into());
+            }
+            _ => {}
+        }
         match self.trigger() {
             None if self.target.is_none() || self.reaction.delay.is_some() => Err(format!(
                 "delay and {THAT_NODE} need a trigger, such as when = \"new-leader\""
@@ -174,17 +222,28 @@ pub(crate) fn validate_triggers(faults: &[Fault]) -> Result<(), String> {
             names[at]
         ));
     }
-    for trigger in faults.iter().filter_map(Fault::trigger) {
-        if let Trigger::StartOf(name) | Trigger::EndOf(name) = trigger
-            && !names.contains(&&**name)
-        {
+    for Reaction {
+        when,
+        heal_when,
+        except,
+        ..
+    } in faults.iter().map(|fault| &fault.reaction)
+    {
+        let triggers = [when, heal_when].into_iter().flatten();
+        let triggers = triggers.filter_map(|trigger| {
+            Some((trigger.fault()?, format!("a trigger waits for {trigger}")))
+        });
+        let mut named = triggers.chain(
+            except
+                .iter()
+                .map(|name| (name, format!("except names {name}"))),
+        );
+        if let Some((name, what)) = named.find(|(name, _)| !names.contains(&name.as_str())) {
             let near = suggest::nearest(name, names.iter().copied());
             let hint = near.map_or(format!("write name = {name:?} in that fault"), |near| {
                 format!("did you mean `{near}`?")
             });
-            return Err(format!(
-                "a trigger waits for {trigger}, and no fault has that name; {hint}"
-            ));
+            return Err(format!("{what}, and no fault has that name; {hint}"));
         }
     }
     let (mut come, mut wait): (Vec<&Fault>, Vec<&Fault>) = (Vec::new(), faults.iter().collect());
@@ -214,8 +273,6 @@ fn can_fire(fault: &Fault, come: &[&Fault]) -> bool {
             let nature = other.effect.nature();
             nature.outage == Outage::Down || nature.restarts_at_end
         }),
-        Some(Trigger::StartOf(name) | Trigger::EndOf(name)) => {
-            come.any(|other| other.reaction.name.as_ref() == Some(name))
-        }
+        Some(trigger) => come.any(|other| other.reaction.name.as_ref() == trigger.fault()),
     }
 }

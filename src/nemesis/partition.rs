@@ -32,7 +32,7 @@ impl Grudge {
     }
 
     /// The nodes of each group drop the packets of the other group.
-    fn apart(one: &[usize], other: &[usize]) -> Self {
+    pub(super) fn apart(one: &[usize], other: &[usize]) -> Self {
         let mut drops = BTreeMap::new();
         for (inside, outside) in [(one, other), (other, one)] {
             let mut outside = outside.to_vec();

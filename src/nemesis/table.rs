@@ -89,10 +89,12 @@ pub(crate) struct FaultTable {
     sync_ms: Option<u32>,
     /// With `kind = "failover"`: how long it may take until a new or restarted primary is seen. Default: 2m.
     timeout: Option<Span>,
-    /// What the triggers `start-of` and `end-of` call this fault.
+    /// With `kind = "partition"`: the target still reaches one other node, which reaches all.
+    partial: Option<bool>,
+    /// What triggers and `except` call this fault.
     name: Option<String>,
-    /// The trigger: `"new-leader"`, `"starting"`, `{ log = "REGEX" }`, `{ start-of = "NAME" }` or
-    /// `{ end-of = "NAME" }`. It is armed from `at` on.
+    /// The trigger: `"new-leader"`, `"starting"`, `{ log = "REGEX" }`, `{ start-of = "NAME" }`,
+    /// `{ end-of = "NAME" }`, `{ writes-during = "NAME" }` or `{ writes-after = "NAME" }`. It is armed from `at` on.
     #[serde(
         default,
         deserialize_with = "trigger",
@@ -102,6 +104,18 @@ pub(crate) struct FaultTable {
     when: Option<Trigger>,
     /// With `when`: the time from the trigger to the fault.
     delay: Option<Span>,
+    /// A trigger that names a fault, and heals this one. `for` is then the longest that it lasts.
+    #[serde(
+        default,
+        deserialize_with = "trigger",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schemars(with = "serde_json::Value", extend("type" = ["string", "object"]))]
+    heal_when: Option<Trigger>,
+    /// With `heal-when`: the time from that trigger to the healing.
+    heal_delay: Option<Span>,
+    /// The name of a fault. The target is chosen among the nodes that it did not hit.
+    except: Option<String>,
 }
 
 /// What the schema says of `at` and `for`.
@@ -157,7 +171,8 @@ fn trigger<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Trigger>, D::Err
     Trigger::deserialize(&written).map(Some).map_err(|_| {
         serde::de::Error::custom(format!(
             "{written} is not a trigger; write when = \"new-leader\", \"starting\", \
-             {{ log = \"REGEX\" }}, {{ start-of = \"NAME\" }} or {{ end-of = \"NAME\" }}"
+             {{ log = \"REGEX\" }}, or one of start-of, end-of, writes-during and writes-after, \
+             as in {{ end-of = \"NAME\" }}"
         ))
     })
 }
@@ -216,6 +231,9 @@ impl TryFrom<FaultTable> for Fault {
                 name: table.name,
                 when: table.when,
                 delay: time(table.delay),
+                heal_when: table.heal_when,
+                heal_delay: time(table.heal_delay),
+                except: table.except,
             },
             effect: serde_json::from_value(keys).map_err(|error| error.to_string())?,
         })
@@ -246,6 +264,9 @@ impl From<Fault> for FaultTable {
             name: fault.reaction.name,
             when: fault.reaction.when,
             delay: fault.reaction.delay.map(Span),
+            heal_when: fault.reaction.heal_when,
+            heal_delay: fault.reaction.heal_delay.map(Span),
+            except: fault.reaction.except,
             ..settings::of_data(keys).expect("the parameters of an effect are keys of the table")
         }
     }

@@ -251,6 +251,8 @@ pub(crate) fn earlier(campaign: &Path, plan: &Scenario) -> Earlier {
     }
     match store::read_file(&place.join(PLAN)) {
         Ok(text) if text == plan.to_toml().as_bytes() => {}
+        // Its times were adapted to the system. The digest of the campaign covers the trial.
+        Ok(_) if !plan.reach.is_empty() => {}
         // An earlier release wrote the same keys in another order.
         Ok(_)
             if Scenario::load(&place.join(PLAN))

@@ -31,6 +31,9 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
     if verdict.is_without_faults() && verdict.is_judged() {
         text += " No fault was injected.";
     }
+    if let Some(caveat) = verdict.situations().and_then(|all| all.caveat()) {
+        text += &format!(" {caveat}");
+    }
     text
 }
 

@@ -22,6 +22,7 @@ pub(crate) mod metric;
 pub(crate) mod promise;
 pub mod recorded;
 pub mod results;
+pub(crate) mod situations;
 pub(crate) mod surface;
 pub(crate) mod table;
 pub(crate) mod terminal;

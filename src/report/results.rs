@@ -436,7 +436,7 @@ mod tests {
         let as_expected = |plans: &[Scenario], runs: &[RunVerdict]| {
             TrialRuns::group(plans, runs)
                 .iter()
-                .all(|trial| trial.claims().iter().all(|claim| claim.as_expected))
+                .all(|trial| trial.counts(0).code() == 0)
         };
         let expected = [
             "x",

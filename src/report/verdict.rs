@@ -20,6 +20,7 @@ use serde_json::{Map, Value, json};
 use super::metric::Metric;
 use crate::hosts::facts::HostFacts;
 use crate::nemesis::scheduler::record::Record;
+use crate::report::situations::SITUATIONS;
 use crate::settings;
 use crate::systems::Promise;
 use crate::trial::claim::{Claim, Expected};
@@ -479,6 +480,11 @@ impl RunVerdict {
             verdict.figures.insert(EVIDENCE.to_owned(), figures);
         }
         verdict.notes.extend(evidence.notes);
+        verdict.figures.extend(
+            evidence
+                .situations
+                .map(|all| (SITUATIONS.to_owned(), json!(all))),
+        );
         verdict.exit_code = verdict.outcome();
         verdict
     }
@@ -558,6 +564,9 @@ impl RunVerdict {
         let of_evidence = [(EVIDENCE, "differ"), (EVIDENCE, "may_differ")];
         let kept = [&ROW_METRICS.map(Metric::path)[..], &of_evidence].concat();
         self.figures.retain(|checker, figures| {
+            if checker == SITUATIONS {
+                return true;
+            }
             if let Value::Object(figures) = figures {
                 figures.retain(|name, _| kept.contains(&(checker, name)));
             }

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
-use crate::hosts::connect;
 use crate::hosts::inventory::Host;
+use crate::hosts::{Node, connect};
 use crate::report::campaign::{CampaignVerdict, Earlier, directory_of, earlier, summarise};
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::episodes::Episodes;
-use crate::run::{self, RunContext};
+use crate::run::{self, RunContext, pace};
 use crate::store::{self, PLAN, StoreError, VERDICT};
 use crate::trial::Scenario;
 
@@ -76,7 +76,7 @@ impl Campaign<'_> {
         context: &RunContext,
         mut on_verdict: impl FnMut(&RunVerdict),
     ) -> Result<CampaignVerdict, CampaignError> {
-        let (mut runs, mut episodes) = (Vec::new(), None::<Episodes>);
+        let (mut runs, mut episodes, mut is_stopped) = (Vec::new(), None::<Episodes>, false);
         for plan in self.plans {
             let place = match self.place_of(plan)? {
                 Place::Free(place) => place,
@@ -91,7 +91,7 @@ impl Campaign<'_> {
             let nodes = connect::nodes(&plan.hosts(lab_hosts)).map_err(CampaignError::Hosts)?;
             drop(episodes.take_if(|episodes| !episodes.can_run(plan)));
             let verdict = match self.reuses_cluster && Episodes::suit(plan) {
-                false => run::run(plan, nodes, &place, context).await?,
+                false => patiently(pace::adapted(plan, &runs), nodes, &place, context).await?,
                 true => {
                     let episodes =
                         episodes.get_or_insert_with(|| Episodes::new(nodes, context.clone()));
@@ -101,14 +101,24 @@ impl Campaign<'_> {
                 }
             };
             on_verdict(&verdict);
+            // The other trials of a set would fail to start in the same way.
+            let is_last = !plan.reach.is_empty()
+                && (verdict.status == Status::NotValid && verdict.operations() == 0
+                    || plan.load.stop_on_first
+                        && verdict.exit_code == Status::Violated.exit_code());
             runs.push(if self.is_single {
                 verdict
             } else {
                 verdict.row()
             });
+            if is_last {
+                is_stopped = runs.last().is_some_and(RunVerdict::refutes);
+                break;
+            }
         }
         let (done, all) = (runs.len(), self.plans.len());
-        let why = (done < all).then(|| format!("it ended after {done} of {all} runs"));
+        let why =
+            (done < all && !is_stopped).then(|| format!("it ended after {done} of {all} runs"));
         let verdict = summarise(runs, why);
         if !self.is_single {
             self.record(&verdict)?;
@@ -139,6 +149,45 @@ impl Campaign<'_> {
         store::make(&place)?;
         Ok(Place::Free(place))
     }
+}
+
+/// Runs a trial, and again with more time while it misses a situation that it must reach.
+async fn patiently(
+    mut plan: Scenario,
+    nodes: Vec<Node>,
+    place: &Path,
+    context: &RunContext,
+) -> Result<RunVerdict, StoreError> {
+    for attempt in 1..=pace::REPEATS {
+        let verdict = run::run(&plan, nodes.clone(), place, context).await?;
+        let Some((longer, missed)) = pace::again(&plan, &verdict) else {
+            return Ok(verdict);
+        };
+        tracing::warn!(
+            "{} missed the situation {missed}, and is repeated with more time",
+            plan.name
+        );
+        set_aside(place, attempt).map_err(|source| StoreError::Io {
+            doing: "set aside",
+            path: place.to_owned(),
+            source,
+        })?;
+        plan = longer;
+    }
+    run::run(&plan, nodes, place, context).await
+}
+
+/// Moves the files of a run into `attempts/N` of its directory.
+fn set_aside(place: &Path, attempt: u32) -> std::io::Result<()> {
+    let aside = place.join("attempts").join(attempt.to_string());
+    std::fs::create_dir_all(&aside)?;
+    for entry in std::fs::read_dir(place)? {
+        let name = entry?.file_name();
+        if name != "attempts" {
+            std::fs::rename(place.join(&name), aside.join(&name))?;
+        }
+    }
+    Ok(())
 }
 
 /// Where a run is recorded.

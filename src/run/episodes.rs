@@ -43,7 +43,8 @@ impl Episodes {
     pub(crate) fn suit(plan: &Scenario) -> bool {
         let is_plain =
             |fault: &Fault| fault.trigger().is_none() && fault.effect.options().is_empty();
-        plan.system.is(|system| system.deploy)
+        plan.reach.is_empty()
+            && plan.system.is(|system| system.deploy)
             && plan.load.workload != "bank"
             && plan.faults.iter().all(is_plain)
     }
@@ -131,7 +132,12 @@ impl Episodes {
         let nodes = &self.nodes[..plan.node_count()];
         let wiped: Result<(), DbError> = block_on(async {
             let db = plan
-                .build(nodes, &self.context.node_binary, Tenure::Whole)?
+                .build(
+                    nodes,
+                    &self.context.node_binary,
+                    Tenure::Whole,
+                    Default::default(),
+                )?
                 .db;
             let wiped = on_all(nodes, |node| db.wipe(node)).await;
             if nodes.iter().all(|node| node.is_taken) {

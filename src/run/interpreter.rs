@@ -9,6 +9,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use checkers::calls::functions::Access;
 use checkers::faults::NO_TARGET;
 use checkers::history::{F, Kind, Nanos, Op, Process, Value};
 use rand::rngs::ChaCha8Rng;
@@ -131,6 +132,8 @@ pub struct Interpreter {
 struct Slot {
     process: u32,
     open: Option<Invocation>,
+    /// When that was invoked.
+    invoked: Nanos,
 }
 
 /// What a generator's answer means for the loop.
@@ -147,6 +150,7 @@ impl Interpreter {
         let slot = |process| Slot {
             process,
             open: None,
+            invoked: 0,
         };
         Self {
             slots: (0..clients).map(slot).collect(),
@@ -410,7 +414,7 @@ impl<W: World> Turn<'_, W> {
         let client = &mut self.clients.slots[slot];
         let timeout = self.script.timeout;
         (self.world).start(slot, client.process, &operation, timeout)?;
-        client.open = Some(operation);
+        (client.open, client.invoked) = (Some(operation), self.world.now());
         self.clients.open += 1;
         Ok(Asked::Started)
     }
@@ -422,6 +426,15 @@ impl<W: World> Turn<'_, W> {
         let mut operation = client.open.take().expect("only what is open ends");
         operation.node = reply.node;
         clients.open -= 1;
+        if let (Outcome::Ok(_), Some(faults)) = (&reply.outcome, &self.faults)
+            && faults.counts_writes()
+            && Access::of(operation.f.as_str(), &operation.value) == Access::Writes
+        {
+            faults.acknowledged(
+                operation.node.as_deref(),
+                Duration::from_nanos(client.invoked),
+            );
+        }
         // An operation without a result is recorded with its argument.
         let (kind, error, count) = match reply.outcome {
             Outcome::Ok(value) => {

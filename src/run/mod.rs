@@ -9,6 +9,7 @@ pub(crate) mod episodes;
 pub mod interpreter;
 pub(crate) mod live;
 mod offsets;
+mod pace;
 pub mod phases;
 pub(crate) mod progress;
 pub mod real_time;
@@ -52,6 +53,7 @@ use crate::systems::client::{AnyConnect, Connect};
 use crate::systems::clients::left::{LEFT, UNFINISHED};
 use crate::systems::clients::statements::Statements;
 use crate::systems::described::Tenure;
+use crate::systems::routing::Directory;
 use crate::trial::Scenario;
 
 /// What a run needs besides its plan.
@@ -113,7 +115,8 @@ async fn record(
     let began = store::utc_time(SystemTime::now());
     let (mut version, mut hosts) = (None, BTreeMap::new());
     let (mut tested, mut has_hosts) = (Duration::ZERO, false);
-    let system = plan.build(&nodes, &context.node_binary, tenure);
+    let routes = Arc::<Directory>::default();
+    let system = plan.build(&nodes, &context.node_binary, tenure, Arc::clone(&routes));
     let system = system.and_then(|system| {
         system
             .db
@@ -132,6 +135,7 @@ async fn record(
             let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.service()));
             let roles = Roles(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
             let mut testbed = HostTestbed {
+                directory: routes,
                 world: RealTime::new(clients.clone(), plan.load.clients, roles),
                 clients,
                 witness,
@@ -236,6 +240,7 @@ struct HostTestbed {
     world: RealTime<'static, Roles<OnHosts>>,
     cluster: Arc<Cluster>,
     clients: AnyConnect,
+    directory: Arc<Directory>,
     witness: Arc<Witness>,
     run: Run,
     tenure: Tenure,
@@ -360,6 +365,10 @@ impl Testbed for HostTestbed {
 
 impl Observable for HostTestbed {
     type Backend = OnHosts;
+
+    fn directory(&self) -> Arc<Directory> {
+        Arc::clone(&self.directory)
+    }
 
     fn backend(&self) -> OnHosts {
         OnHosts::new(Arc::clone(&self.cluster), Arc::clone(&self.witness))

@@ -5,6 +5,7 @@
 
 mod overtime;
 mod recovery;
+mod revisit;
 mod settling;
 
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::run::interpreter::{
 use crate::run::json;
 use crate::run::progress::Display;
 use crate::settings;
+use crate::systems::routing::Directory;
 use crate::trial::Scenario;
 use crate::trial::evidence::{DONE, EVIDENCE, Evidence, INTERRUPTED, Observed, Source};
 use checkers::Budget;
@@ -74,6 +76,9 @@ pub trait Testbed {
 /// A testbed that gathers evidence.
 pub(crate) trait Observable: Testbed {
     type Backend: Backend + Clone + 'static;
+
+    /// What its clients know of the nodes.
+    fn directory(&self) -> Arc<Directory>;
 
     /// Where its faults happen.
     fn backend(&self) -> Self::Backend;
@@ -194,17 +199,22 @@ impl<T: Observable> Phases<'_, T> {
             origin,
             load: load.time,
             is_attached,
+            ends_after_faults: self.plan.ends_after_faults(),
+            recovery: load.recovery(),
+            directory: self.testbed.directory(),
         };
+        schedule.directory.let_stay(self.plan.stay_percent());
         self.faults = Some(Scheduler::new(self.testbed.backend(), schedule));
         if load.stop_on_first {
             self.recorder.watch();
         }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
-        let mut workload = self.plan.load.build().generator;
+        let mut workload =
+            revisit::sometimes(self.plan.load.build().generator, load.revisit_percent);
         let awaited = self
             .faults
             .as_ref()
-            .filter(|faults| faults.limit() > load.time);
+            .filter(|faults| faults.limit() > load.time || self.plan.ends_after_faults());
         let operations = Load::new(self.plan, &mut *workload, origin, awaited);
         let loaded = self
             .interpret(

@@ -33,7 +33,7 @@ use crate::report::verdict::RunVerdict;
 use crate::run::interpreter::{Event, InterpretError, Recorder, Seeds, World, nanos};
 use crate::run::phases::{self, Observable, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
-use crate::systems::reference::{Ended, NETWORK, Simulated};
+use crate::systems::reference::{Directory, Ended, NETWORK, Simulated};
 use crate::trial::Scenario;
 use crate::trial::evidence::SIMULATED;
 use crate::trial::scenario::Subject;
@@ -221,6 +221,10 @@ impl Testbed for VirtualTime {
 
 impl Observable for VirtualTime {
     type Backend = Rc<Nodes>;
+
+    fn directory(&self) -> Arc<Directory> {
+        Arc::clone(&self.nodes.cluster.borrow().directory)
+    }
 
     fn backend(&self) -> Rc<Nodes> {
         Rc::clone(&self.nodes)

@@ -5,7 +5,7 @@
 
 mod deck;
 pub(crate) mod finding;
-pub(crate) mod promises;
+
 pub(crate) mod swarm;
 mod templates;
 

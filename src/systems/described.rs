@@ -69,8 +69,8 @@ impl SystemFile {
         clientele: Clientele,
         tenure: Tenure,
         moves_clocks: bool,
+        directory: Arc<Directory>,
     ) -> Result<System, DbError> {
-        let directory = Arc::<Directory>::default();
         let targets = nodes.iter().map(|node| self.target(node)).collect();
         let shared = self.share(targets, clientele, &nonce())?;
         let names = nodes.iter().map(|node| Arc::clone(&node.name));

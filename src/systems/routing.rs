@@ -13,6 +13,10 @@ use crate::systems::client::{Clientele, Route};
 pub struct Directory {
     /// Zero: nothing announced yet; otherwise `announcement << 8 | position`.
     cell: AtomicU64,
+    /// A bit for each node that is partitioned or paused.
+    cut_off: AtomicU64,
+    /// So many percent of the clients stay with such a node.
+    stay_percent: AtomicUsize,
 }
 
 impl Directory {
@@ -21,6 +25,26 @@ impl Directory {
         let count = (self.cell.load(Ordering::Relaxed) >> 8) + 1;
         self.cell
             .store(count << 8 | (position as u64 & 0xff), Ordering::Relaxed);
+    }
+
+    pub(crate) fn let_stay(&self, percent: u8) {
+        self.stay_percent.store(percent.into(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn cut_off(&self, nodes: &[usize]) {
+        let bits = nodes
+            .iter()
+            .filter(|node| **node < 64)
+            .map(|node| 1 << node)
+            .sum();
+        self.cut_off.store(bits, Ordering::Relaxed);
+    }
+
+    /// Whether the client in that slot stays with a node; none if no client does.
+    fn keeps(&self, slot: usize, node: usize) -> Option<bool> {
+        let percent = self.stay_percent.load(Ordering::Relaxed);
+        let is_cut_off = node < 64 && self.cut_off.load(Ordering::Relaxed) >> node & 1 == 1;
+        (is_cut_off && percent > 0).then(|| (slot + 1) * percent / 100 > slot * percent / 100)
     }
 
     /// The number of the last announcement, and the node that it named.
@@ -87,7 +111,8 @@ impl Routing {
             belief: Arc::clone(&self.beliefs[slot]),
             // Half of the clients follow announcements of a new leader at once; the others
             // find out when the old one fails them, as clients with an old address do.
-            directory: slot.is_multiple_of(2).then(|| Arc::clone(&self.directory)),
+            listens: slot.is_multiple_of(2),
+            directory: Arc::clone(&self.directory),
             announcement: 0,
             waiting: Arc::clone(&self.waiting),
             share: (self.beliefs.len() / self.names.len()).max(1),
@@ -113,7 +138,8 @@ pub(super) struct Router {
     slot: usize,
     rng: ChaCha8Rng,
     belief: Arc<AtomicUsize>,
-    directory: Option<Arc<Directory>>,
+    listens: bool,
+    directory: Arc<Directory>,
     announcement: u64,
     waiting: Arc<[Arc<()>]>,
     /// So many clients may wait at one node, if they choose at random.
@@ -136,6 +162,18 @@ impl Router {
             .unwrap_or(drawn)
     }
 
+    /// Only clients that stay with a deposed leader can see what it does wrong.
+    fn stays(&self) -> bool {
+        self.directory
+            .keeps(self.slot, self.belief.load(Ordering::Relaxed))
+            == Some(true)
+    }
+
+    /// Whether other clients stay with that node, so that this one should look for another.
+    pub(super) fn may_leave(&self, position: usize) -> bool {
+        self.directory.keeps(self.slot, position) == Some(false)
+    }
+
     /// The name of the node at a position.
     pub(super) fn name(&self, position: usize) -> Arc<str> {
         Arc::clone(&self.names[position])
@@ -149,7 +187,10 @@ impl Router {
         {
             return position;
         }
-        if let Some((count, leader)) = self.directory.as_ref().and_then(|d| d.last())
+        if let Some((count, leader)) = self
+            .directory
+            .last()
+            .filter(|_| self.listens && !self.stays())
             && count > self.announcement
         {
             self.announcement = count;
@@ -177,7 +218,7 @@ impl Router {
         let RouteFeedback::NotLeader(named) = feedback else {
             return;
         };
-        if position != self.belief.load(Ordering::Relaxed) {
+        if position != self.belief.load(Ordering::Relaxed) || self.stays() {
             return;
         }
         let named = named.and_then(|leader| {
@@ -192,6 +233,35 @@ impl Router {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_third_of_the_clients_stay_with_a_leader_that_is_cut_off() {
+        let clientele = Clientele {
+            workload: "register",
+            route: Route::Leader,
+            slots: 6,
+            seed: 1,
+        };
+        let directory = Arc::<Directory>::default();
+        let routing = Routing::new(
+            ["n1", "n2", "n3"].map(Arc::from),
+            clientele,
+            Arc::clone(&directory),
+        );
+        let mut routers = Vec::from_iter((0..6).map(|slot| routing.open(slot, 0)));
+        let mut refused_by_n1 = || {
+            Vec::from_iter(routers.iter_mut().map(|router| {
+                router.feedback(0, RouteFeedback::NotLeader(Some("n2")));
+                router.choose(None, false)
+            }))
+        };
+        directory.let_stay(34);
+        directory.cut_off(&[0]);
+        directory.announce(1);
+        assert_eq!(refused_by_n1(), [1, 1, 0, 1, 1, 0]);
+        directory.cut_off(&[]);
+        assert_eq!(refused_by_n1(), [1; 6]);
+    }
 
     #[test]
     fn announcements_count_up() {

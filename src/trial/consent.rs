@@ -37,7 +37,7 @@ impl Scenario {
             ),
         ];
         let faults = &self.faults;
-        let all = occurrences(&faults, load.time, self.seed);
+        let all = occurrences(faults, load.time, self.seed);
         for (entry, fault) in faults.iter().enumerate() {
             let times = all
                 .iter()
@@ -135,7 +135,7 @@ impl Scenario {
             .iter()
             .try_for_each(|fault| self.permits(own, fault))?;
         match self.is_attached() && !own.allow.contains(&Permission::Majority) {
-            true => self.spares_majority(&faults),
+            true => self.spares_majority(faults),
             false => Ok(()),
         }
     }
@@ -322,6 +322,13 @@ fn described(fault: &Fault, times: usize, has_others: bool) -> Vec<String> {
         ],
         _ => vec![format!("{target}: {} for {lasts:?}", fault.kind()), lease],
     };
+    lines.extend(
+        fault
+            .reaction
+            .heal_when
+            .as_ref()
+            .map(|trigger| format!("it is healed earlier, soon after {trigger}")),
+    );
     lines.extend(
         fault
             .promote_after

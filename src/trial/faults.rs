@@ -40,9 +40,14 @@ impl Scenario {
 
     pub(crate) fn has_concurrent_faults(&self) -> bool {
         let faults = &self.faults;
-        let occurrences = timetable::occurrences(&faults, self.load.time, self.seed);
-        !timetable::is_sequential(&faults, &occurrences)
+        let occurrences = timetable::occurrences(faults, self.load.time, self.seed);
+        !timetable::is_sequential(faults, &occurrences)
             || faults.iter().any(|fault| fault.trigger().is_some())
+    }
+
+    /// Whether the load ends when the cluster has recovered from the last fault.
+    pub(crate) fn ends_after_faults(&self) -> bool {
+        self.load.until_recovered && !self.faults.is_empty()
     }
 
     pub(crate) fn has_failover(&self) -> bool {
@@ -149,6 +154,17 @@ impl Scenario {
                 "this {} needs at least two nodes; give more under [lab]",
                 fault.kind()
             ));
+        }
+        if matches!(&fault.effect, Effect::Partition(cut) if cut.partial)
+            && (self.node_count() < 3
+                || matches!(
+                    fault.target,
+                    Some(Target::OneWay | Target::Ring | Target::Bridge)
+                ))
+        {
+            return Err(
+                "a partial partition needs three nodes, and a target that names one side".into(),
+            );
         }
         if matches!(fault.effect, Effect::Failover(_)) && !self.is_attached() {
             return Err(

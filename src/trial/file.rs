@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::claim::{Claim, Expected};
 use super::load::Load;
 use super::scenario::Purpose;
+use super::situation::Situation;
 use super::{Label, SystemName};
 use crate::hosts::image::Recipe;
 use crate::hosts::inventory::Host;
@@ -68,6 +69,9 @@ pub(crate) struct TrialFile {
     /// What must come out; a run with expectations succeeds when all of them are met.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub expect: BTreeMap<Claim, Expected>,
+    /// The situations that the run must reach. If it misses one, it is repeated with more time, and then undecided.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reach: Vec<Situation>,
     /// The hosts of the embedded lab; without meaning where hosts are given.
     #[serde(default)]
     pub lab: Lab,

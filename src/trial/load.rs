@@ -54,6 +54,16 @@ pub(crate) struct Load {
     /// linearizability; healing, the final reads and the judgement follow as usual.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stop_on_first: bool,
+    /// End the load 2 s after the last fault is healed and writes are acknowledged again. `time` is then the
+    /// longest that it takes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub until_recovered: bool,
+    /// The percentage of clients that stay with their leader while it is partitioned or paused, whatever it
+    /// answers. Default: 34, or 0 for the reference nodes and in a drill.
+    pub stay_percent: Option<u8>,
+    /// With the workloads `register` and `mixed`: the percentage of operations that read an earlier key again.
+    #[serde(skip_serializing_if = "is_default")]
+    pub revisit_percent: u8,
 }
 
 impl Default for Load {
@@ -72,11 +82,18 @@ impl Default for Load {
             writes_per_key: 50,
             recovery: None,
             stop_on_first: false,
+            until_recovered: false,
+            stay_percent: None,
+            revisit_percent: 0,
         }
     }
 }
 
 impl Load {
+    pub(crate) fn has_registers(&self) -> bool {
+        matches!(&*self.workload, "register" | "mixed")
+    }
+
     pub(crate) fn recovery(&self) -> Duration {
         self.recovery.map_or(RECOVERY, |span| span.0)
     }
@@ -122,6 +139,8 @@ impl Load {
         for (name, percent) in [
             ("read", self.read_percent.unwrap_or(0)),
             ("cas", self.cas_percent),
+            ("stay", self.stay_percent.unwrap_or(0)),
+            ("revisit", self.revisit_percent),
             ("decrement", self.decrement_percent),
         ] {
             if percent > 100 {
@@ -130,6 +149,11 @@ impl Load {
         }
         if self.keys == 0 || self.writes_per_key == 0 {
             return Err("load.keys and load.writes-per-key must be at least 1".into());
+        }
+        if self.revisit_percent > 0 && !self.has_registers() {
+            return Err(
+                "load.revisit-percent is for the workloads register and mixed; remove it".into(),
+            );
         }
         if self.rate == Some(0) {
             return Err("load.rate must be above 0 operations a second".into());

@@ -15,6 +15,7 @@ pub(crate) mod load;
 pub(crate) mod read;
 mod resolve;
 pub(crate) mod scenario;
+pub(crate) mod situation;
 mod validate;
 
 use std::path::PathBuf;

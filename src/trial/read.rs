@@ -83,6 +83,18 @@ pub(super) fn shipped_system(name: &str) -> Result<SystemFile, PlanError> {
     )
 }
 
+/// Whether a file describes a system, and not a trial. A file with a mistake is told by its keys, too.
+pub(crate) fn is_system_file(path: &Path) -> bool {
+    let text = text(path).unwrap_or_default();
+    let Ok(file) = text.parse::<toml::Table>() else {
+        return false;
+    };
+    !file.contains_key("system")
+        && ["client", "port", "process", "steps"]
+            .iter()
+            .any(|key| file.contains_key(*key))
+}
+
 /// An error names the line, and what was probably meant.
 fn typed<T: DeserializeOwned>(text: &str, path: &Path) -> Result<T, PlanError> {
     settings::read(text).map_err(|wrong| PlanError::Syntax {

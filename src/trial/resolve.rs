@@ -86,6 +86,7 @@ impl Scenario {
             load: file.load,
             faults: file.faults,
             expect: file.expect,
+            reach: file.reach,
             waivers: BTreeMap::new(),
         };
         scenario.choose(file.options).map_err(wrong)?;
@@ -144,6 +145,7 @@ impl Scenario {
             load: self.load.clone(),
             faults: self.faults.clone(),
             expect: self.expect.clone(),
+            reach: self.reach.clone(),
             lab: Lab {
                 nodes: Some(self.lab_size().unwrap_or(LAB_NODES)),
                 image: self.lab_image.clone(),

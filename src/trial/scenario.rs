@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 
 use checkers::Budget;
 use checkers::calls::Calls;
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::claim::{Claim, Expected};
 use super::load::Load;
+use super::situation::Situation;
 use super::{Label, SystemName};
 use crate::hosts::image::Recipe;
 use crate::hosts::inventory::Host;
@@ -22,6 +24,7 @@ use crate::nemesis::fault::Fault;
 use crate::systems::client::Clientele;
 use crate::systems::described::Tenure;
 use crate::systems::description::SystemFile;
+use crate::systems::routing::Directory;
 use crate::systems::{System, reference};
 
 /// What is tested, on which nodes, with which load and faults, and what is expected.
@@ -38,6 +41,8 @@ pub(crate) struct Scenario {
     pub load: Load,
     pub faults: Vec<Fault>,
     pub expect: BTreeMap<Claim, Expected>,
+    /// A run that misses one of these is undecided.
+    pub reach: Vec<Situation>,
     /// Those that the trial sets. They override those of the system file.
     pub waivers: BTreeMap<Waiver, bool>,
 }
@@ -181,14 +186,19 @@ impl Scenario {
         nodes: &[Node],
         binary: &Path,
         tenure: Tenure,
+        directory: Arc<Directory>,
     ) -> Result<System, DbError> {
         match &self.system {
             Subject::Reference(mode) => {
-                reference::system(mode.clone(), nodes, self.clientele(), binary)
+                reference::system(mode.clone(), nodes, self.clientele(), binary, directory)
             }
-            Subject::Described(system) => {
-                system.system(nodes, self.clientele(), tenure, self.has_fault(Kind::Clock))
-            }
+            Subject::Described(system) => system.system(
+                nodes,
+                self.clientele(),
+                tenure,
+                self.has_fault(Kind::Clock),
+                directory,
+            ),
         }
     }
 
@@ -207,6 +217,12 @@ impl Scenario {
             .clone()
             .or_else(of_system)
             .unwrap_or_default()
+    }
+
+    /// How many percent of the clients stay with a leader that is cut off.
+    pub(crate) fn stay_percent(&self) -> u8 {
+        let stays = self.system.described().is_some() && self.purpose != Purpose::Drill;
+        self.load.stay_percent.unwrap_or(if stays { 34 } else { 0 })
     }
 
     pub(crate) fn clientele(&self) -> Clientele {

@@ -22,8 +22,8 @@ use crate::settings::Span;
 use crate::store;
 use crate::suites::explore::Sampler;
 use crate::suites::explore::finding::{Rate, Signature};
-use crate::suites::explore::promises::Promises;
 use crate::suites::explore::swarm::Swarm;
+use crate::suites::promises::Promises;
 use crate::trial::scenario::Purpose;
 use crate::trial::{Scenario, digest, load};
 

@@ -146,6 +146,6 @@ impl FaultPlan {
 
     /// An error if its keys do not fit its kind.
     pub(super) fn typed(&self) -> Result<Fault, String> {
-        packing::convert(packing::unpack(settings::table(self)))
+        packing::convert(packing::unpack(&settings::table(self)))
     }
 }

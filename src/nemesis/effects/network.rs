@@ -29,7 +29,12 @@ pub type Senders = Vec<Arc<str>>;
 
 /// It concerns all nodes at once, so the scheduler gives it to [`net::Cut`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Partition {}
+#[serde(default)]
+pub(crate) struct Partition {
+    /// One other node still reaches both sides.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
+}
 
 impl Injection for Partition {
     const ROW: &'static Row = &released(FaultKind::Partition);

@@ -4,6 +4,7 @@ use super::life::Life;
 use crate::nemesis::backend::{Backend, ELECTION_LIMIT, Failure, POLL};
 use crate::nemesis::board::NodeState;
 use crate::nemesis::effects::{Effect, Outage, Overlap};
+use crate::nemesis::fault::Trigger;
 use crate::nemesis::target::{self, Target};
 
 /// One slow response must not use up the time for an election.
@@ -82,13 +83,19 @@ impl<B: Backend> Life<'_, B> {
     }
 
     fn candidates(&self) -> Vec<usize> {
-        self.board
-            .state()
-            .nodes_where(|node| match self.fault.effect {
-                Effect::Partition(_) => true,
-                _ if self.fault.effect.nature().asks_node => node.responds(),
-                _ => !node.is(Outage::Down),
-            })
+        let state = self.board.state();
+        let spared = self.fault.reaction.except.clone().map(Trigger::StartOf);
+        let spared = state
+            .events
+            .iter()
+            .rfind(|(_, event, _)| Some(event) == spared.as_ref());
+        let mut nodes = state.nodes_where(|node| match self.fault.effect {
+            Effect::Partition(_) => true,
+            _ if self.fault.effect.nature().asks_node => node.responds(),
+            _ => !node.is(Outage::Down),
+        });
+        nodes.retain(|node| spared.is_none_or(|(.., hit)| !hit.contains(node)));
+        nodes
     }
 
     fn pick(&self, target: &Target, one: Option<usize>) -> Option<Vec<usize>> {

@@ -2,6 +2,8 @@
 
 use checkers::history::Value;
 
+use rand::RngExt;
+
 use super::life::Life;
 use super::record::Record;
 use crate::hosts::remote::ask_all;
@@ -250,10 +252,18 @@ impl<B: Backend> Life<'_, B> {
 
     async fn partition(&self, target: &Target, chosen: Vec<usize>) -> Result<Record, Failure> {
         let nodes = self.backend.names().len();
-        let (grudge, sides) = (
+        let (mut grudge, mut sides) = (
             Grudge::of(target, nodes, &chosen),
             sides(target, nodes, chosen),
         );
+        if let (Effect::Partition(cut), [one, others]) = (&self.fault.effect, &mut sides[..])
+            && cut.partial
+            && !others.is_empty()
+        {
+            let bridge = others.remove(self.shared.rng.borrow_mut().random_range(0..others.len()));
+            grudge = Grudge::apart(one, others);
+            sides.push(vec![bridge]);
+        }
         if grudge.drops.is_empty() {
             self.nodes.take();
             return Err(Failure::Missed("all nodes are on one side".to_owned()));

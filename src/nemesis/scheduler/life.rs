@@ -1,6 +1,6 @@
 //! One occurrence of a fault, from its start to its end.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +32,8 @@ pub(super) struct Life<'a, B> {
     pub fired: Option<Fired>,
     /// The nodes that it hit.
     pub nodes: RefCell<Vec<usize>>,
+    /// When `heal-when` ended it.
+    pub paced_end: Cell<Option<Duration>>,
     at: Duration,
 }
 
@@ -66,6 +68,7 @@ impl<'a, B: Backend> Life<'a, B> {
             entry,
             fired,
             nodes: RefCell::default(),
+            paced_end: Cell::default(),
             at,
         }
     }
@@ -74,7 +77,11 @@ impl<'a, B: Backend> Life<'a, B> {
         let is_due = |state: &mut State| state.is_ending || self.is_clear(state);
         self.spot(0, Role::Swaps).stall(is_due).await;
         if !self.board.state().is_ending {
-            self.steps().await;
+            tokio::select! {
+                biased;
+                _ = self.steps() => {}
+                () = self.watch_writes() => {}
+            }
         }
         if self.is_in_force() {
             self.board.update(self.id, |live| {
@@ -85,6 +92,7 @@ impl<'a, B: Backend> Life<'a, B> {
         }
         self.board.change(|state| {
             state.faults.remove(&self.id);
+            state.last_removal = Some(state.now);
             state
                 .nodes
                 .iter_mut()
@@ -103,12 +111,15 @@ impl<'a, B: Backend> Life<'a, B> {
         if self.fault.effect.is_instant() {
             self.heal().await.ok()?;
         } else {
-            let end = self.end()?;
+            let end = self.paced_end(self.end()).await?;
             self.until_felt(end + MARGIN / 2).await;
             self.take(Step::End, end).await?;
         }
-        self.take(Step::Promotion, promotion.filter(|_| early.is_none())?)
-            .await
+        if let Some(at) = promotion.filter(|_| early.is_none()) {
+            self.take(Step::Promotion, at).await?;
+        }
+        self.await_recovery().await;
+        Some(())
     }
 
     /// A partition that comes only once goes on until it has dropped a packet. Its link may be idle, or its
@@ -190,6 +201,9 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     fn planned(&self, step: Step) -> Duration {
+        if let (Step::End, Some(end)) = (step, self.paced_end.get()) {
+            return end;
+        }
         self.at.saturating_add(match step {
             Step::Start => Duration::ZERO,
             Step::Promotion => self.fault.promote_after.unwrap_or_default(),

@@ -35,12 +35,14 @@
 //! 6. No fault makes another fail: what a reboot or an outage disturbed is tried again. Only a fault
 //!    at a step fails, if others keep its nodes from that step.
 //! 7. A triggered fault comes `delay` after its trigger, which fires no earlier than `at`.
+//!    With `heal-when` a fault ends `heal-delay` after that trigger, or as planned if that is earlier.
 //! 8. After [`Scheduler::end`] nothing is ordered, and all is healed, also what failed half-way.
 //! 9. Faults never wait for each other in a cycle, so the load and the healing end.
 
 mod choice;
 mod layers;
 mod life;
+mod pacing;
 pub(crate) mod record;
 #[cfg(test)]
 mod tests;
@@ -69,6 +71,7 @@ use super::board::Board;
 use super::effects::Effect;
 use super::fault::Fault;
 use super::timetable::{self, Occurrence};
+use crate::systems::routing::Directory;
 
 /// How much longer than planned a load may take for the sake of late faults.
 const OVERRUN: Duration = Duration::from_secs(60);
@@ -84,6 +87,12 @@ pub(crate) struct Schedule {
     pub load: Duration,
     /// Whether the owner of the system agreed to the times of the plan, and to no others.
     pub is_attached: bool,
+    /// Whether the load ends when the cluster has recovered from the last fault.
+    pub ends_after_faults: bool,
+    /// How long a fault waits for writes after it has ended.
+    pub recovery: Duration,
+    /// Tells the clients which nodes are cut off.
+    pub directory: Arc<Directory>,
 }
 
 /// What a step of the scheduler did.
@@ -105,6 +114,8 @@ struct Shared {
     origin: Duration,
     load: Duration,
     may_overrun: bool,
+    ends_after_faults: bool,
+    recovery: Duration,
     /// Whether a fault waits until the nodes have recovered from those planned to end before it.
     awaits_recovery: bool,
     rng: RefCell<ChaCha8Rng>,
@@ -173,6 +184,8 @@ pub(crate) struct Scheduler {
     spawn: Box<dyn Fn(Occurrence) -> Task>,
     tasks: Vec<Task>,
     bell: Arc<Bell>,
+    names: Vec<Arc<str>>,
+    directory: Arc<Directory>,
     /// When the tasks must be polled at the latest.
     alarm: Duration,
     /// When all was done that is to be done during the load, on the run's clock.
@@ -188,6 +201,9 @@ impl Scheduler {
             origin,
             load,
             is_attached,
+            ends_after_faults,
+            recovery,
+            directory,
         } = schedule;
         let occurrences = timetable::occurrences(&faults, load, seed);
         let triggered: Vec<usize> = (0..faults.len())
@@ -198,6 +214,8 @@ impl Scheduler {
             origin,
             load,
             may_overrun: B::IS_REAL_TIME && !is_attached,
+            ends_after_faults,
+            recovery,
             awaits_recovery: is_attached || timetable::is_sequential(&faults, &occurrences),
             rng: RefCell::new(rng),
             turn: Cell::default(),
@@ -215,6 +233,8 @@ impl Scheduler {
         });
         Self {
             tasks: tasks.collect(),
+            names: backend.names().to_vec(),
+            directory,
             coming: shared.occurrences.iter().copied().collect(),
             shared: Rc::clone(&shared),
             spawn: Box::new(move |occurrence| {
@@ -250,6 +270,7 @@ impl Scheduler {
             });
         }
         let (stepped, mut state) = (shared.stepped.take(), board.state());
+        self.directory.cut_off(&state.cut_off());
         let is_done = self.coming.is_empty()
             && shared.armed.get() == 0
             && !state.has_waiting()

@@ -81,6 +81,7 @@ impl<B: Backend> Armed<'_, B> {
     /// Late faults may still cause it after the planned end of the load.
     fn has_expired(&self, state: &mut State) -> bool {
         self.fault.until.is_some_and(|until| state.is_past(until))
+            || self.shared.has_run_out(state)
             || state.is_past(self.shared.load) && !state.is_busy() && !state.has_waiting()
     }
 

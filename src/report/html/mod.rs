@@ -99,10 +99,11 @@ impl<'r> Story<'r> {
 type Part = (&'static str, &'static str, fn(&Story<'_>) -> Markup);
 
 #[rustfmt::skip]
-const PARTS: [Part; 17] = [
+const PARTS: [Part; 18] = [
     ("drill", "What the failover cost", evidence::drill),
     ("claims", "What was claimed, and what the history shows", overview::claims),
     ("tested", "What was tested", overview::tested),
+    ("situations", "Situations", overview::situations),
     ("timeline", "Timeline", evidence::timeline),
     ("findings", "Findings", findings::all),
     ("ledger", "Data-loss ledger", ledger::ledger),

@@ -258,6 +258,17 @@ pub(crate) fn claims(story: &Story<'_>) -> Markup {
     page
 }
 
+/// Which situations the run reached.
+pub(crate) fn situations(story: &Story<'_>) -> Markup {
+    story
+        .recorded
+        .verdict
+        .situations()
+        .as_ref()
+        .map(super::pages::situations_table)
+        .unwrap_or_default()
+}
+
 /// Eight facts about the run; of a history alone there are three.
 pub(crate) fn tested(story: &Story<'_>) -> Markup {
     let recorded = story.recorded;

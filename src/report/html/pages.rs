@@ -9,11 +9,13 @@ use super::overview::tag;
 use super::{foot, head};
 use crate::report::catalogue::Entry;
 use crate::report::document::Document;
+use crate::report::situations;
 use crate::report::table::thousands;
 use crate::report::trend;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::{many, micros, spaced};
 use crate::trial::claim::Claim;
+use crate::trial::situation::Situations;
 
 /// A page with this title and content.
 pub(super) fn page(title: &str, content: &Markup) -> String {
@@ -89,11 +91,36 @@ pub fn campaign(name: &str, directories: &[String], runs: &[RunVerdict]) -> (Str
         seeds(runs.iter().map(|run| run.seed))
     );
     let command = format!("schism run {name}/*/plan.toml");
-    let content = overview(&squares, &about, &command, &Markup::default());
+    let mut tested = Markup::default();
+    if let Some(all) = situations::of_runs(runs) {
+        tested.add(
+            "<section><h2>Situations</h2>{}</section>",
+            &[&situations_table(&all)],
+        );
+    }
+    let content = overview(&squares, &about, &command, &tested);
     (
         page(&format!("Campaign {name}"), &content),
         grid::picture(&squares),
     )
+}
+
+/// The situations that were reached and missed.
+pub(super) fn situations_table(all: &Situations) -> Markup {
+    let rows = situations::rows(all).map(|row| row.map(Cell::Text).into());
+    let mut shown = Markup::default();
+    if let Some(caveat) = all.caveat() {
+        shown.add(r#"<p class="plain">{}</p>"#, &[&caveat]);
+    }
+    shown.add(
+        "{}",
+        &[&table(
+            "Situations",
+            "situation|result|evidence or remedy",
+            rows,
+        )],
+    );
+    shown
 }
 
 /// `seed 1`, or `seeds 1 to 10`.

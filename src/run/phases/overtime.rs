@@ -13,6 +13,9 @@ use crate::trial::Scenario;
 /// After a late last fault the load goes on for half of the planned time, and at most for this long.
 const TAIL: Duration = Duration::from_secs(5);
 
+/// The same for a load that ends after its faults.
+const PACED_TAIL: Duration = Duration::from_secs(2);
+
 /// Operations until the planned end, or until a while after the last fault.
 pub(super) struct Load<'a> {
     operations: &'a mut dyn Generator,
@@ -31,13 +34,21 @@ impl<'a> Load<'a> {
         begun: Duration,
         faults: Option<&Scheduler>,
     ) -> Self {
-        let time = plan.load.time;
+        let (time, is_paced) = (plan.load.time, plan.ends_after_faults());
         let last = plan.steps().last().map_or(Duration::ZERO, |(at, ..)| *at);
         Self {
             operations,
             limit: faults.map_or(time, Scheduler::limit),
-            planned_end: begun.saturating_add(time),
-            tail: TAIL.min((time - last) / 2),
+            planned_end: if is_paced {
+                begun
+            } else {
+                begun.saturating_add(time)
+            },
+            tail: if is_paced {
+                PACED_TAIL
+            } else {
+                TAIL.min((time - last) / 2)
+            },
             faults_done_at: faults
                 .map(|faults| Arc::clone(&faults.done_at))
                 .unwrap_or_default(),

@@ -11,10 +11,10 @@ use rand::seq::IndexedRandom;
 use serde_json::{Value as Data, json};
 
 use super::deck::Decks;
-use super::promises::Promises;
 use super::templates::Templates;
 use crate::nemesis::fault::Fault;
 use crate::report::metric::Metric;
+use crate::suites::promises::Promises;
 
 use crate::report::verdict::RunVerdict;
 use crate::systems::description::Exploring;

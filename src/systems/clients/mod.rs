@@ -278,7 +278,7 @@ impl Client for OwnClient {
             // Any other node can answer, too.
             _ if shared.options.equals => RouteFeedback::NotLeader(None),
             (_, Some(leader)) if *leader == self.router.name(node) => RouteFeedback::Served,
-            (Answer::Unknown(_), None) => RouteFeedback::Served,
+            (Answer::Unknown(_), None) if !self.router.may_leave(node) => RouteFeedback::Served,
             (_, leader) => RouteFeedback::NotLeader(leader.as_deref()),
         };
         self.router.feedback(node, feedback);

@@ -41,14 +41,27 @@ pub(crate) fn operations(mode: &Replication) -> Option<Vec<&'static str>> {
     last_wins.then(|| LAST_WINS.to_vec())
 }
 
+/// Whether a register keeps all concurrent values, so that a read may return several.
+pub(crate) fn has_siblings(mode: &Replication) -> bool {
+    match mode {
+        Replication::MultiLeader(mode) => mode.conflict == Conflict::Merge,
+        Replication::Leaderless(mode) => mode.versions == fixtures::config::Versions::Vector,
+        Replication::LeaderFollower(_) | Replication::Raft(_) => false,
+    }
+}
+
 /// The system on these nodes. `binary` is their program.
 pub(crate) fn system(
     mode: Replication,
     nodes: &[Node],
     clientele: Clientele,
     binary: &Path,
+    directory: Arc<Directory>,
 ) -> Result<System, DbError> {
-    let db = Nodes::new(mode, binary)?;
+    let db = Nodes {
+        directory,
+        ..Nodes::new(mode, binary)?
+    };
     let kind = ClusterKind::of(&db.mode, nodes.len());
     let clients = Clients::new(nodes, clientele, db.directory(), kind);
     Ok(System {

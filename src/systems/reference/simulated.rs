@@ -55,7 +55,7 @@ pub struct Simulated {
     sessions: Sessions,
     /// The process in each slot, once it has asked something.
     clients: Vec<Option<(u32, Session)>>,
-    directory: Arc<Directory>,
+    pub(crate) directory: Arc<Directory>,
     open: BTreeMap<Token, Open>,
     /// The deadlines of the open requests.
     deadlines: BTreeSet<(Nanos, Token)>,

@@ -55,7 +55,9 @@ impl<'a> Run<'a> {
     fn was_stopped(&self) -> bool {
         let length = self.load_times().map(|(begun, ended)| ended - begun);
         let planned = self.plan.load.time.as_nanos();
-        self.plan.load.stop_on_first && length.is_some_and(|length| u128::from(length) < planned)
+        self.plan.load.stop_on_first
+            && !self.plan.ends_after_faults()
+            && length.is_some_and(|length| u128::from(length) < planned)
     }
 
     /// The first planned fault, or promotion, that did not come or that no client noticed. A load
@@ -71,6 +73,7 @@ impl<'a> Run<'a> {
         let end = self.load.1;
         let Some(start) = one.start else {
             return match one.fault.trigger() {
+                Some(_) if self.plan.ends_after_faults() => None,
                 Some(_) => Some(format!(
                     "{one} never came: its trigger did not fire in time; correct it, or let the load last longer"
                 )),
@@ -141,10 +144,9 @@ impl<'a> Run<'a> {
     /// The first fault of a second or more that lasted for less than half of its time, as on a machine that
     /// is too busy to inject it.
     pub(super) fn short_fault(&self) -> Option<String> {
-        let mut required = self
-            .faults
-            .iter()
-            .filter(|one| !one.is_optional() && !self.was_stopped());
+        let mut required = self.faults.iter().filter(|one| {
+            !one.is_optional() && !self.was_stopped() && one.fault.reaction.heal_when.is_none()
+        });
         required.find_map(|one| {
         let (wanted, lasted) = (one.fault.lasts, one.lasted()?);
         (wanted >= Duration::from_secs(1) && lasted < wanted / 2).then(|| format!(
@@ -152,6 +154,24 @@ impl<'a> Run<'a> {
             lasted.as_secs_f64()
         ))
     })
+    }
+
+    /// The first fault that never came because the system did not do what it waited for.
+    pub(super) fn unfired(&self) -> Option<String> {
+        let one = self
+            .faults
+            .iter()
+            .find(|one| one.start.is_none())
+            .filter(|_| self.plan.ends_after_faults())?;
+        Some(format!(
+            "{one} never came, since that did not happen in time"
+        ))
+    }
+
+    pub(super) fn is_simulated(&self) -> bool {
+        self.faults
+            .iter()
+            .any(|one| one.record.proof.as_deref() == Some(SIMULATED))
     }
 
     /// A note on the first action that only its exit status speaks for.

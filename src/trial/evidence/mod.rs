@@ -8,6 +8,7 @@ mod course;
 pub(crate) mod load;
 mod planned;
 pub(crate) mod replicas;
+mod situations;
 
 use checkers::calls::Calls;
 use checkers::compose::side_by_side;
@@ -23,6 +24,7 @@ use crate::systems::reference::{CLIENT_PORT, ClusterKind};
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::scenario::{Purpose, Subject, Waiver};
+use crate::trial::situation::Situations;
 
 /// The phase with which a run ends that nothing cut short.
 pub(crate) const DONE: &str = "done";
@@ -121,6 +123,9 @@ pub(crate) struct Evidence {
     load_tested: Result<(), Doubt>,
     settled: Result<(), Doubt>,
     survival_checked: Result<(), Doubt>,
+    reached: Result<(), Doubt>,
+    /// What the run tested.
+    pub situations: Option<Situations>,
     /// The replicas that differ in the end, in words.
     pub differ: Option<String>,
     /// Whether they may.
@@ -161,6 +166,8 @@ impl Evidence {
                 load_tested: Ok(()),
                 settled: unless(Doubt::Partial, differ),
                 survival_checked: Ok(()),
+                reached: Ok(()),
+                situations: None,
                 differ: None,
                 may_differ,
                 is_without_faults: false,
@@ -199,10 +206,31 @@ impl Evidence {
                     "no process of {nodes} was observed, so a crash with a restart would not show"
                 )
             });
+        // Simulations run by the thousand, and a drill answers other questions.
+        let is_wanted = !plan.reach.is_empty()
+            || source != Source::File
+                && plan.purpose != Purpose::Drill
+                && !plan.faults.is_empty()
+                && !run.is_simulated();
+        let situations = is_wanted
+            .then(|| situations::of(plan, calls, &events, run.load_times().unwrap_or_default()));
+        let missed = situations
+            .as_ref()
+            .and_then(|all| all.first_missed(&plan.reach));
+        let missed = missed.map(|one| {
+            format!(
+                "it did not reach the situation {}; {}",
+                one.situation, one.detail
+            )
+        });
         Self {
+            reached: unless(Doubt::Partial, missed),
+            situations,
             ended: unless(invalid, trouble.or(error)).and(unless(Doubt::CutShort, run.cut_short())),
-            faults_felt: unless(invalid, run.fault_without_effect().or_else(unfelt))
-                .and(unless(Doubt::Partial, run.short_fault())),
+            faults_felt: unless(invalid, run.fault_without_effect().or_else(unfelt)).and(unless(
+                Doubt::Partial,
+                run.short_fault().or_else(|| run.unfired()),
+            )),
             notes: load
                 .note()
                 .filter(|_| untested.is_none())
@@ -230,6 +258,7 @@ impl Evidence {
             &self.load_tested,
             &self.settled,
             &self.survival_checked,
+            &self.reached,
         ];
         kinds.into_iter().try_for_each(Clone::clone)
     }
@@ -320,7 +349,7 @@ impl Scenario {
     }
 
     /// Whether each node holds only a part of the keys.
-    fn is_sharded(&self) -> bool {
+    pub(crate) fn is_sharded(&self) -> bool {
         matches!(&self.system, Subject::Reference(mode) if ClusterKind::of(mode, self.node_count()) == ClusterKind::Sharded)
     }
 

@@ -433,6 +433,9 @@ fn run<const ON_HOSTS: bool>(race: Option<&[&str]>, seed: u64, log: &mut String,
         .then(|| ORIGIN + LOAD.mul_f64(rng.random()));
     let faults = tables.iter().map(|table| fault(table)).collect();
     let schedule = Schedule {
+        ends_after_faults: false,
+        recovery: Duration::ZERO,
+        directory: Default::default(),
         faults,
         seed,
         rng,

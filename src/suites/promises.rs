@@ -1,4 +1,4 @@
-//! Which violations are findings.
+//! What a system promises, and which workloads check that. Searches and the standard trials both ask here.
 
 use std::collections::BTreeSet;
 
@@ -17,6 +17,7 @@ const USUAL: [&str; 7] = [
     "watch",
     "leases",
 ];
+const INVARIANTS: [&str; 3] = ["counter", "bank", "bank-overdraft"];
 /// The workloads that can follow each other on one cluster.
 const WORKLOADS: [&str; 7] = [
     "register", "set", "log", "queue", "watch", "lease", "append",
@@ -51,10 +52,13 @@ impl Promises {
                 .collect::<Result<_, _>>()
                 .map_err(|why| format!("explore.claims: {why}"))?;
         }
+        // Final reads compare the replicas only if each node answers for every key.
+        let is_comparable =
+            !base.is_sharded() && !base.system.is(|system| !system.client.reads_followers());
         claims.extend(
             Claim::OF_EVERY_RUN
                 .into_iter()
-                .chain((!base.may_differ()).then_some(Claim::CONVERGENCE)),
+                .chain((is_comparable && !base.may_differ()).then_some(Claim::CONVERGENCE)),
         );
         claims.retain(|claim| {
             asked.contains(claim)
@@ -66,9 +70,26 @@ impl Promises {
         Ok(Self(claims))
     }
 
+    /// Adds the invariants of counters and banks, which follow from linearizability, unless the system file lists
+    /// its claims.
+    pub(crate) fn with_invariants(mut self, base: &Scenario) -> Self {
+        // On a sharded ring, a reference node that coordinates an increment may not store the counter.
+        if self.0.contains(&Claim::LINEARIZABLE)
+            && !base.is_sharded()
+            && !base.system.is(|system| !system.explore.claims.is_empty())
+        {
+            self.0
+                .extend(INVARIANTS.iter().flat_map(|name| name.parse::<Claim>()));
+        }
+        self
+    }
+
     /// Lets the trial expect all that its workload checks.
     pub(crate) fn expect(&self, plan: &mut Scenario) {
-        let has_final_reads = matches!(&*plan.load.workload, "register" | "set");
+        let has_final_reads = matches!(
+            &*plan.load.workload,
+            "register" | "set" | "mixed" | "convergence"
+        );
         let checked = plan
             .claims()
             .into_iter()

@@ -1,0 +1,152 @@
+//! Faults that follow the system: they end, and others begin, when clients get their writes acknowledged.
+
+use std::sync::Arc;
+use std::task::Wake;
+use std::time::Duration;
+
+use super::life::Life;
+use super::{Scheduler, Shared};
+use crate::nemesis::backend::Backend;
+use crate::nemesis::board::{Stage, State};
+use crate::nemesis::effects::Outage;
+use crate::nemesis::fault::{Fault, Trigger};
+
+/// So many acknowledged writes show that a cluster works.
+const WRITES: usize = 10;
+/// A load that ends after its faults waits so long for a trigger of the last one.
+const IDLE: Duration = Duration::from_secs(1);
+
+impl Scheduler {
+    /// Whether any fault waits for writes.
+    pub(crate) fn counts_writes(&self) -> bool {
+        let waits = |fault: &Fault| {
+            let mut triggers = [&fault.reaction.when, &fault.reaction.heal_when]
+                .into_iter()
+                .flatten();
+            triggers.any(|trigger| {
+                matches!(trigger, Trigger::WritesDuring(_) | Trigger::WritesAfter(_))
+            })
+        };
+        self.shared.ends_after_faults || self.shared.faults.iter().any(waits)
+    }
+
+    /// A node has acknowledged a write that was invoked at that time of the run.
+    pub(crate) fn acknowledged(&self, node: Option<&str>, invoked: Duration) {
+        let node = self.names.iter().position(|name| Some(&**name) == node);
+        let mut state = self.shared.board.state();
+        let writes = state.writes.entry(node).or_default();
+        writes.push_back(invoked.saturating_sub(self.shared.origin));
+        if writes.len() > WRITES {
+            writes.pop_front();
+        }
+        Arc::clone(&self.bell).wake();
+    }
+}
+
+impl State {
+    /// The nodes that run and cannot hear the larger side: those that are paused or partitioned.
+    pub(super) fn cut_off(&self) -> Vec<usize> {
+        let in_force = self
+            .faults
+            .values()
+            .filter(|live| live.stage < Stage::Undone);
+        let partitions = Vec::from_iter(in_force.filter_map(|live| live.partition.as_ref()));
+        let is_cut_off = |node: &usize| {
+            let state = &self.nodes[*node];
+            !state.is(Outage::Down)
+                && (state.is(Outage::Paused)
+                    || partitions.iter().any(|cut| !cut.near.contains(node)))
+        };
+        (0..self.nodes.len()).filter(is_cut_off).collect()
+    }
+
+    fn has_writes(&self, since: Duration, except: &[usize]) -> bool {
+        let others = self
+            .writes
+            .iter()
+            .filter(|(node, _)| node.is_none_or(|node| !except.contains(&node)));
+        others
+            .flat_map(|(_, writes)| writes)
+            .filter(|invoked| **invoked > since)
+            .count()
+            >= WRITES
+    }
+}
+
+impl Shared {
+    /// Whether the load is to end after its faults, and none is left that could fire a trigger.
+    pub(super) fn has_run_out(&self, state: &mut State) -> bool {
+        self.ends_after_faults
+            && state.faults.is_empty()
+            && self
+                .occurrences
+                .last()
+                .is_none_or(|last| last.at < state.now)
+            && state
+                .last_removal
+                .is_some_and(|at| state.is_past(at + IDLE))
+    }
+}
+
+impl<B: Backend> Life<'_, B> {
+    fn is_awaited(&self, event: fn(String) -> Trigger) -> bool {
+        let trigger = self.fault.reaction.name.clone().map(event);
+        trigger.is_some_and(|trigger| {
+            self.shared
+                .faults
+                .iter()
+                .any(|fault| fault.waits_for(&trigger))
+        })
+    }
+
+    /// Announces it when other nodes acknowledge writes during this fault. Never returns.
+    pub(super) async fn watch_writes(&self) {
+        if self.is_awaited(Trigger::WritesDuring) {
+            let has_writes = |state: &mut State| {
+                let live = &state.faults[&self.id];
+                live.stage == Stage::InForce
+                    && state.has_writes(live.applied_at, &self.nodes.borrow())
+            };
+            self.board.until(has_writes).await;
+            self.announce(Trigger::WritesDuring);
+        }
+        std::future::pending().await
+    }
+
+    /// Waits for `heal-when`, but not beyond the planned end. Returns when the fault is to end.
+    pub(super) async fn paced_end(&self, planned: Option<Duration>) -> Option<Duration> {
+        let Some(trigger) = &self.fault.reaction.heal_when else {
+            return planned;
+        };
+        let began = self.board.state().faults[&self.id].applied_at;
+        let due = |state: &State| {
+            let fired = state
+                .events
+                .iter()
+                .find(|(at, event, _)| event == trigger && *at >= began);
+            let healed = fired.map(|(at, ..)| {
+                at.saturating_add(self.fault.reaction.heal_delay.unwrap_or_default())
+            });
+            healed.into_iter().chain(planned).min()
+        };
+        let is_due = |state: &mut State| {
+            self.nodes.borrow().is_empty() || due(state).is_some_and(|due| state.is_past(due))
+        };
+        self.board.during_load(is_due).await.then_some(())?;
+        let now = self.board.now();
+        self.paced_end.set(Some(now));
+        Some(now)
+    }
+
+    /// After the fault has ended: waits until writes are acknowledged again, if anything depends on that.
+    pub(super) async fn await_recovery(&self) {
+        if self.shared.ends_after_faults || self.is_awaited(Trigger::WritesAfter) {
+            let since = self.board.now();
+            let limit = since.saturating_add(self.shared.recovery);
+            let is_over = |state: &mut State| state.has_writes(since, &[]) || state.is_past(limit);
+            if self.board.during_load(is_over).await && self.board.state().has_writes(since, &[]) {
+                self.announce(Trigger::WritesAfter);
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! What runs tested, for terminals and pages.
+
+use super::terminal::line;
+use super::verdict::RunVerdict;
+use crate::settings;
+use crate::trial::situation::{Occurrence, Reach, Situations};
+
+/// Their name among the figures of a verdict.
+pub(super) const SITUATIONS: &str = "situations";
+
+const WORDS: [(Reach, &str); 3] = [
+    (Reach::Reached, "reached"),
+    (Reach::Missed, "missed"),
+    (Reach::NotApplicable, "n/a"),
+];
+
+impl RunVerdict {
+    pub(crate) fn situations(&self) -> Option<Situations> {
+        settings::of_data(self.figures.get(SITUATIONS)?.clone()).ok()
+    }
+}
+
+/// What the runs of one system tested together; none if there are several systems.
+pub(crate) fn of_runs(runs: &[RunVerdict]) -> Option<Situations> {
+    let system = |run: &RunVerdict| {
+        (
+            run.environment.system.clone(),
+            run.label.as_ref().map(|label| label.mode.clone()),
+        )
+    };
+    let is_one = runs.iter().all(|run| system(run) == system(&runs[0]));
+    Some(Situations::of_all(
+        runs.iter().filter_map(RunVerdict::situations),
+    ))
+    .filter(|all| is_one && !all.list.is_empty())
+}
+
+/// A line for each situation.
+pub(crate) fn lines(all: &Situations) -> String {
+    let lines = WORDS
+        .iter()
+        .flat_map(|(status, word)| all.with(*status).map(|one| line(word, &sentence(one))));
+    lines.collect()
+}
+
+/// Of one run: a line for each situation that it reached, and the names of those that it missed.
+pub(super) fn short_lines(all: &Situations) -> String {
+    let missed =
+        Vec::from_iter(all.with(Reach::Missed).map(|one| one.situation.to_string())).join(", ");
+    let missed = (!missed.is_empty()).then(|| {
+        line(
+            "not tested",
+            &format!("{missed}; the page has the remedies"),
+        )
+    });
+    all.with(Reach::Reached)
+        .map(|one| line("reached", &sentence(one)))
+        .chain(missed)
+        .collect()
+}
+
+fn sentence(one: &Occurrence) -> String {
+    format!("{}: {}", one.situation, one.detail)
+}
+
+/// Each situation with its result, and its evidence or remedy.
+pub(crate) fn rows(all: &Situations) -> impl Iterator<Item = [String; 3]> {
+    WORDS.iter().flat_map(|(status, word)| {
+        all.with(*status).map(|one| {
+            [
+                one.situation.to_string(),
+                (*word).to_owned(),
+                one.detail.clone(),
+            ]
+        })
+    })
+}

@@ -1,0 +1,92 @@
+//! Gives a trial that must reach situations the time that its system needs.
+
+use std::time::Duration;
+
+use crate::nemesis::fault::Trigger;
+use crate::report::verdict::{RunVerdict, Status};
+use crate::trial::Scenario;
+use crate::trial::situation::Situations;
+
+/// A trial that misses a situation is repeated so often, each time with twice the time.
+pub(crate) const REPEATS: u32 = 2;
+/// The fixed times of a trial suit systems that fail over within this time.
+const QUICK_MS: u64 = 3_000;
+/// Where nothing fails over, a fault that waits for a failover lasts so long.
+const WITHOUT_FAILOVER: Duration = Duration::from_secs(4);
+
+/// The trial for its system, as earlier runs have seen it.
+pub(super) fn adapted(plan: &Scenario, earlier: &[RunVerdict]) -> Scenario {
+    let mut plan = plan.clone();
+    if plan.reach.is_empty() {
+        return plan;
+    }
+    let same = earlier.iter().filter(|run| {
+        run.environment.system == plan.system.name()
+            && run.label.as_ref().map(|label| &label.mode)
+                == plan.label.as_ref().map(|label| &label.mode)
+    });
+    let seen = Situations::of_all(same.filter_map(RunVerdict::situations));
+    // The owner of an attached system has agreed to the times.
+    let slowness = seen
+        .failover_ms
+        .filter(|_| !plan.is_attached())
+        .map_or(1, |ms| ms.div_ceil(QUICK_MS).clamp(1, 10));
+    stretch_fixed(&mut plan, u32::try_from(slowness).unwrap_or(1));
+    if seen.no_failover_ms.is_some() {
+        plan.reach.retain(|situation| !situation.needs_failover());
+        // Nothing can come after a new leader.
+        let elected = plan
+            .faults
+            .iter()
+            .position(|fault| fault.trigger() == Some(&Trigger::NewLeader));
+        plan.faults.truncate(elected.unwrap_or(usize::MAX));
+        let is_cut = elected.is_some();
+        for fault in plan
+            .faults
+            .iter_mut()
+            .filter(|fault| is_cut || fault.awaits_failover())
+        {
+            (fault.reaction.heal_when, fault.reaction.heal_delay) = (None, None);
+            fault.lasts = WITHOUT_FAILOVER;
+        }
+    }
+    plan
+}
+
+/// The trial with more time, and what it missed, if that is all that can be done about its verdict.
+pub(super) fn again(plan: &Scenario, verdict: &RunVerdict) -> Option<(Scenario, String)> {
+    let is_open = matches!(verdict.status, Status::Undecided | Status::NotValid)
+        && !verdict.refutes()
+        && !verdict.cut_short;
+    let situations = verdict
+        .situations()
+        .filter(|_| is_open && verdict.operations() > 0 && !plan.is_attached())?;
+    let missed = situations.first_missed(&plan.reach)?.situation.to_string();
+    let mut plan = plan.clone();
+    stretch_fixed(&mut plan, 2);
+    plan.load.timeout *= 2;
+    if plan.faults.is_empty() {
+        plan.load.time *= 2;
+    }
+    for reaction in plan.faults.iter_mut().map(|fault| &mut fault.reaction) {
+        [&mut reaction.delay, &mut reaction.heal_delay]
+            .into_iter()
+            .flatten()
+            .for_each(|time| *time *= 2);
+    }
+    plan.validate().is_ok().then_some((plan, missed))
+}
+
+/// Stretches the faults that no event ends.
+fn stretch_fixed(plan: &mut Scenario, factor: u32) {
+    let mut added = Duration::ZERO;
+    for fault in plan
+        .faults
+        .iter_mut()
+        .filter(|fault| fault.reaction.heal_when.is_none() && fault.every.is_none())
+    {
+        added += fault.lasts * (factor - 1);
+        fault.lasts *= factor;
+    }
+    plan.load.time += added;
+}

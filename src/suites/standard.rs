@@ -1,0 +1,332 @@
+//! The standard trials: what a system gets that comes without a trial.
+//!
+//! Each file of `trials/standard` takes one class of replication bugs. Here it gets the system, a workload that the
+//! client has, and the claims that the system promises.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use super::promises::Promises;
+use super::selection::modes;
+use crate::hosts::doctor;
+use crate::nemesis::effects::Kind;
+use crate::nemesis::fault::Trigger;
+use crate::nemesis::target::Target;
+use crate::suggest;
+use crate::systems::reference;
+use crate::trial::catalog::built_in;
+use crate::trial::claim::{Claim, Expected};
+use crate::trial::file::SystemWord;
+use crate::trial::load::Load;
+use crate::trial::scenario::Subject;
+use crate::trial::situation::Situation;
+use crate::trial::{Label, Scenario, SystemName, read};
+
+/// The first of these that checks a promise is the workload of all trials. The others meet one failover.
+const WORKLOADS: [&str; 7] = [
+    "register",
+    "set",
+    "log",
+    "queue",
+    "append",
+    "counter",
+    "convergence",
+];
+/// These look for races, and so run under contention and without faults.
+const CONTENDED: [&str; 3] = ["append", "bank", "lock"];
+/// An operator waits so long before a promotion. Leases have run out by then.
+const PROMOTE_AFTER: Duration = Duration::from_secs(1);
+
+/// The trials of a system.
+pub(crate) struct Standard {
+    pub trials: Vec<Scenario>,
+    /// For each trial that the system cannot have, why not.
+    pub left_out: Vec<String>,
+}
+
+/// The system that a word names: a reference mode, a shipped database or a system file. None if it is no system.
+pub(crate) fn system(word: &Path) -> Result<Option<Scenario>, String> {
+    let name = word.to_string_lossy();
+    let system = match SystemWord::try_from(name.to_string()) {
+        _ if word.is_file() => {
+            read::is_system_file(word).then(|| SystemWord::File(word.to_owned()))
+        }
+        _ if word.extension().is_some() => None,
+        Ok(shipped @ SystemWord::Shipped(_)) => Some(shipped),
+        Ok(SystemWord::BuiltIn(SystemName::Own)) => None,
+        Ok(SystemWord::BuiltIn(system)) => return Ok(mode(&name, Some(system))),
+        _ => return Ok(mode(&name, None)),
+    };
+    let Some(system) = system else {
+        return Ok(None);
+    };
+    let mut base = Scenario::of_system(system).map_err(|error| error.to_string())?;
+    base.name = base.system.name().to_owned();
+    base.load.recovery = Some(crate::settings::Span(Duration::from_secs(60)));
+    Ok(Some(base))
+}
+
+/// A reference mode of that name, or else the first of that system. It promises what holds in all its cases.
+fn mode(name: &str, system: Option<SystemName>) -> Option<Scenario> {
+    let all = modes();
+    let first = all.iter().find(|trial| trial.mode == name).or_else(|| {
+        let mut of_system = all
+            .iter()
+            .filter(|trial| Some(trial.plan.system.kind()) == system);
+        of_system
+            .clone()
+            .find(|trial| trial.mode == "semi-sync")
+            .or(of_system.next())
+    })?;
+    let mut base = Scenario {
+        name: first.mode.clone(),
+        faults: Vec::new(),
+        ..first.plan.clone()
+    };
+    // The standard trials do not move clocks.
+    for case in all
+        .iter()
+        .filter(|case| case.mode == first.mode && !case.plan.has_fault(Kind::Clock))
+    {
+        let doubtful = case
+            .plan
+            .expect
+            .iter()
+            .filter(|(_, expected)| **expected != Expected::Held);
+        base.expect
+            .extend(doubtful.map(|(claim, _)| (*claim, Expected::Any)));
+        base.waivers.extend(&case.plan.waivers);
+    }
+    if base.expect.get(&Claim::LINEARIZABLE) == Some(&Expected::Held) {
+        // Then it promises all that is usual.
+        base.expect
+            .retain(|_, expected| *expected != Expected::Held);
+    } else {
+        base.expect.insert(Claim::NO_CRASH, Expected::Held);
+    }
+    base.load.recovery = Some(crate::settings::Span(
+        base.load.recovery().max(Duration::from_secs(20)),
+    ));
+    Some(base)
+}
+
+impl Standard {
+    /// `speaks` has the operations of the system's client. `only` selects trials by name.
+    pub(crate) fn of(base: &Scenario, speaks: &[&str], only: &[String]) -> Result<Self, String> {
+        let promises = Promises::of(base, &[])?.with_invariants(base);
+        let form = if base.system.has_leader() {
+            "standard/leader/"
+        } else {
+            "standard/leaderless/"
+        };
+        let files = Vec::from_iter(
+            [form, "standard/any/"]
+                .into_iter()
+                .flat_map(built_in)
+                .map(|trial| trial.plan),
+        );
+        let fit = |file: &Scenario, workload: &str| fitted(file, base, workload, speaks, &promises);
+        let speaks_all = |workload: &&str| {
+            let operations = workloads::find(workload).map_or(&[][..], |about| about.operations);
+            operations
+                .iter()
+                .all(|f| matches!(*f, "cas" | "decrement") || speaks.contains(f))
+        };
+        let checks = |workload: &&str| {
+            let claims = fit(&files[0], workload).expect;
+            claims.iter().any(|(claim, expected)| {
+                *expected == Expected::Held
+                    && (*claim != Claim::CONVERGENCE || *workload == "convergence")
+            })
+        };
+        let has_siblings =
+            matches!(&base.system, Subject::Reference(mode) if reference::has_siblings(mode));
+        let mut spoken = WORKLOADS
+            .into_iter()
+            .filter(speaks_all)
+            .filter(|workload| !(has_siblings && *workload == "register"));
+        let useful = Vec::from_iter(spoken.clone().filter(checks));
+        let main = useful.iter().copied().find(|workload| *workload != "convergence").or(spoken.next()).ok_or_else(|| {
+            format!(
+                "the client of {} does {}, and no standard trial has a workload for that; give it read and write, or add and read-set",
+                base.name,
+                if speaks.is_empty() { "nothing".to_owned() } else { speaks.join(", ") }
+            )
+        })?;
+        let mut trials = Vec::from_iter(
+            files
+                .iter()
+                .map(|file| (file.name.clone(), fit(file, main))),
+        );
+        let contention = files
+            .iter()
+            .find(|file| file.faults.is_empty())
+            .expect("one trial has no fault");
+        let contended = CONTENDED
+            .into_iter()
+            .filter(speaks_all)
+            .filter(checks)
+            .map(|workload| (contention, workload));
+        let others = useful
+            .iter()
+            .map(|workload| (&files[0], *workload))
+            .chain(contended)
+            .filter(|(_, workload)| *workload != main);
+        trials
+            .extend(others.map(|(file, workload)| {
+                (format!("{}-{workload}", file.name), fit(file, workload))
+            }));
+        if let Some(word) = only
+            .iter()
+            .find(|word| trials.iter().all(|(name, _)| name != *word))
+        {
+            return Err(suggest::unknown(
+                "standard trial of this system",
+                word,
+                trials.iter().map(|(name, _)| name.as_str()),
+            ));
+        }
+        let mut set = Self {
+            trials: Vec::new(),
+            left_out: Vec::new(),
+        };
+        for (name, mut trial) in trials
+            .into_iter()
+            .filter(|(name, _)| only.is_empty() || only.contains(name))
+        {
+            trial.name = format!("{}-{name}", base.name);
+            trial.label = Some(Label {
+                mode: base.name.clone(),
+                fault: name.clone(),
+            });
+            match possible(&trial) {
+                Ok(()) => set.trials.push(trial),
+                // Few systems claim it, so that is no news.
+                Err(_)
+                    if only.is_empty()
+                        && trial.has_fault(Kind::PowerLoss)
+                        && !survives_power_loss(&trial) => {}
+                Err(why) => set.left_out.push(format!("{name} is left out: {why}")),
+            }
+        }
+        Ok(set)
+    }
+}
+
+/// A standard trial for this system and workload.
+fn fitted(
+    file: &Scenario,
+    base: &Scenario,
+    workload: &str,
+    speaks: &[&str],
+    promises: &Promises,
+) -> Scenario {
+    // A described client needs both to compare with an absent key.
+    let has_cas = speaks.contains(&"cas")
+        && (speaks.contains(&"create") || base.system.described().is_none());
+    let mut load = Load {
+        workload: workload.to_owned(),
+        recovery: base.load.recovery,
+        clients_ask: base.load.clients_ask,
+        ..file.load.clone()
+    };
+    if base.is_attached() {
+        load.rate = load.rate.min(base.load.rate).or(base.load.rate);
+    }
+    if !load.has_registers() {
+        (load.revisit_percent, load.read_percent, load.writes_per_key) =
+            (0, None, Load::default().writes_per_key);
+    }
+    if !load.has_registers() || !has_cas {
+        load.cas_percent = 0;
+    }
+    let mut trial = Scenario {
+        load,
+        faults: file.faults.clone(),
+        reach: file.reach.clone(),
+        ..base.clone()
+    };
+    trial.expect = BTreeMap::from_iter(
+        base.expect
+            .clone()
+            .into_iter()
+            .filter(|(claim, _)| *claim == Claim::CONVERGENCE),
+    );
+    promises.expect(&mut trial);
+    // Faults that take each node in turn do so for any number of nodes.
+    while trial.reach.contains(&Situation::EachNodeCutOff)
+        && trial.faults.len() < trial.node_count()
+    {
+        let mut next = trial.faults.last().expect("it has faults").clone();
+        let name = format!("turn-{}", trial.faults.len() + 1);
+        next.reaction.when = next
+            .reaction
+            .name
+            .replace(name.clone())
+            .map(Trigger::WritesAfter);
+        next.reaction.heal_when = Some(Trigger::WritesDuring(name));
+        trial.load.time += next.lasts;
+        trial.faults.push(next);
+    }
+    if base.system.is_promoted() {
+        let of_leader = |fault: &&mut crate::nemesis::fault::Fault| {
+            fault.reaction.heal_when.is_some()
+                && matches!(fault.target, None | Some(Target::Leader | Target::OneWay))
+        };
+        trial
+            .faults
+            .iter_mut()
+            .filter(of_leader)
+            .for_each(|fault| fault.promote_after = Some(PROMOTE_AFTER));
+    }
+    trial
+}
+
+fn survives_power_loss(trial: &Scenario) -> bool {
+    trial.system.is(|system| {
+        system
+            .explore
+            .survives
+            .iter()
+            .any(|kind| kind == "power-loss")
+    })
+}
+
+fn possible(trial: &Scenario) -> Result<(), String> {
+    let promotions = trial
+        .faults
+        .iter()
+        .filter(|fault| fault.promote_after.is_some())
+        .count();
+    let loses_majority = trial.reach.iter().any(|situation| {
+        matches!(
+            situation,
+            Situation::QuorumLoss
+                | Situation::AllKilled
+                | Situation::PowerLoss
+                | Situation::LaggingNode
+                | Situation::RepeatedElections
+        )
+    });
+    let why = if trial.has_fault(Kind::PowerLoss) && !survives_power_loss(trial) {
+        "the system file does not say explore.survives = [\"power-loss\"]"
+    } else if trial.has_fault(Kind::PowerLoss) && !doctor::is_root() {
+        "only root can cut the power of a lab's hosts"
+    } else if trial.node_count() < 3
+        && trial.reach.contains(&Situation::LaggingNode)
+            | trial.reach.contains(&Situation::RepeatedElections)
+    {
+        "it needs three nodes"
+    } else if promotions > 1 && trial.system.described().is_some() {
+        "it needs several failovers, and an old leader rejoins only after the load"
+    } else if loses_majority && trial.system.is(|system| system.explore.needs_majority) {
+        "the system file says explore.needs-majority"
+    } else {
+        return trial.validate();
+    };
+    Err(why.to_owned())
+}
+
+#[cfg(test)]
+mod tests;

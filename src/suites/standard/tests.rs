@@ -1,0 +1,81 @@
+//! The standard trials on the reference nodes, in simulation.
+
+use super::*;
+use crate::report::verdict::{RunVerdict, Status};
+use crate::run::simulate::{in_memory, verdict};
+use crate::suites::selftest;
+
+fn set_of(base: &Scenario) -> Vec<Scenario> {
+    let set = Standard::of(base, &base.system.operations(), &[]);
+    set.unwrap().trials
+}
+
+fn judged(trial: &Scenario) -> RunVerdict {
+    verdict(trial, in_memory(trial))
+}
+
+#[test]
+fn correct_modes_hold_and_each_trial_reaches_its_situations() {
+    for name in ["raft", "semi-sync", "leaderless", "multi-leader", "merge"] {
+        let trials = set_of(&system(Path::new(name)).unwrap().unwrap());
+        assert!(trials.len() >= 7, "{name}");
+        for trial in trials {
+            let run = judged(&trial);
+            assert_eq!(run.exit_code, 0, "{}: {:?}", trial.name, run.why);
+            let all = run.situations().unwrap();
+            assert_eq!(all.first_missed(&trial.reach), None, "{}", trial.name);
+        }
+    }
+}
+
+#[test]
+fn a_trial_that_misses_its_situation_is_undecided() {
+    let mut trial = set_of(&system(Path::new("raft")).unwrap().unwrap()).remove(0);
+    trial.load.stay_percent = Some(0);
+    trial.faults[0].target = Some(Target::Follower);
+    let run = judged(&trial);
+    assert_eq!(run.status, Status::Undecided);
+    let all = run.situations().unwrap();
+    let missed = all.first_missed(&trial.reach).unwrap();
+    assert_eq!(missed.situation, Situation::DeposedLeader);
+}
+
+#[test]
+fn deliberate_bugs_are_found_without_their_trials() {
+    // No standard trial moves clocks, repeats a request, slows an election or empties an account.
+    // The mode of read-uncommitted-tail has stale reads without the bug, too.
+    let beyond = [
+        "lww-wall-clock",
+        "retry-applies",
+        "vote-twice",
+        "transfer-checked",
+        "read-uncommitted-tail",
+    ];
+    for bug in selftest::trials() {
+        if beyond.iter().any(|name| bug.plan.name.starts_with(name)) {
+            continue;
+        }
+        let correct = Scenario {
+            faults: Vec::new(),
+            ..bug.twin
+        };
+        let faulty = Scenario {
+            system: bug.plan.system,
+            ..correct.clone()
+        };
+        let mut pairs = set_of(&faulty).into_iter().zip(set_of(&correct));
+        let is_found = pairs
+            .any(|(trial, twin)| judged(&trial).exit_code == 1 && judged(&twin).exit_code == 0);
+        assert!(is_found, "{} is missed", bug.plan.name);
+    }
+}
+
+#[test]
+fn a_name_selects_one_trial_and_a_typing_mistake_gets_the_right_one() {
+    let base = system(Path::new("raft")).unwrap().unwrap();
+    let of = |name: &str| Standard::of(&base, &["read", "write"], &[name.to_owned()]);
+    let trials = of("paused-leader").unwrap().trials;
+    assert_eq!(trials.len(), 1);
+    assert_eq!(trials[0].load.cas_percent, 0);
+    assert!(of("pausd-leader").err().unwrap().contains("paused-leader"));
+}

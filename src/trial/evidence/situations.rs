@@ -1,0 +1,512 @@
+//! Which situations a history shows. Invocations count whatever their outcome, since a correct node refuses them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use checkers::calls::Calls;
+use checkers::calls::functions::Access;
+use checkers::faults::{Event, Meaning};
+use checkers::history::{Kind, Nanos, Value};
+
+use crate::nemesis::fault::Trigger;
+use crate::nemesis::scheduler::record::Record;
+use crate::trial::Scenario;
+use crate::trial::situation::{Occurrence, Reach, Situation, Situations};
+
+const SECOND: Nanos = 1_000_000_000;
+/// A leader that is away for so long without a successor will get none. The standard trials wait a little longer.
+const LONGEST_FAILOVER: Nanos = 40 * SECOND;
+/// Fewer invocations than this could miss a bug by chance.
+const FEW: usize = 3;
+/// A node that has missed so many writes lags.
+const MANY: usize = 30;
+
+/// A call of a client.
+struct Call<'c> {
+    began: Nanos,
+    ended: Nanos,
+    node: Option<&'c str>,
+    key: u32,
+    is_write: bool,
+    is_ok: bool,
+    /// Whether a later write of its key hides it.
+    overwrites: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum How {
+    Isolated,
+    OneWay,
+    Partial,
+    Paused,
+    Killed,
+    PowerLoss,
+}
+
+/// A time during which nodes were away.
+struct Outage {
+    how: How,
+    nodes: Vec<Arc<str>>,
+    from: Nanos,
+    to: Nanos,
+    /// Whether it hit the leader.
+    of_leader: bool,
+}
+
+impl Outage {
+    fn has(&self, node: Option<&str>) -> bool {
+        self.nodes.iter().any(|own| Some(&**own) == node)
+    }
+
+    fn is_total(&self) -> bool {
+        self.how != How::Partial
+    }
+
+    fn whom(&self) -> String {
+        self.nodes.join(", ")
+    }
+
+    fn is_apart_from(&self, other: &Self) -> bool {
+        self.nodes.iter().all(|node| !other.nodes.contains(node))
+    }
+}
+
+struct Course<'c> {
+    plan: &'c Scenario,
+    /// Those of the load, by the time of their invocation.
+    calls: Vec<Call<'c>>,
+    outages: Vec<Outage>,
+    /// The keys that final reads returned.
+    read_at_end: BTreeSet<u32>,
+}
+
+/// `load` has the times at which the load began and ended.
+pub(super) fn of(
+    plan: &Scenario,
+    calls: &Calls,
+    events: &[Event<'_>],
+    load: (Nanos, Nanos),
+) -> Situations {
+    let course = Course::new(plan, calls, events, load.1);
+    let list = Situation::ALL.map(|situation| {
+        let (status, detail) = match (course.find(situation), course.excludes(situation)) {
+            (Some(evidence), _) => (Reach::Reached, evidence),
+            (None, Some(why)) => (Reach::NotApplicable, why.to_owned()),
+            (None, None) => (Reach::Missed, situation.remedy().to_owned()),
+        };
+        Occurrence {
+            situation,
+            status,
+            detail,
+        }
+    });
+    let alone = |outage: &&Outage| {
+        outage.of_leader && outage.is_total() && outage.nodes.len() * 2 <= plan.node_count()
+    };
+    let leaders = course.outages.iter().filter(alone);
+    let failovers = leaders
+        .clone()
+        .filter_map(|outage| Some(course.failover(outage)?.ended - outage.from));
+    let absences = leaders
+        .map(|outage| outage.to - outage.from)
+        .filter(|time| *time >= LONGEST_FAILOVER);
+    let mut situations = Situations {
+        list: list.into(),
+        failover_ms: failovers.max().map(|time| time / 1_000_000),
+        no_failover_ms: absences.max().map(|time| time / 1_000_000),
+    };
+    situations.excuse();
+    situations
+}
+
+impl<'c> Course<'c> {
+    fn new(plan: &'c Scenario, history: &'c Calls, events: &[Event<'_>], end: Nanos) -> Self {
+        let (mut calls, mut read_at_end) = (Vec::new(), BTreeSet::new());
+        for (call, (at, access)) in (0..).zip(history.accesses().enumerate()) {
+            let (began, is_ok) = (
+                history.time(history.begins[at]),
+                history.outcome[at] == Kind::Ok,
+            );
+            if began >= end {
+                read_at_end.extend(is_ok.then_some(history.key[at]));
+                continue;
+            }
+            calls.push(Call {
+                began,
+                ended: history.ended(call).unwrap_or(end),
+                node: history
+                    .node(call)
+                    .map(|node| &*history.nodes()[usize::from(node)]),
+                key: history.key[at],
+                is_write: access == Access::Writes,
+                is_ok,
+                overwrites: matches!(history.name(call), "write" | "cas"),
+            });
+        }
+        Self {
+            plan,
+            calls,
+            outages: outages(history, events, end),
+            read_at_end,
+        }
+    }
+
+    fn between(&self, from: Nanos, to: Nanos) -> impl Iterator<Item = &Call<'c>> + Clone {
+        let first = self.calls.partition_point(|call| call.began <= from);
+        self.calls[first..]
+            .iter()
+            .take_while(move |call| call.began < to)
+    }
+
+    fn during(&self, outage: &Outage) -> impl Iterator<Item = &Call<'c>> + Clone {
+        self.between(outage.from, outage.to)
+    }
+
+    fn written_elsewhere<'a>(&'a self, outage: &'a Outage) -> impl Iterator<Item = &'a Call<'c>> {
+        self.during(outage).filter(|call| {
+            call.is_write && call.is_ok && call.ended < outage.to && !outage.has(call.node)
+        })
+    }
+
+    /// The first write that another node acknowledged during an outage.
+    fn failover<'a>(&'a self, outage: &'a Outage) -> Option<&'a Call<'c>> {
+        self.written_elsewhere(outage).min_by_key(|call| call.ended)
+    }
+
+    fn has_writes_after(&self, time: Nanos) -> bool {
+        self.between(time, Nanos::MAX)
+            .any(|call| call.is_write && call.is_ok)
+    }
+
+    /// Where no leader is known, any node may be it.
+    fn may_lead(&self, outage: &Outage) -> bool {
+        outage.is_total() && (outage.of_leader || !self.plan.system.has_leader())
+    }
+
+    /// Why the system or its client cannot get there.
+    fn excludes(&self, situation: Situation) -> Option<&'static str> {
+        use Situation::*;
+        let (system, nodes) = (&self.plan.system, self.plan.node_count());
+        let is_promoted_once = system.is(|system| system.steps.promote.is_some());
+        let names_nodes =
+            self.calls.is_empty() || self.calls.iter().any(|call| call.node.is_some());
+        Some(match situation {
+            AllKilled | Contention => return None,
+            PowerLoss
+                if system.is(|system| {
+                    system
+                        .explore
+                        .survives
+                        .iter()
+                        .any(|kind| kind == "power-loss")
+                }) =>
+            {
+                return None;
+            }
+            PowerLoss => "explore.survives does not name power-loss",
+            OldWritesRead if self.read_at_end.is_empty() => "the workload has no final reads",
+            OldWritesRead => return None,
+            _ if nodes < 2 => "there is one node",
+            PartialPartition | OldLeaderReturns | LaggingNode | RepeatedElections if nodes < 3 => {
+                "it needs three nodes"
+            }
+            EachNodeCutOff if system.has_leader() => "the leader is known",
+            DeposedLeader | OneWayPartition | OldLeaderReturns | RepeatedElections
+                if !system.has_leader() =>
+            {
+                "no leader is known"
+            }
+            OldLeaderReturns | RepeatedElections if is_promoted_once => {
+                "an operator promotes only once in a run"
+            }
+            DeposedLeader | BothSides | PausedLeader | OldLeaderReturns if !names_nodes => {
+                "the history names no nodes"
+            }
+            _ => return None,
+        })
+    }
+
+    /// The evidence that a situation occurred.
+    fn find(&self, situation: Situation) -> Option<String> {
+        let any = |shows: fn(&Self, &Outage) -> Option<String>| {
+            self.outages.iter().find_map(|outage| shows(self, outage))
+        };
+        match situation {
+            Situation::DeposedLeader => any(Self::deposed),
+            Situation::BothSides => any(Self::both_sides),
+            Situation::PausedLeader => any(Self::paused),
+            Situation::PartialPartition => any(|run, outage| {
+                run.used(outage, How::Partial, "could reach only some of the others")
+            }),
+            Situation::OneWayPartition => {
+                any(|run, outage| run.used(outage, How::OneWay, "could send but not receive"))
+            }
+            Situation::OldLeaderReturns => any(Self::returns),
+            Situation::LaggingNode => any(Self::lags),
+            Situation::RepeatedElections => any(Self::succeeded_briefly),
+            Situation::QuorumLoss => any(Self::without_quorum),
+            Situation::AllKilled => {
+                any(|run, outage| run.all_down(outage, How::Killed, "were killed"))
+            }
+            Situation::PowerLoss => {
+                any(|run, outage| run.all_down(outage, How::PowerLoss, "lost power"))
+            }
+            Situation::EachNodeCutOff => self.each_node(),
+            Situation::OldWritesRead => self.old_writes(),
+            Situation::Contention => self.contention(),
+        }
+    }
+
+    fn deposed(&self, outage: &Outage) -> Option<String> {
+        let first = self
+            .failover(outage)
+            .filter(|_| outage.of_leader && matches!(outage.how, How::Isolated | How::OneWay))?;
+        let late = self
+            .between(first.ended, outage.to)
+            .filter(|call| outage.has(call.node));
+        let (writes, reads) = (
+            late.clone().filter(|call| call.is_write).count(),
+            late.filter(|call| !call.is_write).count(),
+        );
+        // A workload that hardly reads is judged by its writes.
+        let mostly_writes =
+            self.calls.iter().filter(|call| !call.is_write).count() * 4 < self.calls.len();
+        (reads >= FEW || mostly_writes && writes >= FEW).then(|| {
+            format!("{reads} reads and {writes} writes were sent to {} after {} had acknowledged a write", outage.whom(), first.node.unwrap_or("another node"))
+        })
+    }
+
+    fn both_sides(&self, outage: &Outage) -> Option<String> {
+        let writes = self
+            .during(outage)
+            .filter(|call| call.is_write && call.node.is_some());
+        let (here, there) = (
+            writes.clone().filter(|call| outage.has(call.node)).count(),
+            writes.filter(|call| !outage.has(call.node)).count(),
+        );
+        (outage.how == How::Isolated && here.min(there) >= FEW).then(|| {
+            format!(
+                "{here} writes were sent to {} while it was partitioned, and {there} to the others",
+                outage.whom()
+            )
+        })
+    }
+
+    fn paused(&self, outage: &Outage) -> Option<String> {
+        let first = self
+            .failover(outage)
+            .filter(|_| outage.how == How::Paused && self.may_lead(outage))?;
+        let waiting = self
+            .between(first.ended, outage.to)
+            .filter(|call| outage.has(call.node) && call.ended >= outage.to)
+            .count();
+        (waiting > 0).then(|| {
+            format!("{} resumed with {waiting} requests waiting, sent after {} had acknowledged a write", outage.whom(), first.node.unwrap_or("another node"))
+        })
+    }
+
+    fn used(&self, outage: &Outage, how: How, words: &str) -> Option<String> {
+        let calls = self.during(outage).count();
+        (outage.how == how && calls >= FEW && (outage.of_leader || !self.plan.system.has_leader()))
+            .then(|| {
+                format!(
+                    "{calls} operations were invoked while {} {words}",
+                    outage.whom()
+                )
+            })
+    }
+
+    fn returns(&self, old: &Outage) -> Option<String> {
+        self.failover(old)
+            .filter(|_| old.of_leader && old.is_total())?;
+        let writes = self
+            .during(old)
+            .filter(|call| call.is_write && old.has(call.node))
+            .count();
+        let is_back = |time| {
+            !self
+                .outages
+                .iter()
+                .any(|other| !other.is_apart_from(old) && (other.from..other.to).contains(&time))
+        };
+        let next = self.outages.iter().find(|next| {
+            next.of_leader && next.is_total() && next.from > old.to && is_back(next.from)
+        })?;
+        (writes > 0 && old.how != How::Killed).then(|| {
+            format!("{} rejoined after {writes} writes that it could not commit, and could be elected when {} failed", old.whom(), next.whom())
+        })
+    }
+
+    fn lags(&self, slow: &Outage) -> Option<String> {
+        let missed = self.written_elsewhere(slow).count();
+        let is_away = |other: &&Outage| {
+            self.may_lead(other)
+                && other.is_apart_from(slow)
+                && other.from <= slow.to
+                && other.to > slow.to
+        };
+        let leader = self
+            .outages
+            .iter()
+            .find(is_away)
+            .filter(|_| slow.is_total() && missed >= MANY)?;
+        Some(format!(
+            "{} missed {missed} writes, and returned while {} was away",
+            slow.whom(),
+            leader.whom()
+        ))
+    }
+
+    fn succeeded_briefly(&self, first: &Outage) -> Option<String> {
+        let is_next = |next: &&Outage| {
+            next.of_leader
+                && next.is_total()
+                && next.is_apart_from(first)
+                && (first.from..first.to).contains(&next.from)
+        };
+        let next = self
+            .outages
+            .iter()
+            .find(is_next)
+            .filter(|_| first.of_leader && first.is_total())?;
+        Some(format!(
+            "{} failed {:.1} s after {}, which it had succeeded",
+            next.whom(),
+            (next.from - first.from) as f64 / 1e9,
+            first.whom()
+        ))
+    }
+
+    fn without_quorum(&self, outage: &Outage) -> Option<String> {
+        let (nodes, away) = (self.plan.node_count(), outage.nodes.len());
+        let writes = self
+            .during(outage)
+            .filter(|call| call.is_write && !outage.has(call.node))
+            .count();
+        (outage.is_total()
+            && away * 2 >= nodes
+            && away < nodes
+            && writes >= FEW
+            && self.has_writes_after(outage.to))
+        .then(|| {
+            format!(
+                "{writes} writes were sent while {} were away, and writes succeeded afterwards",
+                outage.whom()
+            )
+        })
+    }
+
+    fn all_down(&self, outage: &Outage, how: How, words: &str) -> Option<String> {
+        let before = self
+            .between(0, outage.from)
+            .filter(|call| call.is_write && call.is_ok)
+            .count();
+        (outage.how == how && outage.nodes.len() == self.plan.node_count() && before >= FEW)
+            .then(|| format!("all nodes {words} after {before} acknowledged writes"))
+    }
+
+    fn each_node(&self) -> Option<String> {
+        let alone = self.outages.iter().filter(|outage| {
+            outage.how == How::Isolated && outage.nodes.len() * 2 <= self.plan.node_count()
+        });
+        let nodes = BTreeSet::from_iter(alone.flat_map(|outage| &outage.nodes)).len();
+        (nodes == self.plan.node_count()).then(|| format!("each of {nodes} nodes was partitioned"))
+    }
+
+    fn old_writes(&self) -> Option<String> {
+        let writes = || {
+            self.calls
+                .iter()
+                .filter(|call| call.is_write && self.read_at_end.contains(&call.key))
+        };
+        let mut by_key: BTreeMap<u32, usize> = BTreeMap::new();
+        writes().for_each(|call| *by_key.entry(call.key).or_default() += 1);
+        let visible = writes().filter(|call| !call.overwrites || by_key[&call.key] == 1);
+        let (ok, doubtful): (Vec<_>, Vec<_>) = visible.partition(|call| call.is_ok);
+        (ok.len() >= FEW && !doubtful.is_empty()).then(|| {
+            format!("the final reads cover {} acknowledged and {} failed or unknown writes that nothing overwrote", ok.len(), doubtful.len())
+        })
+    }
+
+    fn contention(&self) -> Option<String> {
+        let mut busy_until: BTreeMap<u32, Nanos> = BTreeMap::new();
+        let overlaps = |call: &&Call<'_>| {
+            let until = busy_until.entry(call.key).or_default();
+            std::mem::replace(until, call.ended.max(*until)) > call.began
+        };
+        let answered = self.calls.iter().filter(|call| call.is_write && call.is_ok);
+        let overlapping = answered.filter(overlaps).count();
+        (overlapping >= FEW).then(|| {
+            format!("{overlapping} acknowledged writes overlapped another one of the same object")
+        })
+    }
+}
+
+/// The proven faults that took nodes away.
+fn outages(history: &Calls, events: &[Event<'_>], end: Nanos) -> Vec<Outage> {
+    let (mut outages, mut open) = (Vec::<Outage>::new(), BTreeMap::new());
+    // The nodes that have said last that they lead.
+    let mut leaders: Vec<&Arc<str>> = Vec::new();
+    for event in events
+        .iter()
+        .filter(|event| !event.failed && event.began < end)
+    {
+        if let ("status", Value::Map(nodes)) = (event.f.as_str(), event.value) {
+            let leads =
+                |status: &Value| status.get("role").and_then(Value::as_str) == Some("leader");
+            leaders = nodes
+                .iter()
+                .filter(|(_, status)| leads(status))
+                .map(|(name, _)| name)
+                .collect();
+            continue;
+        }
+        if let Meaning::Undoes(_) = Meaning::of(event.f.as_str()) {
+            if let Some(at) = open.remove(&event.id()) {
+                let outage: &mut Outage = &mut outages[at];
+                outage.to = event.began.max(outage.from);
+            }
+            continue;
+        }
+        let record = Record::of(event.value);
+        let order = history
+            .nemesis()
+            .binary_search_by_key(&event.index, |op| op.index)
+            .ok();
+        let target = order.and_then(|at| history.nemesis()[at].value.get("target")?.as_str());
+        let (how, nodes) = match (event.f.as_str(), record.groups.as_deref()) {
+            ("partition", Some([one, _])) if target == Some("one-way") => {
+                (How::OneWay, one.clone())
+            }
+            ("partition", Some([one, _])) => (How::Isolated, one.clone()),
+            ("partition", Some([one, other, _])) if target == Some("bridge") => {
+                (How::Partial, [&one[..], other].concat())
+            }
+            ("partition", Some([one, ..])) => (How::Partial, one.clone()),
+            ("pause", _) => (How::Paused, record.nodes.unwrap_or_default()),
+            ("kill" | "stop", _) => (How::Killed, record.nodes.unwrap_or_default()),
+            ("power-loss", _) => (How::PowerLoss, record.nodes.unwrap_or_default()),
+            _ => continue,
+        };
+        let is_elected = record.trigger.is_some_and(|cause| {
+            cause.by == Trigger::NewLeader.to_string() && cause.nodes == nodes
+        });
+        let of_leader = match target {
+            Some("leader" | "one-way") => true,
+            Some("follower" | "followers") => false,
+            _ => is_elected || nodes.iter().any(|node| leaders.contains(&node)),
+        };
+        if record.proven {
+            let from = record.at_ms.map_or(event.ended, |ms| ms * 1_000_000);
+            open.insert(event.id(), outages.len());
+            outages.push(Outage {
+                how,
+                nodes,
+                from,
+                to: end.max(from),
+                of_leader,
+            });
+        }
+    }
+    outages
+}

@@ -1,0 +1,189 @@
+//! The situations in which replication bugs show. A pass says which of them occurred.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A situation that a history can show.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Situation {
+    /// Clients use a partitioned leader after another node has acknowledged a write.
+    DeposedLeader,
+    /// Clients write on both sides of a partition.
+    BothSides,
+    /// Every node is partitioned once. It is needed where the leader is unknown.
+    EachNodeCutOff,
+    /// A paused leader resumes with requests waiting, after another node has acknowledged a write.
+    PausedLeader,
+    /// Two nodes cannot reach each other, and a third reaches both.
+    PartialPartition,
+    /// The leader sends, and receives nothing.
+    OneWayPartition,
+    /// A leader with uncommitted writes rejoins, and then its successor fails.
+    OldLeaderReturns,
+    /// A node misses many writes, and returns while the leader is away.
+    LaggingNode,
+    /// A leader fails right after its election.
+    RepeatedElections,
+    /// A node takes writes without a quorum, and then gets the quorum back.
+    QuorumLoss,
+    /// All nodes are killed at once.
+    AllKilled,
+    /// All nodes lose power at once.
+    PowerLoss,
+    /// Values that were written once, and writes that were not acknowledged, are read at the end.
+    OldWritesRead,
+    /// Writes to one object overlap.
+    Contention,
+}
+
+impl Situation {
+    pub(crate) const ALL: [Self; 14] = [
+        Self::DeposedLeader,
+        Self::BothSides,
+        Self::EachNodeCutOff,
+        Self::PausedLeader,
+        Self::PartialPartition,
+        Self::OneWayPartition,
+        Self::OldLeaderReturns,
+        Self::LaggingNode,
+        Self::RepeatedElections,
+        Self::QuorumLoss,
+        Self::AllKilled,
+        Self::PowerLoss,
+        Self::OldWritesRead,
+        Self::Contention,
+    ];
+
+    /// Whether another node must take over for it to occur.
+    pub(crate) fn needs_failover(self) -> bool {
+        matches!(
+            self,
+            Self::DeposedLeader
+                | Self::PausedLeader
+                | Self::OldLeaderReturns
+                | Self::LaggingNode
+                | Self::RepeatedElections
+        )
+    }
+
+    /// What a trial needs to reach it.
+    pub(crate) fn remedy(self) -> &'static str {
+        match self {
+            Self::DeposedLeader => {
+                "partition the leader until another node takes writes, and for a few seconds more"
+            }
+            Self::BothSides => "partition a node that clients use, for longer than load.timeout",
+            Self::EachNodeCutOff => "partition each node in turn",
+            Self::PausedLeader => {
+                "pause the leader until another node takes writes, and for a few seconds more"
+            }
+            Self::PartialPartition => "add a partition with partial = true",
+            Self::OneWayPartition => "add a partition with the target one-way",
+            Self::OldLeaderReturns => {
+                "partition the leader, heal it after the failover, and kill the next leader"
+            }
+            Self::LaggingNode => {
+                "partition a follower for many writes, and heal it while the leader is away"
+            }
+            Self::RepeatedElections => {
+                "partition the leader, and the next one when = \"new-leader\""
+            }
+            Self::QuorumLoss => "pause or kill a majority, and heal it during the load",
+            Self::AllKilled => "kill all nodes during the load",
+            Self::PowerLoss => "cut the power of all nodes, as root",
+            Self::OldWritesRead => {
+                "set load.writes-per-key = 1, and add a fault that makes writes fail"
+            }
+            Self::Contention => "use more clients on fewer keys",
+        }
+    }
+}
+
+impl fmt::Display for Situation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// Whether a situation occurred, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Reach {
+    Reached,
+    Missed,
+    NotApplicable,
+}
+
+/// What a run shows of one situation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Occurrence {
+    pub situation: Situation,
+    pub status: Reach,
+    /// The evidence, the remedy, or why it does not apply.
+    pub detail: String,
+}
+
+/// What a run tested. It is `figures.situations` of the verdict.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Situations {
+    pub list: Vec<Occurrence>,
+    /// The longest time from the loss of a leader to the first write at another node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failover_ms: Option<u64>,
+    /// For how long a leader was away without any other node acknowledging a write, if that was the longest bound.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub no_failover_ms: Option<u64>,
+}
+
+impl Situations {
+    pub(crate) fn with(&self, status: Reach) -> impl Iterator<Item = &Occurrence> {
+        self.list.iter().filter(move |one| one.status == status)
+    }
+
+    /// The first of these that was missed.
+    pub(crate) fn first_missed(&self, required: &[Situation]) -> Option<&Occurrence> {
+        self.with(Reach::Missed)
+            .find(|one| required.contains(&one.situation))
+    }
+
+    /// What several runs tested together.
+    pub(crate) fn of_all(runs: impl IntoIterator<Item = Self>) -> Self {
+        let mut all = Self::default();
+        for run in runs {
+            all.failover_ms = all.failover_ms.max(run.failover_ms);
+            all.no_failover_ms = all.no_failover_ms.max(run.no_failover_ms);
+            all.list.extend(run.list);
+        }
+        all.list.sort_by_key(|one| (one.situation, one.status));
+        all.list.dedup_by_key(|one| one.situation);
+        all.excuse();
+        all
+    }
+
+    /// Where nothing fails over, what needs a new leader does not apply.
+    pub(crate) fn excuse(&mut self) {
+        self.no_failover_ms.take_if(|_| self.failover_ms.is_some());
+        for one in &mut self.list {
+            if self.no_failover_ms.is_some()
+                && one.status == Reach::Missed
+                && one.situation.needs_failover()
+            {
+                (one.status, one.detail) = (Reach::NotApplicable, "nothing fails over".to_owned());
+            }
+        }
+    }
+
+    /// The sentence that no headline may leave out.
+    pub(crate) fn caveat(&self) -> Option<String> {
+        let seconds = self.no_failover_ms?.div_ceil(1000);
+        Some(format!(
+            "Nothing fails over: no other node acknowledged a write while the leader was away for {seconds} s."
+        ))
+    }
+}

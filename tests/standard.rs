@@ -1,0 +1,45 @@
+//! The standard trials on a store that schism does not ship. Its server is in `../shared/cases`.
+
+#[expect(dead_code, reason = "other tests need the files of a run")]
+#[path = "runs/place.rs"]
+mod place;
+#[expect(dead_code, reason = "other tests run with an empty environment")]
+mod program;
+
+use std::fs;
+use std::path::Path;
+
+use place::Place;
+use program::{has, output};
+
+const SYSTEM: &str = r#"name = "mine"
+port = 7000
+nodes = 3
+image.program = "server"
+process.run = "server --id $INDEX --peers $ENDPOINTS FLAGS"
+steps.leads = "curl -sf http://$ADDRESS:$PORT/leader || exit 1"
+client.final-reads = "leader"
+
+[client.http]
+base = "http://{address}:{port}"
+read = { path = "/kv/{key}", value = "|int", absent = { status = 404 } }
+write = { method = "PUT", path = "/kv/{key}", body = "{value}" }
+error = [{ status = 421, means = "not-leader" }]
+"#;
+
+#[test]
+#[ignore = "needs ../shared/cases/systems"]
+fn reads_at_a_deposed_leader_are_found_without_a_trial() {
+    let place = Place::new("standard");
+    let cases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/cases/systems");
+    fs::copy(cases.join("own-raft/server"), place.0.join("server")).expect("the case is there");
+    for (flags, code, parts) in [
+        ("--local-reads", 1, ["VIOLATED", "stale"]),
+        ("", 0, ["HELD", "had acknowledged a write"]),
+    ] {
+        place.file("system.toml", &SYSTEM.replace("FLAGS", flags));
+        let mut run = place.command("run system.toml --only deposed-leader --seed 1");
+        let said = output(code, run.envs(std::env::vars()));
+        has(&Vec::from_iter(said.split_whitespace()).join(" "), &parts);
+    }
+}
