@@ -138,6 +138,12 @@ pub trait Model: Clone + Eq + Hash + Debug + Send + Sync + 'static {
         true
     }
 
+    /// The only state in which the call is possible, and the state that it always leaves, where there are
+    /// such. Saying none is always right; the search looks ahead by them.
+    fn ends(_call: &Self::Call) -> [Option<Self>; 2] {
+        [None, None]
+    }
+
     /// About how many bytes the state holds outside itself, on the heap. The search counts them
     /// against its budget.
     fn heap_bytes(&self) -> usize {

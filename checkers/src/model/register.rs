@@ -18,7 +18,7 @@ pub enum RegisterCall {
     IsNot(Value),
 }
 
-/// A register: `read` → value, `write` value, `cas` [old, new]. Absent at first.
+/// A register: `read` → value, `write` value, `cas` [old, new], `delete`. Absent at first.
 ///
 /// A compare-and-set that failed with an error that begins with "mismatch" is evidence that
 /// the register had another value; any other failure proves nothing.
@@ -40,7 +40,8 @@ impl Model for Register {
                 }
                 Some(end) => Some(RegisterCall::Read(end.value.clone())),
             },
-            "write" if outcome == Kind::Fail => None,
+            "write" | "delete" if outcome == Kind::Fail => None,
+            "delete" => Some(RegisterCall::Write(Value::Nil)),
             "write" => Some(RegisterCall::Write(argument.clone())),
             "cas" => match argument.as_list() {
                 Some([old, _]) if outcome == Kind::Fail => {
@@ -96,6 +97,16 @@ impl Model for Register {
             }
             RegisterCall::Read(_) | RegisterCall::IsNot(_) => false,
         }
+    }
+
+    fn ends(call: &RegisterCall) -> [Option<Self>; 2] {
+        let ends = match call {
+            RegisterCall::Read(seen) => [Some(seen), None],
+            RegisterCall::Write(new) => [None, Some(new)],
+            RegisterCall::Cas(old, new) => [Some(old), Some(new)],
+            RegisterCall::IsNot(_) => [None, None],
+        };
+        ends.map(|value| value.cloned().map(Self))
     }
 
     fn useful(calls: &[(&RegisterCall, bool)]) -> Vec<bool> {

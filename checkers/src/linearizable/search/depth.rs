@@ -12,6 +12,7 @@
 //! **Source**: J. Wing and C. Gong, "Testing and verifying concurrent objects", 1993, and the
 //! cache of G. Lowe, "Testing for linearizability", 2017.
 
+use super::guide::{Guide, Plan, SPARE};
 use super::problem::{Event, NONE, STATE_BITS, Shape, Task};
 use super::space::{NO, Steps};
 use super::window::{Config, Move, Window, add, flip, has, state};
@@ -21,7 +22,7 @@ use crate::by_key::narrow;
 /// How many configurations are visited before they are booked.
 const PAID: usize = 64;
 
-/// Searches depth first.
+/// Searches depth first; with a plan, the search is [guided](super::guide).
 ///
 /// If there is a legal order, it is put into `order`: positions of items.
 ///
@@ -30,6 +31,7 @@ pub(super) fn search<const N: usize>(
     shape: &Shape,
     steps: &mut Steps<'_>,
     limit: &mut Limit<'_>,
+    plan: Option<&Plan>,
     order: Option<&mut Vec<u32>>,
 ) -> Outcome {
     let mut farthest = 0;
@@ -42,6 +44,7 @@ pub(super) fn search<const N: usize>(
             path: Vec::new(),
             position: 0,
             farthest: 0,
+            guide: plan.map(Guide::new),
         };
         match search.run(steps, limit) {
             Some(true) => {
@@ -80,6 +83,7 @@ struct Search<'p, const N: usize> {
     path: Vec<Config<N>>,
     position: u32,
     farthest: u32,
+    guide: Option<Guide<'p>>,
 }
 
 impl<const N: usize> Search<'_, N> {
@@ -91,6 +95,9 @@ impl<const N: usize> Search<'_, N> {
         loop {
             if self.settle(&mut config, steps) {
                 return Some(true);
+            }
+            if let Some(guide) = &mut self.guide {
+                guide.visit(self.position, self.farthest, &config);
             }
             self.farthest = self.farthest.max(self.position);
             if self.seen.insert(self.position, &config) {
@@ -104,7 +111,15 @@ impl<const N: usize> Search<'_, N> {
                 self.branch(&config, steps, &mut scratch);
             }
             loop {
-                let Some(frame) = self.frames.last() else {
+                let top = self.frames.last();
+                let is_stuck = |guide: &Guide<'_>| {
+                    top.is_none_or(|top| guide.is_stuck(top.position, self.farthest))
+                };
+                if self.guide.as_ref().is_some_and(is_stuck) {
+                    config = self.retry()?;
+                    break;
+                }
+                let Some(frame) = top else {
                     return Some(false);
                 };
                 if self.moves.len() > frame.first_move {
@@ -118,6 +133,28 @@ impl<const N: usize> Search<'_, N> {
                 self.frames.pop();
             }
         }
+    }
+
+    /// Goes back to where a guided run that is stuck tries again; the configuration there, or none if
+    /// it gives up.
+    fn retry(&mut self) -> Option<Config<N>> {
+        let floor = self.guide.as_mut()?.relent(&mut self.farthest)?;
+        let kept = self
+            .frames
+            .partition_point(|frame| frame.position < floor)
+            .min(self.path.len());
+        self.frames.truncate(kept);
+        self.path.truncate(kept);
+        // The moves that these frames had left are not needed: going back this far is another retry.
+        self.moves.clear();
+        self.frames
+            .iter_mut()
+            .rev()
+            .take_while(|frame| frame.first_move > 0)
+            .for_each(|frame| frame.first_move = 0);
+        self.go_back_to(self.frames.last().map_or(0, |frame| frame.position));
+        self.seen = Fingerprints::new(self.seen.seed);
+        Some(self.path.last().copied().unwrap_or([0; N]))
     }
 
     /// The memory that the search may need until it pays again.
@@ -168,7 +205,7 @@ impl<const N: usize> Search<'_, N> {
         &mut self,
         config: &Config<N>,
         steps: &mut Steps<'_>,
-        scratch: &mut Vec<(bool, u32, u32, Config<N>)>,
+        scratch: &mut Vec<(u8, u32, u32, Config<N>)>,
     ) {
         let shape = self.window.shape;
         let Event::End(task) = shape.events[self.position as usize] else {
@@ -181,13 +218,28 @@ impl<const N: usize> Search<'_, N> {
         });
         scratch.clear();
         let goal = self.window.goal(returning.class, steps);
+        let may_spend = self
+            .guide
+            .as_ref()
+            .is_some_and(|guide| guide.may_spend(config));
         self.window.moves(config, steps, |step: Move<N>, steps| {
             let to = state(&step.to);
+            let due = match &mut self.guide {
+                Some(guide) => guide.due(config, &step, self.position, may_spend),
+                None => Some(step.end),
+            };
+            let Some(due) = due else { return };
             if goal.is_some_and(|goal| !steps.leads(to, goal)) {
                 return;
             }
             let helps = step.end == self.position || steps.step(to, returning.class) != NO;
-            scratch.push((helps, u32::MAX - step.end, to, step.to));
+            let is_last = self.guide.is_some() && due >= SPARE;
+            scratch.push((
+                2 * u8::from(!is_last) + u8::from(helps),
+                u32::MAX - due,
+                to,
+                step.to,
+            ));
         });
         scratch.sort_unstable();
         self.moves.extend(scratch.iter().map(|&(.., to)| to));

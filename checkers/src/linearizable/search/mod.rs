@@ -7,11 +7,13 @@
 //! distinguish (`space.rs`). They take turns with budgets that grow fourfold (`portfolio.rs`), so that
 //! one hard component does not starve the others and one engine's bad luck does not decide. Once
 //! a component is refuted, no other gets another turn. What is refuted is shrunk before it is
-//! shown (`shrink.rs`).
+//! shown (`shrink.rs`). Where many calls crashed or run at once, a guided depth-first run comes first
+//! (`guide.rs`).
 
 mod antichain;
 mod depth;
 mod frontier;
+mod guide;
 pub(super) mod portfolio;
 mod problem;
 pub(super) mod shrink;
@@ -60,6 +62,8 @@ enum Outcome {
 pub(super) enum Engine {
     Frontier,
     DepthFirst,
+    /// The first of the two that finds an order; which one is left open, as it depends on their speed.
+    Either,
 }
 
 /// What one run of an engine may spend.
@@ -129,6 +133,7 @@ fn run(
     shape: &Shape,
     steps: &mut Steps<'_>,
     limit: &mut Limit<'_>,
+    plan: Option<&guide::Plan>,
     order: Option<&mut Vec<u32>>,
 ) -> Option<Outcome> {
     macro_rules! at_width {
@@ -138,7 +143,7 @@ fn run(
                     Some(frontier::search::<$words>(shape, steps, limit))
                 }
                 (Engine::DepthFirst, 0..=$words) => {
-                    Some(depth::search::<$words>(shape, steps, limit, order))
+                    Some(depth::search::<$words>(shape, steps, limit, plan, order))
                 })*
                 _ => None,
             }
@@ -151,7 +156,7 @@ fn run(
 /// [`linearizable`](super), the way that of this [module](self).
 ///
 /// **Figures**: those of [`Linearizable`](super::Linearizable) that concern keys, and
-/// `keys_by_frontier`, `keys_by_depth_first`, `configurations`, `ops_checked`, `info_ops`,
+/// `keys_by_frontier`, `keys_by_depth_first`, `keys_by_search` (either of them), `configurations`, `ops_checked`, `info_ops`,
 /// `ops_proven` (of undecided keys: the calls in the prefix that has a legal order).
 #[derive(Clone, Debug)]
 pub struct Search<M> {
@@ -201,7 +206,6 @@ impl Component {
     }
 
     fn undecided(&self, calls: &Calls, decided: &Decided) -> Judgement {
-        let total = self.items.len();
         let so_far = match decided.proven_until {
             Some(item) => {
                 let (_, complete) = calls.ops(self.calls[item]);
@@ -215,7 +219,7 @@ impl Component {
             None => "nothing was searched".to_owned(),
         };
         Judgement::undecided(Some(format!(
-            "the budget was spent after {} configurations of {total} operations; {so_far}",
+            "the budget was spent after {} configurations; {so_far}",
             decided.configurations
         )))
     }
@@ -417,6 +421,7 @@ fn searched(tally: &mut Tally, decided: &Decided) {
     match decided.by {
         Some(Engine::Frontier) => tally.decided("frontier", 1),
         Some(Engine::DepthFirst) => tally.decided("depth_first", 1),
+        Some(Engine::Either) => tally.decided("search", 1),
         None => tally.sums.proven += decided.proven_calls,
     }
 }
@@ -595,9 +600,9 @@ fn split(calls: &Calls, of: &[u32], decoder: &mut Decoder) -> Vec<Component> {
     components
 }
 
-fn unreadable(calls: &Calls, call: u32, reason: &str) -> String {
-    let index = calls.index(call);
-    format!("the operation at index {index} cannot be read: {reason}")
+pub(super) fn unreadable(calls: &Calls, call: u32, reason: &str) -> String {
+    let (f, index) = (calls.name(call), calls.index(call));
+    format!("the {f} at index {index} cannot be read: {reason}")
 }
 
 /// Disjoint sets.

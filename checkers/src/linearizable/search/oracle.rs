@@ -281,6 +281,16 @@ fn compare<M: Model>(name: &str, seeds: u64, menu: &[Ask], initial: &M) -> (u64,
             }
             _ => panic!("{broad:?} and {deep:?}: {}", context()),
         }
+        let (guided, mut order) = (job(initial, &items), Vec::new());
+        if let Some(plan) = guided.plan() {
+            let budget = Budget::unlimited();
+            let limit = &mut Limit::new(&budget, u64::MAX, usize::MAX);
+            let is_found = guided.is_guided_through(&plan, limit, Some(&mut order));
+            assert_eq!(is_found, truth, "{}", context());
+            if is_found {
+                follow(&order, &items, initial, &context);
+            }
+        }
         if truth {
             let order = job(initial, &items).order(&Budget::unlimited());
             follow(&order.expect("there is one"), &items, initial, &context);

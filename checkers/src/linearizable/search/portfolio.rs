@@ -2,12 +2,14 @@
 //!
 //! The same history gets the same answer from the same engine, however fast the machine:
 //! within a round each run has a fixed number of configurations, and where both engines
-//! decide, the breadth-first one is named. The first component that is refuted ends the search;
+//! refute, the breadth-first one is named. After the first round, a legal order ends the round at once
+//! and is credited to neither. The first component that is refuted ends the search;
 //! what was found meanwhile of those after it is not used.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use super::guide::Plan;
 use super::problem::{Event, Item, Shape};
 use super::space::{AnyModel, Steps};
 use super::{Engine, Limit, Outcome, run};
@@ -44,7 +46,36 @@ impl Job {
 
     /// Runs an engine; none if it cannot hold so many concurrent calls.
     pub(super) fn run(&self, engine: Engine, limit: &mut Limit<'_>) -> Option<Outcome> {
-        run(engine, &self.shape, &mut self.steps(false), limit, None)
+        run(
+            engine,
+            &self.shape,
+            &mut self.steps(false),
+            limit,
+            None,
+            None,
+        )
+    }
+
+    /// Whether a guided run finds a legal order.
+    pub(super) fn is_guided_through(
+        &self,
+        plan: &Plan,
+        limit: &mut Limit<'_>,
+        order: Option<&mut Vec<u32>>,
+    ) -> bool {
+        let steps = &mut self.steps(false);
+        run(
+            Engine::DepthFirst,
+            &self.shape,
+            steps,
+            limit,
+            Some(plan),
+            order,
+        ) == Some(Outcome::Linearizable)
+    }
+
+    pub(super) fn plan(&self) -> Option<Plan> {
+        Plan::of(&*self.model, &self.shape)
     }
 
     /// A legal order, as positions of items, if the depth-first engine finds one.
@@ -52,11 +83,18 @@ impl Job {
         let mut order = Vec::new();
         let bytes = budget.max_bytes().min(DEFAULT_BYTES);
         let mut limit = Limit::new(budget, CONFIGURATIONS_FOR_ORDER, bytes);
+        let guided = &mut Limit::new(budget, first_round(&self.shape) << 4, bytes);
+        if self.plan().is_some_and(|plan| {
+            plan.is_hard && self.is_guided_through(&plan, guided, Some(&mut order))
+        }) {
+            return Some(order);
+        }
         let found = run(
             Engine::DepthFirst,
             &self.shape,
             &mut self.steps(false),
             &mut limit,
+            None,
             Some(&mut order),
         );
         (found == Some(Outcome::Linearizable)).then_some(order)
@@ -66,7 +104,7 @@ impl Job {
     /// does.
     pub(super) fn last_states(&self, limit: &mut Limit<'_>) -> Vec<String> {
         let mut steps = self.steps(true);
-        match run(Engine::Frontier, &self.shape, &mut steps, limit, None) {
+        match run(Engine::Frontier, &self.shape, &mut steps, limit, None, None) {
             Some(Outcome::Refuted { states, .. }) => {
                 states.iter().map(|&state| steps.shown(state)).collect()
             }
@@ -116,7 +154,7 @@ pub(super) fn first(job: &Job, budget: &Budget) -> Decided {
         max_bytes: budget.max_bytes().min(DEFAULT_BYTES) / cores.max(2),
         stop: None,
     };
-    let mut decided = turn.one_by_one();
+    let mut decided = turn.guided(true).unwrap_or_else(|| turn.one_by_one());
     decided.locate(&job.shape);
     decided
 }
@@ -161,11 +199,14 @@ pub(super) fn decide(
                     stop: Some(&stops[place]),
                 };
                 let aside = open.len() < cores && max_configurations > WORTH_A_THREAD;
-                let result = if aside {
-                    turn.aside()
-                } else {
-                    turn.one_by_one()
+                let mut result = match turn.guided(false) {
+                    Some(held) => held,
+                    None if aside => turn.aside(),
+                    None => turn.one_by_one(),
                 };
+                if result.outcome == Outcome::Linearizable {
+                    (result.by, result.configurations) = (Some(Engine::Either), 0);
+                }
                 if is_refuted(&result) && !budget.finds_all() {
                     for stop in &stops[place + 1..] {
                         stop.store(true, Ordering::Relaxed);
@@ -231,6 +272,18 @@ impl<'a> Turn<'a> {
         }
     }
 
+    /// None unless a guided run finds a legal order. Only hard problems get one in the first round.
+    fn guided(&self, is_first: bool) -> Option<Decided> {
+        let plan = self.job.plan().filter(|plan| plan.is_hard || !is_first)?;
+        let mut limit = self.limit(None);
+        self.job
+            .is_guided_through(&plan, &mut limit, None)
+            .then(|| Decided {
+                by: Some(Engine::DepthFirst),
+                ..choose((Some(Outcome::Linearizable), limit), None)
+            })
+    }
+
     fn one_by_one(&self) -> Decided {
         let mut first = self.limit(None);
         let outcome = self.job.run(Engine::Frontier, &mut first);
@@ -242,17 +295,18 @@ impl<'a> Turn<'a> {
         choose((outcome, first), Some((other, second)))
     }
 
-    /// Both engines at once. The breadth-first one has the last word, so that which of them
-    /// decides does not depend on their speed.
+    /// Both engines at once. The breadth-first one has the last word on a refutation, so that the
+    /// evidence does not depend on their speed.
     fn aside(&self) -> Decided {
         let cancel = AtomicBool::new(false);
         std::thread::scope(|scope| {
             let other = scope.spawn(|| {
                 let mut limit = self.limit(Some(&cancel));
                 let outcome = self.job.run(Engine::DepthFirst, &mut limit);
+                cancel.fetch_or(outcome == Some(Outcome::Linearizable), Ordering::Relaxed);
                 (outcome, limit.configurations, limit.full)
             });
-            let mut first = self.limit(None);
+            let mut first = self.limit(Some(&cancel));
             let outcome = self.job.run(Engine::Frontier, &mut first);
             if !matches!(outcome, Some(Outcome::Spent { .. })) {
                 cancel.store(true, Ordering::Relaxed);

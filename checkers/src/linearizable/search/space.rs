@@ -50,6 +50,9 @@ pub(in crate::linearizable) trait AnyModel: Send + Sync {
     /// See [`Model::useful`]; for each call it is known whether it is required.
     fn useful(&self, required: &[bool]) -> Vec<bool>;
 
+    /// [`Model::ends`] of each call, with states by number; the initial one is 0.
+    fn ends(&self) -> Vec<[Option<u32>; 2]>;
+
     /// The states that the calls lead to: all of them, or of those that no call can distinguish
     /// one.
     fn states(&self, all: bool) -> Box<dyn Source + '_>;
@@ -132,6 +135,18 @@ impl<M: Model> AnyModel for Numbered<M> {
     fn useful(&self, required: &[bool]) -> Vec<bool> {
         let calls = self.calls.iter().zip(required.iter().copied());
         M::useful(&calls.collect::<Vec<_>>())
+    }
+
+    fn ends(&self) -> Vec<[Option<u32>; 2]> {
+        let mut ids: HashMap<M, u32, BuildHasherDefault<Fx>> = HashMap::default();
+        ids.insert(self.initial.clone(), 0);
+        let mut number = |state: M| {
+            let next = narrow(ids.len());
+            *ids.entry(state).or_insert(next)
+        };
+        let ends = self.calls.iter().map(M::ends);
+        ends.map(|ends| ends.map(|state| state.map(&mut number)))
+            .collect()
     }
 
     fn states(&self, all: bool) -> Box<dyn Source + '_> {

@@ -65,6 +65,7 @@ pub(super) struct Move<const N: usize> {
     pub(super) to: Config<N>,
     /// The end of the call taken; [`NONE`] for an optional one.
     pub(super) end: u32,
+    pub(super) class: u32,
 }
 
 impl<'p, const N: usize> Window<'p, N> {
@@ -189,19 +190,26 @@ impl<'p, const N: usize> Window<'p, N> {
             if next == NO {
                 continue;
             }
-            let class = class as usize;
+            let place = class as usize;
             let mut to = *from;
             set_state(&mut to, next);
-            let first = self.members[class].iter().find(|(_, bit)| !has(from, *bit));
+            let first = self.members[place].iter().find(|(_, bit)| !has(from, *bit));
             if let Some(&(end, bit)) = first {
                 flip(&mut to, bit);
-                each(Move { to, end }, steps);
+                each(Move { to, end, class }, steps);
             } else if next != here
-                && let Some(field) = self.shape.fields[class]
-                && field.get(from) < self.begun[class]
+                && let Some(field) = self.shape.fields[place]
+                && field.get(from) < self.begun[place]
             {
                 field.increment(&mut to);
-                each(Move { to, end: NONE }, steps);
+                each(
+                    Move {
+                        to,
+                        end: NONE,
+                        class,
+                    },
+                    steps,
+                );
             }
         }
     }
