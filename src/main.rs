@@ -3,6 +3,9 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+#[global_allocator]
+static ALLOCATOR: schism::judge::Allocator = schism::judge::Allocator;
+
 /// Has the allocator give back large pieces of memory when they are freed. Otherwise it keeps more
 /// and more of them, and judging a history takes up to a fifth more.
 #[cfg(target_env = "gnu")]

@@ -15,7 +15,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
 use checkers::calls::Calls;
-use checkers::history::{Ending, Format, Op, Read, ReadError, Warning, cobra, jepsen, jsonl};
+use checkers::history::{Format, Hints, Inferred, Op, Read, ReadError, Warning, cobra, jsonl};
 use humantime_serde::re::humantime;
 use rustix::fs::{Mode, OFlags};
 use rustix::io::Errno;
@@ -422,84 +422,48 @@ impl Recording {
     }
 
     /// All operations, up to where the recording was cut off, if it was.
-    pub(crate) fn history(&self) -> Result<Read, StoreError> {
-        let read = self.read(|format, input| format.read(input, jepsen::Options::default()))?;
-        Ok(match read {
-            Opened::Nothing { truncated } => Read {
-                truncated,
-                ..Read::default()
+    pub(crate) fn history(&self, hints: &Hints) -> Result<(Read, Inferred), StoreError> {
+        Ok(
+            match self.read(|format, input| format.read_with(input, hints))? {
+                Opened::Nothing { truncated } => {
+                    let read = Read {
+                        truncated,
+                        ..Read::default()
+                    };
+                    (read, Inferred::default())
+                }
+                Opened::Read(_, read) => read,
             },
-            Opened::Read(_, read) => read,
-        })
+        )
     }
 
-    /// The calls as columns, and the format. They are [irregular](Calls::irregular) if the
-    /// recording must be read as a [`history`](Self::history) instead.
-    pub(crate) fn calls(&self) -> Result<(Calls, Option<Format>), StoreError> {
-        let read = self.read(|format, input| format.calls(input, jepsen::Options::default()))?;
-        Ok(match read {
-            Opened::Nothing { truncated } => {
-                let mut calls = Calls::default();
-                calls.end(&Ending {
-                    truncated,
-                    ..Ending::default()
-                });
-                (calls, None)
-            }
-            Opened::Read(format, calls) => (calls, Some(format)),
-        })
-    }
-
-    /// The calls, repaired where necessary. The recording is read as operations only if something
-    /// must be repaired.
+    /// The calls, repaired where necessary.
     pub(crate) fn load(&self) -> Result<Loaded, StoreError> {
-        let (calls, format) = self.calls()?;
-        if calls.irregular().is_none() {
-            return Ok(Loaded {
-                calls,
-                format,
-                warnings: Vec::new(),
-            });
-        }
-        drop(calls);
-        self.load_edited(|_| {})
+        Ok(self.load_with(&Hints::default())?.0)
     }
 
-    /// The repaired history. `edit` must keep the rules of histories.
-    pub(crate) fn edited(
-        &self,
-        edit: impl FnOnce(&mut Read),
-    ) -> Result<(checkers::history::History, Vec<Warning>), StoreError> {
-        let content = |error: ReadError| StoreError::Content {
+    /// The same, and what was inferred. The recording is read again as operations only if it needs a rare
+    /// repair, or has an error.
+    pub(crate) fn load_with(&self, hints: &Hints) -> Result<(Loaded, Inferred), StoreError> {
+        let loaded = |calls, format, warnings| Loaded {
+            calls,
+            format,
+            warnings,
+        };
+        if let Opened::Read(format, (calls, warnings, inferred)) =
+            self.read(|format, input| format.calls_with(input, hints))?
+            && calls.irregular().is_none()
+        {
+            return Ok((loaded(calls, Some(format), warnings), inferred));
+        }
+        let (read, inferred) = self.history(hints)?;
+        let format = read.format;
+        let (history, mut warnings) = read.history().map_err(|error| StoreError::Content {
             path: self.path().to_owned(),
             reason: error.to_string(),
-        };
-        let read = self.history()?;
-        let format = read.format;
-        let (history, warnings) = read.history().map_err(content)?;
-        let mut read = Read {
-            ops: history.into_ops(),
-            warnings,
-            format,
-            ..Read::default()
-        };
-        edit(&mut read);
-        read.history().map_err(content)
-    }
-
-    /// The calls of the [edited](Self::edited) history.
-    pub(crate) fn load_edited(&self, edit: impl FnOnce(&mut Read)) -> Result<Loaded, StoreError> {
-        let mut format = None;
-        let (history, mut warnings) = self.edited(|read| {
-            format = read.format;
-            edit(read);
         })?;
         warnings.retain(|warning| !warning.is_untimed());
-        Ok(Loaded {
-            calls: Calls::of(&history),
-            format,
-            warnings,
-        })
+        Ok((loaded(Calls::of(&history), format, warnings), inferred))
     }
 }
 
@@ -526,7 +490,9 @@ enum Opened<T> {
 ///
 /// Those of [`Recording::history`].
 pub fn read_history(path: &Path) -> Result<Read, StoreError> {
-    Recording::File(path.to_owned()).history()
+    Ok(Recording::File(path.to_owned())
+        .history(&Hints::default())?
+        .0)
 }
 
 const READ_BYTES: usize = 1 << 18;

@@ -15,7 +15,7 @@ pub struct Budget {
 }
 
 /// Why a claim is undecided when the budget ends.
-pub(crate) const SPENT: &str = "the budget was spent: it needs more time or memory";
+pub(crate) const SPENT: &str = "the budget was spent";
 
 impl Budget {
     /// Whether there is time left, and `bytes` fit the memory limit.

@@ -515,15 +515,15 @@ fn a_wrong_call_is_answered_with_a_right_one() {
         ("\"f\":\"write\",", "", "it has no f"),
         (
             "\"type\":\"ok\"",
-            "\"type\":\"done\"",
-            "type \"done\" is none of",
+            "\"type\":\"fine\"",
+            "type \"fine\" is none of",
         ),
         ("\"end\":0.12,", "", "it has no end"),
         ("0.12", "0.09", "it ends before it starts"),
         ("0.12", "\"noon\"", "end \"noon\" is no number of seconds"),
         ("0.12", "1e18", "they must be numbers of seconds"),
         ("\"value\"", "\"vaule\"", "the field \"vaule\" is not known"),
-        ("}", "} x", "expected the end of the line"),
+        ("}", "} x", "expected an object, found \"x"),
     ] {
         let text = format!("{right}\n{}\n", right.replace(from, to).replace("w1", "w3"));
         let error = read(Format::CallLines, text.as_bytes()).expect_err(reason);

@@ -169,7 +169,7 @@ fn logs_hold_more_than_entries() {
     assert_eq!(read.ops[4].error.as_deref(), Some("no such thing"));
     let said: Vec<String> = read.warnings.iter().map(ToString::to_string).collect();
     assert!(said[0].contains("bear no times"), "{said:?}");
-    assert_eq!(said[1], "1 lines of the log hold no event");
+    assert_eq!(said[1], "1 line of the log holds no event");
 }
 
 #[test]
@@ -184,14 +184,6 @@ fn wrong_entries_are_named_by_line_and_reason() {
         ),
         ("{:process 0 :type :ok :value 1}", "has no f"),
         ("{:process 0 :f :read :value 1}", "has no type"),
-        (
-            "{:process 0 :type :ok :f :read :value 1.5}",
-            "1.5 is neither an integer",
-        ),
-        (
-            "{:process 0 :type :ok :f :read :value 1/2}",
-            "1/2 is neither",
-        ),
         (
             "{:process 0 :type :ok :f :read :value [\\a]}",
             "\\a is neither",
@@ -232,10 +224,6 @@ fn wrong_entries_are_named_by_line_and_reason() {
             "process \"admin\" has a name",
         ),
         (
-            "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":1e3}",
-            "1e3 is neither",
-        ),
-        (
             "{\"process\":0 \"type\":\"ok\"}",
             "expected a comma or the end of the object",
         ),
@@ -258,7 +246,7 @@ fn wrong_entries_are_named_by_line_and_reason() {
             "expected a function after the type, found \"read",
         ),
         ("0\t:invoke\t:read\t[1", "the line ends too early"),
-        ("0\t:invoke\t:write\t1.5", "1.5 is neither"),
+        ("0\t:invoke\t:write\t1x", "1x is neither"),
     ] {
         let text = format!("0\t:invoke\t:read\tnil\n{bad}\n");
         let error = read(Format::JepsenLog, &text).expect_err(bad);

@@ -9,6 +9,7 @@ use checkers::model::{Known, UnknownModel};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
+use super::reading::{ReadingArgs, literal};
 use super::{
     Console, Format, Found, Refused, campaign_end, find_recorded, json, json_line, verdict_in,
 };
@@ -42,14 +43,16 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_parser = model_named)]
     pub model: Option<Known>,
     /// Check linearizability against your own model: a shell command that maps a state and an operation to the next states.
-    #[arg(long, value_name = "CMD", conflicts_with_all = ["model", "claims", "initial", "certificate", "assume"])]
+    #[arg(long, value_name = "CMD", conflicts_with_all = ["model", "claims", "initial", "certificate", "assume", "meanings", "refusals"])]
     pub model_program: Option<String>,
+    #[command(flatten)]
+    pub reading: ReadingArgs,
     /// Leave out the operations of this name, if they change no data. Can be repeated.
     #[arg(long, value_name = "OPERATION", conflicts_with = "certificate")]
     pub ignore: Vec<String>,
     /// What registers held before the first call, such as 0, or nil if they were absent. Left out:
     /// what their first reads show, and absent in what schism recorded.
-    #[arg(long, value_name = "VALUE", value_parser = literal)]
+    #[arg(long, value_name = "VALUE", value_parser = |text: &str| Ok::<_, String>(literal(text)))]
     pub initial: Option<Value>,
     /// What a read that returned nil found: no value, or a value that was not recorded.
     #[arg(long, default_value = "absent")]
@@ -117,17 +120,6 @@ fn assumption() -> impl TypedValueParser<Value = Assumption> {
     })
 }
 
-/// A value as a history has it: nil, true, false, a whole number, or text.
-#[expect(clippy::unnecessary_wraps, reason = "clap asks for a result")]
-fn literal(text: &str) -> Result<Value, String> {
-    Ok(match text {
-        "nil" | "null" => Value::Nil,
-        "true" => Value::Bool(true),
-        "false" => Value::Bool(false),
-        text => text.parse().map_or_else(|_| Value::str(text), Value::Int),
-    })
-}
-
 fn model_named(name: &str) -> Result<Known, String> {
     name.parse().map_err(|error| match error {
         UnknownModel::Name(name) => suggest::unknown("model", &name, Known::ALL.map(Known::name)),
@@ -156,6 +148,10 @@ fn bytes(text: &str) -> Result<usize, String> {
 /// Judges recordings and prints the verdicts: of one history a summary, of a campaign its table, of
 /// several histories a line each. Returns the exit code.
 pub(crate) fn run(args: &CheckArgs, console: &Console) -> Result<u8, Refused> {
+    judge::memory::within_limits(|| check_all(args, console))
+}
+
+fn check_all(args: &CheckArgs, console: &Console) -> Result<u8, Refused> {
     let of_one = [
         ("--certificate", args.certificate.is_some()),
         ("--page", args.page.is_some()),
@@ -312,6 +308,7 @@ fn check(args: &CheckArgs, what: &Path, console: &Console) -> Result<CheckResult
         request,
         model_program: args.model_program.clone(),
         ignored: args.ignore.clone(),
+        ..args.reading.check()
     }
     .run(what)?;
     tracing::info!(
@@ -391,7 +388,10 @@ fn again(args: &CheckArgs, what: &Path, program: &str) -> String {
         .map(|command| ("model-program", command));
     let own = own.chain(args.ignore.iter().map(|f| ("ignore", f)));
     let own = own.map(|(flag, text)| format!(" --{flag} {}", crate::hosts::remote::quote(text)));
-    let flags = flags.chain(assumed).chain(own);
+    let flags = flags
+        .chain(assumed)
+        .chain(own)
+        .chain([args.reading.again()]);
     let flags: String = flags.chain(claims).chain(expected).collect();
     format!(
         "{program} check {}{flags}",

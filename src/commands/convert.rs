@@ -6,6 +6,7 @@ use checkers::history::Format;
 use clap::Args;
 
 use super::Refused;
+use super::reading::FieldArgs;
 use crate::{judge, store, suggest};
 
 /// Flags of `schism convert`.
@@ -18,6 +19,8 @@ pub(crate) struct ConvertArgs {
     /// The format to write; if left out, the one that the file's name ends in.
     #[arg(long, value_parser = format_named)]
     pub format: Option<Format>,
+    #[command(flatten)]
+    pub fields: FieldArgs,
 }
 
 fn format_named(name: &str) -> Result<Format, String> {
@@ -36,13 +39,7 @@ pub(crate) fn run(args: &ConvertArgs, warn: impl Fn(&str)) -> Result<(), Refused
             "the name {name} does not end in a known format; choose one with --format: {names}"
         ))
     })?;
-    let (history, warnings) = judge::read_lawful(&args.from)?;
-    if warnings.iter().any(|warning| warning.is_of_counts()) {
-        return Err(Refused::not_valid(format!(
-            "{}: its increments have results, which {format} cannot tell from arguments; check the file as it is, or remove them",
-            args.from.display()
-        )));
-    }
+    let (history, warnings) = judge::read_lawful(&args.from, &args.fields.hints())?;
     for warning in warnings {
         warn(&format!("{}: {warning}", args.from.display()));
     }

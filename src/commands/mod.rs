@@ -24,6 +24,7 @@ pub(crate) mod probe;
 pub(crate) mod prune;
 pub(crate) mod quorum;
 pub(crate) mod ranges;
+pub(crate) mod reading;
 mod repeat;
 pub(crate) mod report;
 pub(crate) mod run;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::Refused;
-use crate::judge;
-use crate::judge::verify::{Verified, initial_values, verify};
+use super::reading::ReadingArgs;
+use crate::judge::verify::{Verified, initial_values, only_model, verify};
 
 /// Flags of `schism verify`.
 #[derive(Debug, Args)]
@@ -16,15 +16,19 @@ pub(crate) struct VerifyArgs {
     pub history: PathBuf,
     /// What check --certificate wrote.
     pub certificate: PathBuf,
+    #[command(flatten)]
+    pub reading: ReadingArgs,
 }
 
 /// What the certificate proves, and the exit code: 0 proven, 1 wrong, 2 unknown.
 pub(crate) fn run(args: &VerifyArgs) -> Result<(String, u8), Refused> {
-    let history = judge::read_rewritten(&args.history)?;
     let text = std::fs::read_to_string(&args.certificate).map_err(|error| {
         let file = args.certificate.display();
         Refused::failed(format!("read {file}: {error}"))
     })?;
+    let mut check = args.reading.check();
+    check.request.model = only_model(&text).and_then(|name| name.parse().ok());
+    let history = check.history(&args.history)?;
     let initial = initial_values(&text).into_iter();
     let initial = initial.map(|value| format!("; it takes objects to have held {value} at first"));
     let initial: String = initial.collect();

@@ -1,13 +1,10 @@
 //! Judges recordings: runs of schism, and histories from other programs.
-//!
-//! A history is read as columns. Only a history that breaks a rule is read again as operations,
-//! which can be repaired.
 
 pub mod certificate;
-mod dialect;
-mod doubts;
 pub(crate) mod glossary;
+pub(crate) mod memory;
 mod model_program;
+mod readings;
 pub mod verify;
 mod watch;
 mod workload;
@@ -16,9 +13,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use checkers::calls::objects::ObjectKind;
+use checkers::calls::reading::Reading;
 use checkers::calls::{Assumption, Calls};
 use checkers::compose::side_by_side;
-use checkers::history::{Format, History, Process, Read, Value, Warning};
+use checkers::history::{Format, Hints, History, Value, Warning};
 use checkers::model::Known;
 use checkers::{Budget, Checker, Isolation, Level, Linearizable, Report, Verdict};
 
@@ -30,11 +29,13 @@ use crate::report::terminal::Summary;
 use crate::report::timeline::{self, Bar};
 use crate::report::verdict::{Environment, Recovery, RunVerdict, Status};
 use crate::report::words::many;
-use crate::store::{self, Loaded, Recording};
+use crate::store::{self, Recording};
 use crate::systems::clients::statements::Statements;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::{Evidence, Source};
+#[doc(hidden)]
+pub use memory::Allocator;
 use workload::Workload;
 
 /// Why there is no certificate with flags that say more than the history does.
@@ -117,14 +118,33 @@ fn not_valid(sentence: String) -> Refusal {
 }
 
 /// A request, with the options that only the command line has.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Check {
     pub(crate) request: CheckRequest,
     /// The shell command of a model.
     pub(crate) model_program: Option<String>,
     /// Operations to leave out, by name.
     pub(crate) ignored: Vec<String>,
+    pub(crate) hints: Hints,
+    /// Names of functions, each with the operation that it is.
+    pub(crate) meanings: Vec<(String, String)>,
+    /// The results that say that an operation did nothing; none to infer them.
+    pub(crate) refusals: Option<Vec<Value>>,
 }
+
+/// What one reading with one model shows.
+struct Assessment {
+    /// The check, with that model.
+    check: Check,
+    /// The place of the reading.
+    reading: usize,
+    reports: Vec<Report>,
+    notes: Vec<String>,
+    workload: Option<Workload>,
+}
+
+/// How long a reading is judged only to name its verdict, once the readings disagree.
+const TO_NAME: Duration = Duration::from_secs(1);
 
 impl CheckRequest {
     /// Checks a run's directory or a history file.
@@ -138,27 +158,6 @@ impl CheckRequest {
 }
 
 impl Check {
-    /// Reads a history, in the spelling that the checkers know.
-    fn load(&self, recording: &Recording) -> Result<Loaded, Refusal> {
-        let is_rewritten = self.model_program.is_none();
-        let loaded = watch::progress("reading", None, || {
-            let loaded = recording.load()?;
-            if self.ignored.is_empty() && !(is_rewritten && dialect::may_apply(&loaded.calls)) {
-                return Ok(loaded);
-            }
-            drop(loaded);
-            recording.load_edited(|read| {
-                read.ops.retain(|op| {
-                    op.process == Process::Nemesis || !self.ignored.iter().any(|f| op.f == **f)
-                });
-                if is_rewritten {
-                    rewrite(read);
-                }
-            })
-        });
-        loaded.map_err(|error| failed(&error))
-    }
-
     /// Whether the user has said what to check.
     fn is_asked(&self) -> bool {
         !self.request.claims.is_empty()
@@ -195,10 +194,7 @@ impl Check {
         }
         let mut plan = Scenario::load(&plan).map_err(|error| not_valid(error.to_string()))?;
         let recording = Recording::File(what.join(store::HISTORY));
-        let loaded = Loaded {
-            format: None,
-            ..self.load(&recording)?
-        };
+        let (readings, _) = self.readings(&recording)?;
         // Only the run itself could see its hosts, whether the nodes became equal, and a disk that
         // refused the history.
         let seen = match campaign::read(what) {
@@ -211,8 +207,16 @@ impl Check {
         // Of a run that was ended early its history says all.
         let is_told = seen.status == Status::NotValid && !seen.cut_short;
         let (trouble, unequal) = (seen.why.filter(|_| is_told), seen.recovery.unequal());
-        let evidence = Evidence::of(&plan, &loaded.calls, Source::Stored, trouble, unequal);
-        let mut result = self.judge(&plan, what, loaded, seen.recovery, evidence);
+        let evidence = |calls: &Calls| {
+            Evidence::of(
+                &plan,
+                calls,
+                Source::Stored,
+                trouble.clone(),
+                unequal.clone(),
+            )
+        };
+        let mut result = self.judge(&plan, what, readings, seen.recovery, &evidence);
         if !seen.environment.system.is_empty() {
             result.verdict.environment = seen.environment;
         }
@@ -223,79 +227,201 @@ impl Check {
         let mut plan = Scenario::parse("name = \"history\"\n", what).expect("this plan is right");
         plan.name = what.display().to_string();
         let recording = Recording::named(what).map_err(|error| failed(&error))?;
-        let loaded = self.load(&recording)?;
-        let evidence = Evidence::of(&plan, &loaded.calls, Source::File, None, None);
-        let mut result = self.judge(&plan, what, loaded, Recovery::default(), evidence);
+        let (readings, format) = self.readings(&recording)?;
+        let evidence = |calls: &Calls| Evidence::of(&plan, calls, Source::File, None, None);
+        let mut result = self.judge(&plan, what, readings, Recovery::default(), &evidence);
+        result.format = format;
         // No one says which system it was.
         result.verdict.environment = Environment::default();
         Ok(result)
+    }
+
+    /// Judges each reading with each model that fits, and keeps what they agree on.
+    fn assess_all(
+        &self,
+        plan: &Scenario,
+        readings: &mut [Reading],
+        evidence: &dyn Fn(&Calls) -> Evidence,
+    ) -> Assessment {
+        let (begun, mut all, mut flags) = (Instant::now(), Vec::<Assessment>::new(), Vec::new());
+        for (place, reading) in readings.iter_mut().enumerate() {
+            let models = self.models(&reading.calls);
+            let notes = self.settle(&mut reading.calls);
+            for model in models
+                .iter()
+                .copied()
+                .map(Some)
+                .chain(models.is_empty().then_some(None))
+            {
+                let mut check = self.clone();
+                check.request.model = model.or(self.request.model);
+                let verdicts = Vec::from_iter(all.iter().map(|one| readings::worst(&one.reports)));
+                let is_open = verdicts
+                    .iter()
+                    .any(|one| *one != verdicts[0] || *one == Verdict::Undecided);
+                let left = self
+                    .request
+                    .time
+                    .map(|time| time.saturating_sub(begun.elapsed()));
+                let time = if is_open {
+                    Some(left.unwrap_or(TO_NAME).min(TO_NAME))
+                } else {
+                    left
+                };
+                let mut one = check.assess(plan, reading, evidence, time);
+                one.reading = place;
+                one.notes.splice(..0, notes.iter().cloned());
+                all.push(one);
+                let own = reading.flags.iter().cloned();
+                flags.push(
+                    Vec::from_iter(own.chain(model.map(|model| format!("--model {model}"))))
+                        .join(" "),
+                );
+            }
+        }
+        if all.len() == 1 {
+            return all.remove(0);
+        }
+        let each: Vec<_> = flags
+            .iter()
+            .cloned()
+            .zip(all.iter().map(|one| one.reports.clone()))
+            .collect();
+        // What no order of delivery explains is the better proof.
+        let is_weakest = |one: &Assessment| {
+            one.check.request.model == Some(Known::UnorderedQueue)
+                && readings::worst(&one.reports) == Verdict::Violated
+        };
+        let mut shown = all.swap_remove(all.iter().position(is_weakest).unwrap_or(0));
+        readings::agree(&mut shown.reports, &each);
+        if readings::worst(&shown.reports) != Verdict::Undecided {
+            shown.notes.push(format!(
+                "the verdict is the same with {}",
+                flags.join(", with ")
+            ));
+        }
+        shown
+    }
+
+    fn assess(
+        self,
+        plan: &Scenario,
+        reading: &mut Reading,
+        evidence: &dyn Fn(&Calls) -> Evidence,
+        time: Option<Duration>,
+    ) -> Assessment {
+        let (calls, mut notes, begun) = (&mut reading.calls, Vec::new(), Instant::now());
+        let workload = self.workload(calls);
+        let checkers = self.checkers(workload.as_ref(), calls);
+        let (is_asked, is_built_in) = (self.is_asked(), self.model_program.is_none());
+        let mut reports = self.within_budget(time, |budget| {
+            if !is_asked && calls.has_phases() {
+                return plan.check(calls, budget);
+            }
+            let mut reports = judged(&checkers, calls, budget);
+            let refuted = reports.iter().any(|r| r.verdict == Verdict::Violated);
+            if refuted && is_built_in && self.request.initial.is_none() && !calls.has_phases() {
+                let initial = calls.find_initial();
+                if !initial.is_empty() {
+                    notes.extend(initial.iter().map(began));
+                    reports = judged(&checkers, calls, budget);
+                }
+            }
+            if let Some(others) = self.otherwise(calls, &reports, budget) {
+                reports = others;
+            } else if !is_asked && evidence(calls).holds().is_err() {
+                // Its final reads disagree.
+                reports.extend(judged(&[Claim::CONVERGENCE.judge()], calls, budget));
+            }
+            reports
+        });
+        let is_late = time.is_some_and(|time| begun.elapsed() >= time);
+        for report in &mut reports {
+            self.name_budget(report, &reading.calls, is_late);
+            reading.qualify(report);
+        }
+        Assessment {
+            check: self,
+            reading: 0,
+            reports,
+            notes,
+            workload,
+        }
+    }
+
+    /// Says which limit ended a search.
+    fn name_budget(&self, report: &mut Report, calls: &Calls, is_late: bool) {
+        let Some(why) = report.why.as_mut().filter(|why| why.contains("budget")) else {
+            return;
+        };
+        *why += &match (self.request.time.filter(|_| is_late), self.request.memory) {
+            (Some(time), _) => format!(
+                "; the time ran out: raise --time {}",
+                humantime_serde::re::humantime::format_duration(time)
+            ),
+            (None, Some(bytes)) => format!(
+                "; the memory ran out: raise --memory {}M",
+                bytes.div_ceil(1 << 20)
+            ),
+            (None, None) => return,
+        };
+        let mut objects = calls.objects().all(calls);
+        if report.checker == "linearizable"
+            && objects.any(|object| object.kind == ObjectKind::Counter)
+        {
+            *why += ", or check the bounds of reads with --claim counter";
+        }
     }
 
     fn judge(
         &self,
         plan: &Scenario,
         what: &Path,
-        loaded: Loaded,
+        mut readings: Vec<Reading>,
+        recovery: Recovery,
+        evidence: &dyn Fn(&Calls) -> Evidence,
+    ) -> CheckResult {
+        let assessment = self.assess_all(plan, &mut readings, evidence);
+        let reading = readings.swap_remove(assessment.reading);
+        drop(readings);
+        let evidence = evidence(&reading.calls);
+        Self::conclude(assessment, plan, what, reading, recovery, evidence)
+    }
+
+    fn conclude(
+        assessment: Assessment,
+        plan: &Scenario,
+        what: &Path,
+        reading: Reading,
         recovery: Recovery,
         evidence: Evidence,
     ) -> CheckResult {
-        let Loaded {
-            mut calls,
-            format,
-            warnings,
-        } = loaded;
-        let is_built_in = self.model_program.is_none();
-        let (doubts, nil_reads) = std::thread::scope(|scope| {
-            let nil_reads = scope.spawn(|| self.nil_reads(&calls));
-            (
-                is_built_in.then(|| doubts::Doubts::of(&calls, &warnings)),
-                nil_reads.join().expect("it only counts"),
-            )
-        });
-        let mut notes = self.settle(&mut calls);
+        let Assessment {
+            check,
+            reports,
+            mut notes,
+            workload,
+            ..
+        } = assessment;
+        notes.splice(..0, readings::note(&reading));
         notes.extend(
-            self.ignored
+            check
+                .ignored
                 .iter()
                 .map(|f| format!("every {f} is left out")),
         );
-        let workload = self.workload(&calls);
-        let checkers = self.checkers(workload.as_ref(), &calls);
-        let is_asked = self.is_asked();
-        let mut reports = self.within_budget(|budget| {
-            if !is_asked && calls.has_phases() {
-                return plan.check(&calls, budget);
-            }
-            let mut reports = judged(&checkers, &calls, budget);
-            let refuted = reports.iter().any(|r| r.verdict == Verdict::Violated);
-            if refuted && is_built_in && self.request.initial.is_none() && !calls.has_phases() {
-                let initial = calls.find_initial();
-                if !initial.is_empty() {
-                    notes.extend(initial.iter().map(began));
-                    reports = judged(&checkers, &calls, budget);
-                }
-            }
-            if let Some(others) = self.otherwise(&calls, &reports, budget) {
-                reports = others;
-            } else if !is_asked && evidence.holds().is_err() {
-                // Its final reads disagree.
-                reports.extend(judged(&[Claim::CONVERGENCE.judge()], &calls, budget));
-            }
-            reports
-        });
-        if let Some(doubts) = doubts {
-            reports
-                .iter_mut()
-                .for_each(|report| doubts.apply(report, &calls));
-        }
+        let Reading {
+            calls, warnings, ..
+        } = reading;
         let linearizable = reports.iter().find(|r| r.checker == "linearizable");
         let of_level = |report: &&Report| {
             report.verdict == Verdict::Violated && Level::find(&report.checker).is_some()
         };
         let certificate = match linearizable {
-            Some(report) => self.certify(&calls, report),
+            Some(report) => check.certify(&calls, report),
             None => (reports.iter().find(of_level))
-                .filter(|_| self.request.certificate)
-                .map(|report| match self.request.assume.is_empty() {
+                .filter(|_| check.request.certificate)
+                .map(|report| match check.request.assume.is_empty() {
                     true => certificate::of_cycle(&calls, report),
                     false => Err(AS_RECORDED.to_owned()),
                 }),
@@ -312,15 +438,12 @@ impl Check {
             verdict.claims.clear();
             verdict.why = Some(why.to_owned());
         }
-        notes.extend(
-            nil_reads.filter(|_| matches!(verdict.status, Status::Held | Status::Violated)),
-        );
-        notes.extend(self.weaker(&calls, &reports));
+        if matches!(verdict.status, Status::Held | Status::Violated) {
+            notes.extend(check.nil_reads(&calls));
+        }
+        notes.extend(check.weaker(&calls, &reports));
         verdict.notes.extend(notes);
-        let warnings = warnings
-            .iter()
-            .filter(|warning| !warning.is_of_counts())
-            .map(ToString::to_string);
+        let warnings = warnings.iter().map(ToString::to_string);
         let why: Vec<String> = verdict.why.take().into_iter().chain(warnings).collect();
         verdict.why = (!why.is_empty()).then(|| why.join("; "));
         let findings = verdict.findings.iter();
@@ -333,11 +456,11 @@ impl Check {
         });
         CheckResult {
             name: what.display().to_string(),
-            format,
+            format: None,
             bars: bars.collect(),
             certificate,
             verdict,
-            calls: self.request.calls.then_some(calls),
+            calls: check.request.calls.then_some(calls),
             took: Duration::ZERO,
         }
     }
@@ -348,12 +471,16 @@ impl Check {
         if let Some(value) = &self.request.initial {
             calls.begin_with(value);
         }
-        if self.request.failed_cas_is_mismatch {
-            let count = many(calls.trust_failed_cas(), "failed compare-and-set");
+        if self.request.failed_cas_is_mismatch
+            && let count @ 1.. = calls.trust_failed_cas()
+        {
+            let count = many(count, "failed compare-and-set");
             notes.push(format!("{count}: taken as finding another value"));
         }
-        if self.request.nil_is_unknown {
-            let count = many(calls.forget_nil_reads(), "read");
+        if self.request.nil_is_unknown
+            && let count @ 1.. = calls.forget_nil_reads()
+        {
+            let count = many(count, "read");
             notes.push(format!("{count} of nil: taken as not recorded"));
         }
         calls.assume(&self.request.assume);
@@ -470,12 +597,14 @@ impl Check {
         }
         self.request.certificate.then(|| {
             let judge = self.linearizable(calls);
-            self.within_budget(|budget| certificate::certificate(&judge, calls, report, budget))
+            self.within_budget(self.request.time, |budget| {
+                certificate::certificate(&judge, calls, report, budget)
+            })
         })
     }
 
     /// Calls `judge` with a budget that ends when the time is over.
-    fn within_budget<T>(&self, judge: impl FnOnce(&Budget) -> T) -> T {
+    fn within_budget<T>(&self, time: Option<Duration>, judge: impl FnOnce(&Budget) -> T) -> T {
         let mut budget = Budget::unlimited();
         if let Some(memory) = self.request.memory {
             budget = budget.with_max_bytes(memory);
@@ -484,7 +613,7 @@ impl Check {
             budget = budget.with_all_contradictions();
         }
         let judge = |budget: &Budget| watch::memory(budget, || judge(budget));
-        watch::progress("checking", self.request.time, || match self.request.time {
+        watch::progress("checking", self.request.time, || match time {
             Some(time) => budget.run_for(time, judge),
             None => judge(&budget),
         })
@@ -524,18 +653,17 @@ fn judged(checkers: &[Box<dyn Checker>], calls: &Calls, budget: &Budget) -> Vec<
         .collect()
 }
 
-fn rewrite(read: &mut Read) {
-    let is_jepsen = matches!(
-        read.format,
-        Some(Format::JepsenEdn | Format::JepsenJson | Format::JepsenLog)
-    );
-    dialect::rewrite(&mut read.ops, is_jepsen);
-}
-
-/// A history as `check` understands it.
-pub(crate) fn read_rewritten(what: &Path) -> Result<History, Refusal> {
-    let read = Recording::named(what).and_then(|recording| recording.edited(rewrite));
-    Ok(read.map_err(|error| failed(&error))?.0)
+impl Check {
+    /// A history in its likeliest reading.
+    pub(crate) fn history(&self, what: &Path) -> Result<History, Refusal> {
+        let recording = Recording::named(what).map_err(|error| failed(&error))?;
+        let calls = self.readings(&recording)?.0.swap_remove(0).calls;
+        // Only the events show that an operation was answered for another key.
+        match calls.has_crossed() {
+            true => Ok(read_lawful(what, &self.hints)?.0),
+            false => Ok(calls.whole()),
+        }
+    }
 }
 
 fn failed(error: &store::StoreError) -> Refusal {
@@ -649,9 +777,9 @@ pub(crate) fn read_calls(what: &Path) -> Result<Calls, Refusal> {
 }
 
 /// A history that follows the rules, and what was repaired.
-pub(crate) fn read_lawful(what: &Path) -> Result<(History, Vec<Warning>), Refusal> {
+pub(crate) fn read_lawful(what: &Path, hints: &Hints) -> Result<(History, Vec<Warning>), Refusal> {
     let recording = Recording::named(what).map_err(|error| failed(&error))?;
-    let read = recording.history().map_err(|error| failed(&error))?;
+    let (read, _) = recording.history(hints).map_err(|error| failed(&error))?;
     read.history()
         .map_err(|error| not_valid(format!("{}: {error}", what.display())))
 }

@@ -18,7 +18,11 @@ pub(super) fn status(name: &str) -> u64 {
         << 10
 }
 
-fn beside<T>(period: Duration, mut tick: impl FnMut() + Send, work: impl FnOnce() -> T) -> T {
+pub(super) fn beside<T>(
+    period: Duration,
+    mut tick: impl FnMut() + Send,
+    work: impl FnOnce() -> T,
+) -> T {
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::channel::<()>();
         scope.spawn(move || {

@@ -47,8 +47,8 @@ impl Workload {
             Some(Self::Transactions)
         } else if used.only(&["read", "transfer"]) && reads_are(calls, is_map) {
             judged(&["bank", "bank-overdraft"])
-        } else if used.only(&["read", "write"]) && reads_are(calls, is_steps) {
-            judged(&["long-fork"])
+        } else if used.has("drain") && used.only(&["enqueue", "dequeue", "drain"]) {
+            judged(&["queue"])
         } else {
             None
         }
@@ -112,18 +112,6 @@ fn reads_are(calls: &Calls, is: fn(&Calls, u32) -> bool) -> bool {
 
 fn is_map(calls: &Calls, value: u32) -> bool {
     matches!(calls.values.get(value), Interned::Map(_))
-}
-
-/// Whether it is a list of `["r" key value]`.
-fn is_steps(calls: &Calls, value: u32) -> bool {
-    let is_read = |step: &u32| match calls.values.get(*step) {
-        Interned::List(&[f, _, _]) => matches!(calls.values.get(f), Interned::Str("r")),
-        _ => false,
-    };
-    match calls.values.get(value) {
-        Interned::List(steps) => !steps.is_empty() && steps.iter().all(is_read),
-        _ => false,
-    }
 }
 
 /// Whether the first transaction begins with a send or a poll.

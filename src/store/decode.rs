@@ -35,7 +35,7 @@ pub(super) fn unpacked(mut input: Input<'_>, length: u64) -> io::Result<Input<'_
         [0xfe, 0xff, ..] => u16::from_be_bytes,
         _ => {
             let head = head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&head);
-            return Ok(Box::new(Cursor::new(head.to_vec()).chain(input)));
+            return unwrapped(head.to_vec(), input);
         }
     };
     input.read_to_end(&mut head)?;
@@ -43,7 +43,53 @@ pub(super) fn unpacked(mut input: Input<'_>, length: u64) -> io::Result<Input<'_
     let text: Result<String, _> = char::decode_utf16(units).collect();
     let text =
         text.map_err(|_| io::Error::other("it begins like UTF-16, but is not; save it as UTF-8"))?;
-    Ok(Box::new(Cursor::new(text)))
+    unwrapped(text.into_bytes(), Box::new(io::empty()))
+}
+
+/// Gives text the line ends of Unix if it has a lone carriage return, and takes it out of a Markdown fence.
+/// Lines keep their numbers.
+fn unwrapped(mut head: Vec<u8>, mut rest: Input<'_>) -> io::Result<Input<'_>> {
+    let is_lone = |pair: &[u8]| pair[0] == b'\r' && pair[1] != b'\n';
+    let is_bare = head.trim_ascii_start().starts_with(b"{");
+    let has_fence = !is_bare && head.split(|byte| b"\r\n".contains(byte)).any(is_fence);
+    if head.contains(&0) || !has_fence && !head.windows(2).any(is_lone) {
+        return Ok(Box::new(Cursor::new(head).chain(rest)));
+    }
+    rest.read_to_end(&mut head)?;
+    for at in 0..head.len() {
+        if head[at] == b'\r' && head.get(at + 1) != Some(&b'\n') {
+            head[at] = b'\n';
+        }
+    }
+    Ok(Box::new(Cursor::new(if has_fence {
+        fenced(head)?
+    } else {
+        head
+    })))
+}
+
+fn is_fence(line: &[u8]) -> bool {
+    let line = line.trim_ascii_start();
+    line.starts_with(b"```") || line.starts_with(b"~~~")
+}
+
+/// The one fenced block that holds a history, or all the text if none does.
+fn fenced(text: Vec<u8>) -> io::Result<Vec<u8>> {
+    let lines: Vec<&[u8]> = text.split_inclusive(|byte| *byte == b'\n').collect();
+    let (mut found, mut above) = (None, 0);
+    for (place, part) in lines.split(|line| is_fence(line)).enumerate() {
+        let block = part.concat();
+        if place % 2 == 1 && Format::detect(&block).is_ok() {
+            if let Some((first, _)) = found {
+                return Err(io::Error::other(format!(
+                    "the fences in lines {first} and {above} both hold a history; keep one, or join them"
+                )));
+            }
+            found = Some((above, block));
+        }
+        above += part.len() + 1;
+    }
+    Ok(found.map_or(text, |(above, block)| [vec![b'\n'; above], block].concat()))
 }
 
 fn buffered<'i>(input: impl Read + Send + 'i) -> Input<'i> {

@@ -96,3 +96,15 @@ fn an_event_has_a_limit() {
     .unwrap();
     has(&capped(&place, 3, "check h"), &["line 1", "32 MiB"]);
 }
+
+#[test]
+fn a_cap_on_memory_gives_undecided() {
+    let place = Place::new("limit-cap");
+    let mut shell = Command::new("sh");
+    shell.args([
+        "-c",
+        "ulimit -v 600000; exec \"$0\" check - </dev/zero",
+        env!("CARGO_BIN_EXE_schism"),
+    ]);
+    has(&output(2, shell.current_dir(&place.0)), &["memory"]);
+}

@@ -6,6 +6,7 @@
 )]
 
 mod limits;
+mod metamorphic;
 mod model;
 #[expect(dead_code, reason = "these tests record no runs")]
 #[path = "../runs/place.rs"]
@@ -13,6 +14,7 @@ mod place;
 #[path = "../program/mod.rs"]
 mod program;
 mod properties;
+mod reading;
 
 use std::fs;
 use std::path::Path;
@@ -103,15 +105,4 @@ fn spreadsheets_are_read_as_they_export() {
         place.file("h", &format!("{HEADER}{row}\n"));
         has(&place.run(3, "check h"), &["line 2", cause]);
     }
-}
-
-#[test]
-fn an_unknown_operation_must_be_ignored_by_name() {
-    let place = Place::new("ignored");
-    place.file(
-        "h",
-        &format!("{HEADER}a,write,x,1,1,2,ok\na,clear,,,3,4,ok\na,read,x,,5,6,ok\n"),
-    );
-    has(&place.run(2, "check h"), &["--ignore clear"]);
-    place.run(1, "check h --ignore clear");
 }

@@ -1,7 +1,8 @@
 //! What holds for any history, on seeded random ones.
 
 use checkers::calls::Calls;
-use checkers::history::{Format, History, jepsen::Options};
+use checkers::calls::reading::{Given, Reading};
+use checkers::history::{Format, Hints, History, jepsen::Options};
 use checkers::{Budget, Checker, Isolation, Level, Linearizable, Verdict, lattice};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -98,7 +99,13 @@ fn an_unknown_operation_never_makes_a_violation() {
         let (from, to) = [(":txn", ":batch"), ("[[", "[[:swap 1] [")][round % 2];
         let one = &mut all[rng.random_range(0..6)];
         *one = one.replace(from, to);
-        assert_eq!(code(&place, &all.concat()), 2, "{}", all.concat());
+        // Steps show a transaction under any name.
+        let codes = [&[0, 2][..], &[2]][round % 2];
+        assert!(
+            codes.contains(&code(&place, &all.concat())),
+            "{}",
+            all.concat()
+        );
     }
 }
 
@@ -286,4 +293,128 @@ fn a_coarse_clock_is_checked_as_all_orders_say() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn repairs_while_reading_are_those_of_the_whole_history() {
+    let (rng, mut repaired) = (&mut ChaCha8Rng::seed_from_u64(7), 0);
+    for _ in 0..20_000 {
+        let (mut text, mut open) = (String::new(), [None; 3]);
+        for at in 0..rng.random_range(1..12) {
+            let process = rng.random_range(0..3);
+            let was_open = open[process].is_some();
+            let (kind, f) = match open[process].take() {
+                Some(f) => (["ok", "ok", "fail", "info"][rng.random_range(0..4)], f),
+                None if rng.random_bool(0.1) => ("ok", "read"),
+                None => (
+                    "invoke",
+                    *open[process].insert(["read", "write"][rng.random_range(0..2)]),
+                ),
+            };
+            let time = 100 + 10 * at
+                - if rng.random_bool(0.15) {
+                    rng.random_range(0..60)
+                } else {
+                    0
+                };
+            let value = if rng.random_bool(0.02) { "\"1\"" } else { "1" };
+            let value = if was_open || kind == "invoke" {
+                value
+            } else {
+                "nil"
+            };
+            text += &format!(
+                "{{:process {process}, :type :{kind}, :f :{f}, :value {value}, :time {time}}}\n"
+            );
+        }
+        text += if rng.random_bool(0.1) {
+            "{:process 1, :ty"
+        } else {
+            ""
+        };
+        let (format, hints) = (Format::JepsenEdn, Hints::default());
+        let (calls, warnings, _) = format.calls_with(&mut text.as_bytes(), &hints).unwrap();
+        if calls.irregular().is_none() {
+            let (read, _) = format.read_with(text.as_bytes(), &hints).unwrap();
+            let (history, expected) = read.history().expect(&text);
+            assert_eq!(
+                (calls.whole().ops(), &warnings),
+                (history.ops(), &expected),
+                "{text}"
+            );
+            repaired += usize::from(!warnings.is_empty());
+        }
+    }
+    assert!(repaired > 5_000, "{repaired}");
+}
+
+#[test]
+fn damaged_histories_are_read_without_a_panic() {
+    let (rng, mut read) = (&mut ChaCha8Rng::seed_from_u64(8), 0);
+    let cases = std::fs::read_dir(format!("{}/tests/check/cases", super::ROOT)).unwrap();
+    let mut cases: Vec<Vec<u8>> = cases
+        .map(|file| std::fs::read(file.unwrap().path()).unwrap())
+        .collect();
+    cases.retain(|case| case.len() < 2_000 && Format::detect(case).is_ok());
+    cases.sort();
+    let words = [
+        "nil",
+        "false",
+        "[1 2]",
+        "[1,2]",
+        "#{[1] 2}",
+        "{:a 1}",
+        "[]",
+        "[[:r 1]]",
+        "1.5",
+        "-1",
+        ":info",
+        ":fail",
+        "cas",
+        "txn",
+        "frob",
+        "transfer",
+        "dequeue",
+        "final-read",
+        "1e40",
+        "inf",
+        "\"",
+        "[",
+        "\n",
+    ];
+    for _ in 0..6_000 {
+        let mut text =
+            String::from_utf8_lossy(&cases[rng.random_range(0..cases.len())]).into_owned();
+        for _ in 0..rng.random_range(1..4) {
+            let old = text
+                .split(|c: char| !c.is_alphanumeric())
+                .filter(|word| !word.is_empty());
+            let old: Vec<&str> = old.collect();
+            let (old, new) = (
+                old[rng.random_range(0..old.len())],
+                words[rng.random_range(0..words.len())],
+            );
+            text = text.replacen(old, new, [1, 2, 99][rng.random_range(0..3)]);
+        }
+        let format = Format::detect(text.as_bytes()).ok();
+        let calls = format.and_then(|format| {
+            format
+                .calls_with(&mut text.as_bytes(), &Hints::default())
+                .ok()
+        });
+        if let Some((calls, ..)) = calls.filter(|(calls, ..)| calls.irregular().is_none()) {
+            let whole = || {
+                Reading::all(calls, &Given::default())
+                    .iter()
+                    .map(|one| one.calls.whole())
+                    .count()
+            };
+            assert!(
+                std::panic::catch_unwind(whole).is_ok_and(|count| count > 0),
+                "{text}"
+            );
+            read += 1;
+        }
+    }
+    assert!(read > 600, "{read}");
 }

@@ -57,6 +57,11 @@ impl Function {
         self
     }
 
+    /// The whole table.
+    pub fn all() -> impl Iterator<Item = &'static Self> + Clone {
+        FUNCTIONS.iter()
+    }
+
     /// The row of a function, if schism knows it.
     #[must_use]
     pub fn named(name: &str) -> Option<&'static Self> {

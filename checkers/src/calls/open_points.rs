@@ -67,24 +67,6 @@ struct Shown {
 }
 
 impl Calls {
-    /// Takes over the initial values of another history.
-    pub(crate) fn begin_as(&mut self, other: &Self) {
-        self.begin_with(&other.value(other.initial.others));
-        for (key, value) in &other.initial.of {
-            let [key, value] = [key, value].map(|number| self.values.number(&other.value(*number)));
-            self.initial.of.insert(key, value);
-        }
-    }
-
-    /// Whether a process invokes an operation at the time at which its last one completed.
-    pub(crate) fn has_ties(&self) -> bool {
-        let mut ends = vec![NEVER; self.processes.list().len()];
-        (0..self.len()).any(|at| {
-            std::mem::replace(&mut ends[self.process[at] as usize], self.ends[at])
-                == self.begins[at]
-        })
-    }
-
     /// Values that transactions read before any write of the key was acknowledged, and that no write
     /// explains. If a read returned nil, keys begin absent.
     fn find_initial_of_transactions(&mut self) -> Vec<(Value, usize)> {

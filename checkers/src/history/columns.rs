@@ -117,6 +117,8 @@ pub struct Processes {
     /// By number, one more than the place of a client with a small number.
     small: Vec<u32>,
     others: HashMap<Process, u32>,
+    /// The highest number of a client.
+    highest: u32,
 }
 
 /// Clients with a lower number are found without hashing.
@@ -146,9 +148,25 @@ impl Processes {
         }
     }
 
+    /// The place of a client that the file does not have. [`name`](Self::name) numbers it.
+    pub(crate) fn reserve(&mut self) -> u32 {
+        self.list.push(Process::Client(u32::MAX));
+        crate::by_key::narrow(self.list.len() - 1)
+    }
+
+    /// Gives a reserved place the next number, once all others are known.
+    pub(crate) fn name(&mut self, place: u32) -> u32 {
+        self.highest = self.highest.saturating_add(1);
+        self.list[place as usize] = Process::Client(self.highest);
+        self.highest
+    }
+
     pub(super) fn push(&mut self, process: Process) -> u32 {
         let place = u32::try_from(self.list.len()).expect("fewer than four billion processes");
         self.list.push(process);
+        if let Process::Client(number) = process {
+            self.highest = self.highest.max(number);
+        }
         match process {
             Process::Client(number) if number < SMALL => {
                 let number = number as usize;

@@ -67,6 +67,11 @@ impl Act {
         (Self::Scan, "scan"),
     ];
 
+    #[inline]
+    pub(crate) fn name(self) -> &'static str {
+        Self::ALL[self as usize].1
+    }
+
     /// The one of that name.
     #[inline]
     #[must_use]
@@ -391,25 +396,37 @@ impl Dictionary {
         self.composite
     }
 
-    /// Whether some number is there both as a number and as text.
+    /// The numbers that are there both as text and as numbers.
     ///
     /// **Cost**: linear, and next to nothing where no text looks like a number.
-    #[must_use]
-    pub(crate) fn has_lookalikes(&self) -> bool {
-        let mut numbers = std::collections::HashSet::new();
-        for entry in &self.entries {
+    pub(crate) fn lookalikes(&self) -> Vec<[u32; 2]> {
+        let mut texts = crate::hash::Table::default();
+        for (id, entry) in (0..).zip(&self.entries) {
             if let Entry::Str { start, len } = *entry
                 && let Some(number) =
                     super::mixed::number(&self.text[start as usize..(start + len) as usize])
             {
-                numbers.insert(number);
+                texts.insert(number.cast_unsigned(), id);
             }
         }
-        !numbers.is_empty()
-            && self
-                .entries
-                .iter()
-                .any(|entry| matches!(entry, Entry::Int(number) if numbers.contains(number)))
+        let all = (0..).zip(&self.entries).take_while(|_| !texts.is_empty());
+        let twins = all.filter_map(|(id, entry)| match entry {
+            Entry::Int(number) => Some([*texts.get(&number.cast_unsigned())?, id]),
+            _ => None,
+        });
+        twins.collect()
+    }
+
+    /// The number of the list of these elements.
+    pub(crate) fn list(&mut self, items: &[u32]) -> u32 {
+        self.open.extend_from_slice(items);
+        self.composite(0, false)
+    }
+
+    /// The number of a map: names and values by turns, in the order of the names.
+    pub(crate) fn map(&mut self, parts: &[u32]) -> u32 {
+        self.open.extend_from_slice(parts);
+        self.composite(0, true)
     }
 
     #[inline]

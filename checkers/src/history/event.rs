@@ -218,18 +218,70 @@ pub(super) struct Tape<'t> {
 }
 
 impl<'t> Tape<'t> {
-    /// The value, with 1.0 as the integer 1 and 1.50 as the text "1.5".
-    pub(super) fn with_fractions(&mut self, mut value: Node<'t>) -> Value {
-        for node in self.nodes.iter_mut().chain([&mut value]) {
-            if let Node::Odd(text) = *node
-                && text.contains('.')
-                && !text.contains(['e', 'E'])
-            {
-                let text = text.trim_end_matches('0').trim_end_matches('.');
-                *node = text.parse().map_or(Node::Str(text), Node::Int);
+    /// Makes 1.0 and 1M the integer 1, and other fractions text: 1.50 is "1.5".
+    pub(super) fn with_fractions(&mut self, mut value: Node<'t>) -> Node<'t> {
+        let below = match value {
+            Node::List { at, size, .. } | Node::Map { at, size, .. } => {
+                at as usize..(at + size) as usize
             }
+            _ => 0..0,
+        };
+        for node in self.nodes[below].iter_mut().chain([&mut value]) {
+            let Node::Odd(text) = *node else { continue };
+            let text = text.strip_suffix('M').unwrap_or(text);
+            let is_ratio = text
+                .split_once('/')
+                .is_some_and(|(one, other)| is_whole(one) && is_whole(other));
+            let is_decimal =
+                text.ends_with(|c: char| c.is_ascii_digit()) && text.parse::<f64>().is_ok();
+            if !(is_ratio || is_decimal) {
+                continue;
+            }
+            let text = match text.contains('.') && !text.contains(['e', 'E']) {
+                true => text.trim_end_matches('0').trim_end_matches('.'),
+                false => text,
+            };
+            *node = text.parse().map_or(Node::Str(text), Node::Int);
         }
-        self.view(value).into()
+        value
+    }
+
+    pub(super) fn node(&self, slot: usize) -> Node<'t> {
+        self.nodes[slot]
+    }
+
+    /// Sorts the `len` elements of what was opened at `start`, so that equal sets are equal lists.
+    pub(super) fn sort(&mut self, start: usize, len: usize) {
+        let number = |node: &Node<'_>| {
+            if let Node::Int(number) = node {
+                Some(*number)
+            } else {
+                None
+            }
+        };
+        if self.nodes[start..]
+            .iter()
+            .all(|node| number(node).is_some())
+        {
+            return self.nodes[start..].sort_unstable_by_key(number);
+        }
+        let (mut elements, mut at) = (Vec::with_capacity(len), start);
+        while let Some(&node) = self.nodes.get(at) {
+            let end = at + 1 + node.size();
+            elements.push((
+                Value::from(view(node, &self.nodes[at + 1..end], &self.scratch)),
+                at,
+                end,
+            ));
+            at = end;
+        }
+        elements.sort_unstable();
+        // Only the outermost node is found by its position.
+        let sorted = elements
+            .iter()
+            .flat_map(|(_, at, end)| &self.nodes[*at..*end]);
+        let sorted: Vec<Node<'t>> = sorted.copied().collect();
+        self.nodes[start..].copy_from_slice(&sorted);
     }
 
     pub(super) fn clear(&mut self) {

@@ -15,13 +15,14 @@ pub(crate) mod names;
 pub mod notation;
 mod op;
 mod read;
-mod repair;
+pub(crate) mod repair;
 mod value;
 
 pub use columns::Columns;
 pub use event::{Entries, Event, Items, Sink, ValueRef, with_pair};
 #[expect(deprecated, reason = "these are their public paths")]
 pub use formats::deprecated::{jepsen_edn, jepsen_json, jepsen_log, porcupine};
+pub use formats::hints::{Hints, Inferred, Unit};
 pub(crate) use formats::tokens::Token;
 pub use formats::{Format, Unknown, WriteError, binary, cobra, jepsen, jsonl};
 pub use history::{Call, History, Malformed};
@@ -34,3 +35,9 @@ pub const NO_ORDER: &str = "no-order";
 
 /// What a read that Maelstrom marks with `:final? true` has in the place of an error.
 pub(crate) const FINAL: &str = "final?";
+
+/// The same of an `assign` that Jepsen marks with `:seek-to-beginning? true`.
+pub(crate) const REWINDS: &str = "seek-to-beginning?";
+
+/// The same of an increment whose result is a count that happens to equal its argument.
+pub(crate) const COUNTED: &str = "the result is a count";

@@ -37,15 +37,19 @@ pub struct Warning {
     pub text: String,
 }
 
-/// In an event, a count that equals the increment looks like Jepsen's echo of the argument.
-pub(super) const COUNTS: &str = "increments and decrements have results";
-
 impl Warning {
-    /// Whether it says that changes of a counter return its value.
+    /// Always false: events now carry the counts that increments return.
     #[doc(hidden)]
+    #[deprecated(note = "no reader gives this warning")]
     #[must_use]
     pub fn is_of_counts(&self) -> bool {
-        self.text == COUNTS
+        false
+    }
+
+    /// Of a file that is cut off after so many events, the last of them at that line.
+    pub(crate) fn truncated(line: Option<usize>, events: usize) -> Self {
+        let text = format!("the file is truncated: the {events} events above stand");
+        Self::new(line.map(|line| line + 1), text)
     }
 
     /// Whether it says that the entries bear no times, which is no fault of theirs.
@@ -98,11 +102,10 @@ impl Read {
     pub fn history(self) -> Result<(History, Vec<Warning>), ReadError> {
         let mut warnings = self.warnings;
         if self.truncated {
-            let text = format!(
-                "the file is truncated: the {} events above stand",
-                self.ops.len()
-            );
-            warnings.push(Warning::new(self.lines.last().map(|line| line + 1), text));
+            warnings.push(Warning::truncated(
+                self.lines.last().copied(),
+                self.ops.len(),
+            ));
         }
         let untimed = warnings.iter().any(Warning::is_untimed);
         let (mut history, repaired) = super::repair::repair(self.ops, &self.lines, self.format)?;

@@ -19,20 +19,12 @@ use std::collections::{HashMap, HashSet};
 use super::mixed;
 use super::read::{ReadError, Warning};
 use super::{F, Format, History, Kind, Malformed, Nanos, Op, Process};
+use crate::calls::reading::names;
 use crate::model::Known;
+pub(crate) use handwritten::restarted;
 
 /// How many repaired entries get a warning of their own.
 const MOST: usize = 20;
-
-/// Functions that change nothing, by the names that the histories we know use.
-const READS: [&str; 6] = [
-    "read",
-    "get",
-    "r",
-    "read-set",
-    "final-read",
-    "final-read-set",
-];
 
 /// The history of the entries, and a warning for each repair; `lines` has the line of each entry.
 pub(super) fn repair(
@@ -61,10 +53,7 @@ pub(super) fn repair(
         let line = line(position);
         return Err(ReadError::Line { line, reason });
     }
-    let by_order = matches!(
-        format,
-        Some(Format::JepsenEdn | Format::JepsenJson | Format::JepsenLog | Format::Porcupine)
-    );
+    let by_order = is_by_order(format);
     if by_order && let Some((position, reason)) = out_of_order(&ops, &line) {
         let line = line(position);
         return Err(ReadError::Line { line, reason });
@@ -85,7 +74,8 @@ pub(super) fn repair(
     // The first call that begins while another of its process is open, and what is said of it.
     let mut two_open: Option<(usize, String)> = None;
     for (position, mut op) in ops.into_iter().enumerate() {
-        clock.set(&mut op, line(position), by_order);
+        let is_client = op.process != Process::Nemesis;
+        op.time = clock.set(op.time, op.kind, is_client, line(position), by_order);
         if let Process::Client(number) = op.process {
             if op.kind == Kind::Invoke {
                 if let Some(other) = open.insert(number, kept.len()) {
@@ -103,13 +93,8 @@ pub(super) fn repair(
                     let start: &Op = &kept[start];
                     op.key.clone_from(&start.key);
                 }
-            } else if is_harmless(&op) {
-                let text = format!(
-                    "{} of process {number} ends but never began; as it changed nothing, it is \
-                     left out",
-                    op.f
-                );
-                warnings.push(line(position), text);
+            } else if is_harmless(op.kind, op.f.as_str()) {
+                warnings.never_began(line(position), op.f.as_str(), number);
                 continue;
             }
         }
@@ -135,9 +120,15 @@ pub(super) fn repair(
     }
 }
 
-/// Whether it certainly changed nothing.
-fn is_harmless(op: &Op) -> bool {
-    op.kind == Kind::Fail || READS.contains(&op.f.as_str())
+/// Whether the order of the entries counts where their times disagree with it.
+pub(crate) fn is_by_order(format: Option<Format>) -> bool {
+    use Format::{JepsenEdn, JepsenJson, JepsenLog, Porcupine};
+    matches!(format, Some(JepsenEdn | JepsenJson | JepsenLog | Porcupine))
+}
+
+/// Whether an operation certainly changed nothing.
+pub(crate) fn is_harmless(kind: Kind, f: &str) -> bool {
+    kind == Kind::Fail || names::reads(f)
 }
 
 /// An entry that shows that the entries were not written in the order in which they happened,
@@ -184,8 +175,8 @@ fn out_of_order(ops: &[Op], line: &impl Fn(usize) -> usize) -> Option<(usize, St
 }
 
 /// Raises times that go back.
-#[derive(Default)]
-struct Clock {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Clock {
     /// The time of the entry above, as it was raised.
     above: Nanos,
     /// The latest time of the file so far.
@@ -196,23 +187,37 @@ struct Clock {
 }
 
 impl Clock {
-    fn set(&mut self, op: &mut Op, line: usize, by_order: bool) {
-        let goes_back = op.time < self.latest;
-        if goes_back && op.kind == Kind::Invoke && op.process != Process::Nemesis && !by_order {
-            return;
+    /// The time that an entry gets.
+    #[inline]
+    pub(crate) fn set(
+        &mut self,
+        time: Nanos,
+        kind: Kind,
+        is_client: bool,
+        line: usize,
+        by_order: bool,
+    ) -> Nanos {
+        let goes_back = time < self.latest;
+        if goes_back && kind == Kind::Invoke && is_client && !by_order {
+            return time;
         }
         if goes_back {
             self.count += 1;
-            self.first.get_or_insert((line, op.time, self.latest));
+            self.first.get_or_insert((line, time, self.latest));
         }
-        self.latest = self.latest.max(op.time);
+        self.latest = self.latest.max(time);
         // A start comes after the ends above it: at the same time it would be concurrent.
-        let after = u64::from(goes_back && op.kind == Kind::Invoke);
-        op.time = op.time.max(self.above.saturating_add(after));
-        self.above = op.time;
+        let after = u64::from(goes_back && kind == Kind::Invoke);
+        self.above = time.max(self.above.saturating_add(after));
+        self.above
     }
 
-    fn warning(&self) -> Option<Warning> {
+    #[inline]
+    pub(crate) fn has_raised(&self) -> bool {
+        self.count > 0
+    }
+
+    pub(crate) fn warning(&self) -> Option<Warning> {
         let (line, time, latest) = self.first?;
         let more = match self.count {
             1 => String::new(),
@@ -261,22 +266,25 @@ impl Remarks {
     }
 }
 
-#[derive(Default)]
-struct Warnings {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Warnings {
     list: Vec<Warning>,
     more: usize,
 }
 
 impl Warnings {
-    fn push(&mut self, line: usize, text: String) {
+    pub(crate) fn never_began(&mut self, line: usize, f: &str, process: u32) {
         if self.list.len() < MOST {
+            let text = format!(
+                "{f} of process {process} ends but never began; as it changed nothing, it is left out"
+            );
             self.list.push(Warning::new(line, text));
         } else {
             self.more += 1;
         }
     }
 
-    fn end(mut self) -> Vec<Warning> {
+    pub(crate) fn end(mut self) -> Vec<Warning> {
         if self.more > 0 {
             let text = format!("{} more events were repaired like these", self.more);
             self.list.push(Warning::new(None, text));

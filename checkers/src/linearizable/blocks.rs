@@ -17,6 +17,8 @@
 //! This file only decides, with one record a value and one zone a block, so that tens of millions
 //! of calls take a second. [`register`](super::register) finds the contradictions.
 
+mod refusals;
+
 use super::exact::{Exact, Finding, Role, Row};
 use super::grouping::{narrow, pack};
 use super::register::contradictions;
@@ -30,6 +32,7 @@ pub(super) struct Blocks {
     read: Option<u16>,
     write: Option<u16>,
     cas: Option<u16>,
+    delete: Option<u16>,
     /// Whether the error of a compare-and-set that failed counts where it says that there was another value.
     strict: bool,
     /// Whether some register was not absent at first.
@@ -44,6 +47,7 @@ impl Blocks {
             read: calls.function("read"),
             write: calls.function("write"),
             cas: calls.function("cas"),
+            delete: calls.function("delete"),
             strict: false,
             initial: calls.has_initial(),
             composites: calls.values.has_composites(),
@@ -129,13 +133,12 @@ impl Exact for Blocks {
                 // A list is a value like others, but has no number here.
                 return Err("it writes a list of two values".to_owned());
             }
-            if calls.argument[at] == NIL {
-                return Err("it writes nil, which stands for an absent key".to_owned());
-            }
             (Role::Write, calls.argument[at], NONE)
+        } else if f == self.delete {
+            (Role::Write, NIL, NONE)
         } else if f == self.cas {
             match (calls.argument[at], calls.second[at]) {
-                (_, NO_VALUE | NIL) => {
+                (_, NO_VALUE) => {
                     let reason = "its argument is not a list of an old and a new value";
                     return Err(reason.to_owned());
                 }
@@ -161,7 +164,7 @@ impl Exact for Blocks {
     }
 
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {
-        if let Some(finding) = Versions::of(rows).judge() {
+        if let Some(finding) = Versions::of(rows).judge(calls, rows) {
             return finding;
         }
         let key = rows.first().map_or(NIL, |row| calls.key[row.call as usize]);
@@ -234,7 +237,7 @@ struct Versions {
 
 impl Versions {
     /// What is found of the register; none if there is a contradiction.
-    fn judge(mut self) -> Option<Finding> {
+    fn judge(mut self, calls: &Calls, rows: &[Row]) -> Option<Finding> {
         if !self.enliven() {
             return None;
         }
@@ -248,7 +251,8 @@ impl Versions {
         }
         if self.is_not {
             let reason = "failed compare-and-sets show which values it did not have";
-            return Some(Finding::Search(reason.to_owned()));
+            let wrong = refusals::wrong(calls, rows, &self);
+            return Some(wrong.map_or_else(|| Finding::Search(reason.to_owned()), Finding::from));
         }
         let power = self.read && self.list.len() > 1;
         Some(Finding::Linearizable { power })

@@ -60,21 +60,12 @@ impl Linearizable {
     ///
     /// The object, and what it lacks.
     pub fn orders(&self, calls: &Calls, budget: &Budget) -> Result<Vec<Order>, String> {
-        let Some((stricter, indices)) = self
-            .in_process_order
-            .then(|| super::ties::separated(calls))
-            .flatten()
-        else {
+        let stricter = self.in_process_order.then(|| calls.without_ties());
+        let Some(stricter) = stricter.flatten() else {
             return self.find_orders(calls, budget, false);
         };
-        let Ok(mut orders) = self.find_orders(&stricter, budget, false) else {
-            return self.find_orders(calls, budget, true);
-        };
-        orders
-            .iter_mut()
-            .flat_map(|order| &mut order.calls)
-            .for_each(|index| *index = indices[*index]);
-        Ok(orders)
+        let orders = self.find_orders(&stricter, budget, false);
+        orders.or_else(|_| self.find_orders(calls, budget, true))
     }
 
     fn find_orders(

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use super::grouping::narrow;
 use crate::calls::Calls;
+use crate::calls::operations::Role;
 use crate::cores::{on_cores, shares, workers};
 use crate::history::Kind;
 use crate::history::dictionary::{Interned, NIL};
@@ -45,24 +46,16 @@ const READS: u32 = READS_LIST | READS_NUMBER;
 /// Something that did not fail is not among the functions.
 const FOREIGN: u32 = 1 << 31;
 
-/// The operator's reads after recovery and the reports of nodes about themselves: no calls of
-/// clients.
-const IGNORED: [&str; 6] = [
-    "final-read",
-    "final-read-set",
-    "final-read-counter",
-    "node-log",
-    "resolve",
-    "status",
-];
-
-/// Finds the calls that are not those of clients.
+/// Finds the operator's reads and the reports of nodes about themselves. The
+/// [reading](crate::calls::reading) gives the calls of clients other names.
 #[derive(Clone, Copy)]
-pub(super) struct Ignored([Option<u16>; IGNORED.len()]);
+pub(super) struct Ignored([Option<u16>; 6]);
 
 impl Ignored {
     pub(super) fn of(calls: &Calls) -> Self {
-        Self(IGNORED.map(|name| calls.function(name)))
+        let all = (0..).zip(calls.fs.list());
+        let mut operators = all.filter(|(_, name)| Role::of(name).is_operator());
+        Self(std::array::from_fn(|_| Some(operators.next()?.0)))
     }
 
     #[inline]
@@ -231,13 +224,13 @@ impl Kinds {
             let place = usize::from(self.of[key as usize]);
             let known = asked.unwrap_or_else(|| self.list[place - 1]);
             let name = &*calls.fs.list()[usize::from(calls.f[at])];
-            let own = known.functions().contains(&name) || IGNORED.contains(&name);
+            let own = known.functions().contains(&name) || Role::of(name).is_operator();
             if reason.is_empty() && !own && calls.outcome[at] != Kind::Fail {
                 let call = u32::try_from(at).expect("calls are numbered with 32 bits");
                 *reason = format!(
-                    "the operation at index {} is {name}, which a {} does not have",
+                    "the operation at index {} is {name}, which {} does not have",
                     calls.index(call),
-                    known.name()
+                    known.one()
                 );
             }
         }
@@ -257,7 +250,7 @@ pub(super) fn is_known(name: &str) -> bool {
 }
 
 fn bit(name: &str) -> Option<u32> {
-    if IGNORED.contains(&name) {
+    if Role::of(name).is_operator() {
         return None;
     }
     let place = FUNCTIONS.iter().position(|other| *other == name);
@@ -309,7 +302,10 @@ fn infer(mask: u32) -> Result<Option<Known>, String> {
     {
         return Ok(Some(Known::GrowOnlySet));
     }
-    if only(&["add", "remove", "contains", "read-set"]) {
+    if only(&["add", "remove", "contains", "read-set"])
+        || only(&["add", "remove", "contains", "read-set", "read"])
+            && any(&["remove", "contains", "read-set"])
+    {
         return Ok(Some(Known::Set));
     }
     if only(&["add", "increment", "decrement", "read"])

@@ -508,7 +508,7 @@ fn count_ops(calls: &Calls, kinds: &Kinds) -> [(&'static str, usize); 6] {
         let (count, unknown) = match &**name {
             "read" | "get" => (&mut reads, 0),
             "read-set" => (&mut set_reads, 0),
-            "write" | "cas" | "put" => (&mut writes, unknown),
+            "write" | "cas" | "put" | "delete" => (&mut writes, unknown),
             "add" => (&mut adds, unknown),
             name if infer::is_known(name) => (&mut 0, unknown),
             _ => continue,

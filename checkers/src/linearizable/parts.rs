@@ -237,7 +237,11 @@ fn deal(
         let place = u16::try_from(slot & ((1 << BITS) - 1)).expect("it has few bits");
         match exact.row(calls, call) {
             Ok(row) => part.extend(row.map(|row| Placed { row, place })),
-            Err(reason) => _ = unreadable.entry(key).or_insert(reason),
+            Err(reason) => {
+                _ = unreadable
+                    .entry(key)
+                    .or_insert_with(|| super::search::unreadable(calls, call, &reason))
+            }
         }
     }
     (dealt, unreadable)

@@ -135,7 +135,7 @@ pub(super) fn conclude(report: &mut Report, tallies: Tallies, doubt: Doubt, spen
     }
     all.sums.add_figures(report);
     let why = if spent {
-        Some("the budget was spent before every key was checked; give it more time".to_owned())
+        Some("the budget was spent before every key was checked".to_owned())
     } else if doubt.is_some() {
         doubt
     } else if all.keys == 0 {

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::calls::Calls;
-use crate::history::{Call, History, Kind, Process, Value};
+use crate::history::{Call, Process, Value};
 use crate::model::{Model, Object};
 use crate::{Budget, Checker, Guarantee, Report, Sessions, Verdict};
 
@@ -19,12 +19,12 @@ pub(crate) fn judge(
 ) -> Report {
     let report = check(calls, false);
     let stricter = (report.verdict == Verdict::Held)
-        .then(|| separated(calls))
+        .then(|| calls.without_ties())
         .flatten();
     if budget.is_spent() && stricter.is_some() {
         return Report::undecided(&report.checker, crate::budget::SPENT);
     }
-    if stricter.is_none_or(|(stricter, _)| check(&stricter, false).verdict == Verdict::Held) {
+    if stricter.is_none_or(|stricter| check(&stricter, false).verdict == Verdict::Held) {
         return report;
     }
     check(calls, true)
@@ -46,43 +46,6 @@ pub(super) fn across_keys(report: Report, calls: &Calls, budget: &Budget) -> Rep
         },
         _ => report,
     }
-}
-
-/// The history with its ties broken, and the former index of each event; none if it has no ties.
-pub(super) fn separated(calls: &Calls) -> Option<(Calls, Vec<usize>)> {
-    if !calls.has_ties() {
-        return None;
-    }
-    let mut ops = calls.whole().ops().to_vec();
-    for instant in ops.chunk_by_mut(|one, other| one.time == other.time) {
-        // First invocations come first and last completions last, so that they stay concurrent.
-        let last: BTreeMap<Process, usize> =
-            instant.iter().map(|op| (op.process, op.index)).collect();
-        let mut completed: BTreeMap<Process, usize> = BTreeMap::new();
-        let turns: BTreeMap<usize, usize> = instant
-            .iter()
-            .map(|op| {
-                let completed = completed.entry(op.process).or_default();
-                *completed += usize::from(op.kind != Kind::Invoke);
-                (
-                    op.index,
-                    match op.kind {
-                        Kind::Invoke => 2 * *completed,
-                        _ if last[&op.process] == op.index => usize::MAX,
-                        _ => 2 * *completed - 1,
-                    },
-                )
-            })
-            .collect();
-        instant.sort_by_key(|op| turns[&op.index]);
-    }
-    let indices = ops.iter().map(|op| op.index).collect();
-    for (index, op) in ops.iter_mut().enumerate() {
-        (op.index, op.time) = (index, index as u64);
-    }
-    let mut stricter = Calls::of(&History::new(ops).expect("each process keeps its order"));
-    stricter.begin_as(calls);
-    Some((stricter, indices))
 }
 
 /// A model in which no operation can follow a later one of its process.

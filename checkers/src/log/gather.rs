@@ -42,7 +42,7 @@ impl Messages {
 pub(super) struct Logs {
     pub(super) list: Vec<Messages>,
     /// Calls that gave a consumer its logs: process and call, sorted.
-    pub(super) starts: Vec<(u32, u32, bool)>,
+    pub(super) starts: Vec<(u32, u32, Start)>,
     /// Whether there is a poll of unknown outcome: others may go on where it ended.
     pub(super) is_doubtful: bool,
     /// Calls that cannot be read: the first by index and why, and how many.
@@ -64,7 +64,7 @@ impl Logs {
         for call in 0..narrow(calls.len()) {
             if let Some(start) = door.start(call) {
                 let process = calls.process_place(call);
-                logs.starts.push((process, call, start == Start::Subscribe));
+                logs.starts.push((process, call, start));
                 continue;
             }
             let read = door.acts(call, &mut |log, act| logs.take(log, call, act));
@@ -123,14 +123,19 @@ impl Logs {
         &self.list[log].polls
     }
 
-    /// Whether a process was given its logs after one call and up to another; and whether it
-    /// subscribed when it did so last.
-    pub(super) fn is_started(&self, process: u32, after: u32, until: u32) -> bool {
+    /// Whether a process lost its position in a log between two calls.
+    pub(super) fn is_started(&self, process: u32, log: usize, after: u32, until: u32) -> bool {
         let from = self
             .starts
             .partition_point(|(of, call, _)| (*of, *call) <= (process, after));
-        let next = self.starts.get(from);
-        next.is_some_and(|(of, call, _)| *of == process && *call < until)
+        let starts = self.starts[from..].iter();
+        let mut starts = starts.take_while(|(of, call, _)| *of == process && *call < until);
+        starts.any(|(.., start)| match start {
+            Start::Assign(kept) => {
+                !kept.contains(&narrow(log)) || self.is_subscribed(process, after)
+            }
+            Start::Subscribe => true,
+        })
     }
 
     /// Whether a process had last subscribed, and not been assigned its logs, before a call.
@@ -138,8 +143,8 @@ impl Logs {
         let to = self
             .starts
             .partition_point(|(of, call, _)| (*of, *call) < (process, before));
-        let last = to.checked_sub(1).map(|last| self.starts[last]);
-        last.is_some_and(|(of, _, subscribed)| of == process && subscribed)
+        let last = to.checked_sub(1).map(|last| &self.starts[last]);
+        last.is_some_and(|(of, _, start)| *of == process && *start == Start::Subscribe)
     }
 }
 

@@ -302,7 +302,10 @@ impl<'a> Judge<'a> {
             let position = positions.get(&process).copied();
             let same_call = position.is_some_and(|position| position.call == poll.call);
             let position = position.filter(|position| {
-                same_call || !self.logs.is_started(process, position.call, poll.call)
+                same_call
+                    || !self
+                        .logs
+                        .is_started(process, self.log, position.call, poll.call)
             });
             let goes_on = same_call || !self.logs.is_subscribed(process, poll.call);
             let from = if passed.is_chosen(process) || self.logs.is_doubtful && goes_on {

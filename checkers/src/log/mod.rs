@@ -18,7 +18,7 @@
 //! | send inversion | the same of two processes, the one send over before the other began: counted only |
 //! | lag | the time from when the next message after those that a poll returned was known to be there, to the start of that poll |
 //!
-//! A consumer is a process. It starts over when it is assigned its logs or subscribes; between
+//! A consumer is a process. It starts over when it subscribes, and in a log that an assign leaves out; between
 //! polls of one that subscribed, skips and repeats are counted apart, since its logs may be given
 //! to another and back. A poll whose argument is a map from logs to offsets reads on from there:
 //! what it passes over and what is before follows from those offsets, and it gets beyond nothing

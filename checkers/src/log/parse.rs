@@ -13,8 +13,8 @@
 use std::collections::HashMap;
 
 use crate::calls::{Calls, NO_VALUE};
-use crate::history::Kind;
 use crate::history::dictionary::{Dictionary, Interned, NIL};
+use crate::history::{Kind, REWINDS};
 use crate::linearizable::grouping::{function, narrow, result};
 
 /// What one call did to a log.
@@ -36,6 +36,8 @@ pub(super) struct Door<'c> {
     txn: u16,
     assign: u16,
     subscribe: u16,
+    /// After these a consumer has no logs.
+    leaves: [u16; 2],
     /// By number of a value: one more than the log that it names.
     logs: Vec<u32>,
     by_name: HashMap<String, u32>,
@@ -43,10 +45,11 @@ pub(super) struct Door<'c> {
     pub(super) names: Vec<u32>,
 }
 
-/// Whether a call starts a consumer over, and how.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// How a call gives a consumer its logs.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Start {
-    Assign,
+    /// It keeps its position in these logs, if it had one.
+    Assign(Vec<u32>),
     Subscribe,
 }
 
@@ -59,6 +62,7 @@ impl<'c> Door<'c> {
             txn: function(calls, "txn"),
             assign: function(calls, "assign"),
             subscribe: function(calls, "subscribe"),
+            leaves: ["unsubscribe", "crash"].map(|name| function(calls, name)),
             logs: vec![0; calls.values.len()],
             by_name: HashMap::new(),
             names: Vec::new(),
@@ -73,11 +77,37 @@ impl<'c> Door<'c> {
         if self.calls.outcome[at] == Kind::Fail {
             None
         } else if f == self.assign {
-            Some(Start::Assign)
+            Some(Start::Assign(self.kept(call)))
+        } else if self.leaves.contains(&f) {
+            Some(Start::Assign(Vec::new()))
         } else if f == self.subscribe {
             Some(Start::Subscribe)
         } else {
             None
+        }
+    }
+
+    /// The known logs that an assign names, unless it also seeks to their beginning.
+    fn kept(&self, call: u32) -> Vec<u32> {
+        let (calls, at) = (self.calls, call as usize);
+        let mark = calls.error(call).map(|text| calls.values.get(text));
+        let pair = [calls.argument[at], calls.second[at]];
+        let names = match calls.values.get(pair[0]) {
+            _ if mark == Some(Interned::Str(REWINDS)) => &[],
+            _ if pair[1] != NO_VALUE => &pair[..],
+            Interned::List(names) => names,
+            _ => &pair[..1],
+        };
+        let known = names
+            .iter()
+            .filter_map(|name| self.by_name.get(&self.name(*name)));
+        known.copied().collect()
+    }
+
+    fn name(&self, number: u32) -> String {
+        match self.calls.values.get(number) {
+            Interned::Str(text) => text.to_owned(),
+            _ => self.calls.value(number).to_string(),
         }
     }
 
@@ -92,10 +122,7 @@ impl<'c> Door<'c> {
         if slot != 0 {
             return slot - 1;
         }
-        let name = match self.calls.values.get(number) {
-            Interned::Str(text) => text.to_owned(),
-            _ => self.calls.value(number).to_string(),
-        };
+        let name = self.name(number);
         let fresh = narrow(self.names.len());
         let log = *self.by_name.entry(name).or_insert(fresh);
         if log == fresh {

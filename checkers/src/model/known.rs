@@ -6,7 +6,7 @@ use std::str::FromStr;
 /// A model that has a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Known {
-    /// [`Register`](super::Register): `read`, `write`, `cas`.
+    /// [`Register`](super::Register): `read`, `write`, `cas`, `delete`.
     Register,
     /// [`Register`](super::Register): a `cas` whose error says "mismatch" found another value,
     /// and that counts.
@@ -29,7 +29,7 @@ pub enum Known {
     PriorityQueue,
     /// [`Stack`](super::Stack): `push`, `pop`.
     Stack,
-    /// [`Set`](super::Set): `add`, `remove`, `contains`, `read-set`.
+    /// [`Set`](super::Set): `add`, `remove`, `contains`, `read-set` or `read`.
     Set,
     /// [`GrowOnlySet`](super::GrowOnlySet): `add`, `read-set` or `read`.
     GrowOnlySet,
@@ -85,17 +85,23 @@ impl Known {
         }
     }
 
+    /// The name with its article.
+    pub(crate) fn one(self) -> String {
+        let is_vowel = matches!(self, Self::UnorderedQueue | Self::AppendList);
+        format!("{} {}", if is_vowel { "an" } else { "a" }, self.name())
+    }
+
     /// The functions that it has.
     #[must_use]
     pub fn functions(self) -> &'static [&'static str] {
         match self {
-            Self::Register | Self::CasRegister => &["read", "write", "cas"],
+            Self::Register | Self::CasRegister => &["read", "write", "cas", "delete"],
             Self::MultiRegister => &["txn"],
             Self::KeyValue => &["get", "put", "append", "delete"],
             Self::Mutex | Self::ReentrantMutex | Self::Semaphore(_) => &["acquire", "release"],
             Self::FifoQueue | Self::UnorderedQueue | Self::PriorityQueue => &["enqueue", "dequeue"],
             Self::Stack => &["push", "pop"],
-            Self::Set => &["add", "remove", "contains", "read-set"],
+            Self::Set => &["add", "remove", "contains", "read-set", "read"],
             Self::GrowOnlySet => &["add", "read-set", "read"],
             Self::Counter => &["add", "increment", "decrement", "read"],
             Self::AppendList => &["append", "read"],

@@ -137,6 +137,14 @@ pub(crate) fn initial_values(certificate: &str) -> Vec<Value> {
     values.into_iter().collect()
 }
 
+/// The model that a certificate names, if it names only one.
+pub(crate) fn only_model(certificate: &str) -> Option<String> {
+    let lines = certificate.lines().skip(1);
+    let lines = lines.filter_map(|line| serde_json::from_str::<Line>(line).ok());
+    let mut models: BTreeSet<String> = lines.map(|line| line.model).collect();
+    models.pop_first().filter(|_| models.is_empty())
+}
+
 fn sort(number: usize, line: &Line) -> Result<(Sort, State), Verified> {
     let sort = Sort::named(&line.model)
         .ok_or_else(|| Verified::Wrong(format!("line {number}: no model {:?}", line.model)))?;
@@ -385,6 +393,7 @@ fn covers(sort: Sort, calls: &[Call<'_>], pieces: &[Piece<'_>]) -> Result<(), Ve
                 let made = match call.invoke.value.as_list() {
                     Some([old, new]) if f == "cas" && old == new => continue,
                     Some([_, new]) if f == "cas" => new,
+                    _ if f == "delete" => &Value::Nil,
                     _ => &call.invoke.value,
                 };
                 if f != "read" && (is_not || needed.contains(made)) {

@@ -126,7 +126,7 @@ impl Sort {
     /// Whether the function is one of its own.
     pub(super) fn has(self, f: &str) -> bool {
         let own: &[&str] = match self {
-            Self::Register { .. } => &["read", "write", "cas"],
+            Self::Register { .. } => &["read", "write", "cas", "delete"],
             Self::Registers => &["txn"],
             Self::Text => &["get", "put", "append", "delete"],
             Self::Mutex | Self::Reentrant | Self::Semaphore(_) => &["acquire", "release"],
@@ -168,6 +168,7 @@ impl Sort {
                 match (f, argument.as_list()) {
                     ("read", _) => keep(result.is_none_or(|seen| seen == held)),
                     ("write", _) => Some(State::Value(argument.clone())),
+                    ("delete", _) => Some(State::Value(Value::Nil)),
                     ("cas", Some([old, _])) if call.outcome() == Kind::Fail => keep(old != held),
                     ("cas", Some([old, new])) if old == held => Some(State::Value(new.clone())),
                     _ => None,

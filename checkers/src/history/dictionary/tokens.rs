@@ -18,19 +18,27 @@ impl Dictionary {
                 _ => self.int(number),
             },
             Token::Nil => NIL,
-            Token::List(count) => self.token_list(count, tokens, text),
+            Token::Bool(truth) => 1 + u32::from(truth),
+            Token::List(count) => self.token_parts(count, false, tokens, text),
+            Token::Map(count) => self.token_parts(2 * count, true, tokens, text),
             Token::Str(start, len) => self.text(&text[start as usize..(start + len) as usize]),
-            Token::Act(act) => self.text(Act::ALL[act as usize].1),
+            Token::Act(act) => self.text(act.name()),
         }
     }
 
-    fn token_list(&mut self, count: u32, tokens: &mut Tokens<'_>, text: &str) -> u32 {
+    fn token_parts(
+        &mut self,
+        count: u32,
+        is_map: bool,
+        tokens: &mut Tokens<'_>,
+        text: &str,
+    ) -> u32 {
         let from = self.open.len();
         for _ in 0..count {
             let id = self.token(tokens, text);
             self.open.push(id);
         }
-        self.composite(from, false)
+        self.composite(from, is_map)
     }
 
     /// As [`Self::steps`].

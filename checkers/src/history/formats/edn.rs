@@ -1,7 +1,7 @@
 //! The scanner for EDN. It writes values to a tape.
 //!
-//! Keywords become text without their colon; `()` and `#{}` become lists in the order of the
-//! file; names of a map may have any type and become text. Tags are dropped. `1N` is a whole number. Fractions, ratios, characters,
+//! Keywords become text without their colon; `()` becomes a list, and `#{}` a sorted
+//! one; names of a map may have any type and become text. Tags are dropped. `1N` is a whole number. Fractions, ratios, characters,
 //! symbols and numbers beyond 64 bits become [`Node::Odd`]: whether that is an error depends on
 //! where they stand.
 //!
@@ -263,7 +263,11 @@ impl<'a> Edn<'a> {
             None => Err(Stop::Short),
             Some(b'{') => {
                 self.at += 1;
-                self.list(tape, depth, b'}')
+                let set = self.list(tape, depth, b'}')?;
+                if let Node::List { at, len, .. } = set {
+                    tape.sort(at as usize, len as usize);
+                }
+                Ok(set)
             }
             // What Clojure prints for infinity and the like.
             Some(b'#') => {

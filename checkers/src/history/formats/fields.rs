@@ -1,7 +1,7 @@
 //! The fields of an entry, as the text formats share them.
 
 use crate::history::event::{Event, Node, Tape, ValueRef};
-use crate::history::{Kind, Nanos, Process};
+use crate::history::{FINAL, Kind, Nanos, Process, REWINDS};
 
 /// A field that an entry may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,8 +59,10 @@ pub(super) struct Fields<'a> {
     pub(super) process: Option<Process>,
     /// The process, if it has a name instead of a number.
     pub(super) name: Option<&'a str>,
-    /// Whether it has `:final? true`.
-    pub(super) is_final: bool,
+    /// The flag that it has set, of those that checkers know.
+    pub(super) mark: Option<&'static str>,
+    /// The unknown fields that hold a single value.
+    pub(super) others: Vec<(&'a str, Node<'a>, &'a str)>,
     pub(super) kind: Option<Kind>,
     pub(super) f: Option<Node<'a>>,
     pub(super) key: Option<Node<'a>>,
@@ -78,7 +80,8 @@ impl<'a> Fields<'a> {
             time: None,
             process: None,
             name: None,
-            is_final: false,
+            mark: None,
+            others: Vec::new(),
             kind: None,
             f: None,
             key: None,
@@ -143,6 +146,70 @@ impl<'a> Fields<'a> {
         Ok(())
     }
 
+    /// Takes a field that is none of ours.
+    pub(super) fn other(&mut self, name: &'a str, node: Node<'a>, source: &'a str) {
+        match node {
+            Node::Bool(true) => {
+                self.mark = self
+                    .mark
+                    .or([FINAL, REWINDS].into_iter().find(|mark| *mark == name))
+            }
+            Node::Int(_) | Node::Str(_) | Node::Scratch { .. } => {
+                self.others.push((name, node, source))
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes an entry that is written as a vector, such as `[3 :ok :read 7]`; each part comes with its
+    /// text. The type shows where the others stand. Numbers before the process are left out.
+    pub(super) fn set_all(
+        &mut self,
+        parts: &[(Node<'a>, &'a str)],
+        tape: &Tape<'a>,
+    ) -> Result<(), String> {
+        let word = |at: usize| match parts.get(at) {
+            Some((Node::Str(word), _)) if *word != "nemesis" => Some(*word),
+            _ => None,
+        };
+        let is_kind = |at: &usize| matches!(word(*at), Some("invoke" | "ok" | "fail" | "info"));
+        let is_process = |at: usize| {
+            matches!(
+                parts.get(at),
+                Some((Node::Int(_) | Node::Str("nemesis"), _))
+            )
+        };
+        let [kind, process, f, value] = match (0..parts.len()).find(is_kind) {
+            Some(2) if is_process(0) && word(1).is_some() => [2, 0, 1, 3],
+            Some(at) if is_process(at + 1) && word(at + 2).is_some() => {
+                [at, at + 1, at + 2, at + 3]
+            }
+            Some(at @ 1..) if word(at + 1).is_some() => [at, at - 1, at + 1, at + 2],
+            Some(0) if parts.len() == 4 && word(1).is_some() && is_process(3) => [0, 3, 1, 2],
+            _ => return Err("it is no event; write a vector as [process type f value]".to_owned()),
+        };
+        let last = process.max(value);
+        let has_error = word(kind) != Some("ok") && word(kind) != Some("invoke");
+        if parts.len() > last + 1 + usize::from(has_error) {
+            return Err(
+                "it has more than one value; write a vector as [process type f value]".to_owned(),
+            );
+        }
+        let fields = [
+            Field::Type,
+            Field::Process,
+            Field::F,
+            Field::Value,
+            Field::Error,
+        ];
+        for (field, at) in fields.into_iter().zip([kind, process, f, value, last + 1]) {
+            if let Some(&(node, source)) = parts.get(at) {
+                self.set(field, node, || source, tape)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Whether something is missing that every entry must have.
     pub(super) fn lacks_any(&self) -> bool {
         self.process.is_none() && self.name.is_none() || self.kind.is_none() || self.f.is_none()
@@ -180,11 +247,10 @@ impl<'a> Fields<'a> {
             key: self.key.map(|key| tape.view(key)),
             value: tape.view(self.value),
             node: self.node.and_then(text),
-            error:
-                self.error
-                    .and_then(text)
-                    .or((self.is_final && self.kind == Some(Kind::Ok))
-                        .then_some(crate::history::FINAL)),
+            error: self
+                .error
+                .and_then(text)
+                .or(self.mark.filter(|_| self.kind == Some(Kind::Ok))),
         })
     }
 

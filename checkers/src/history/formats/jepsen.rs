@@ -13,6 +13,8 @@
 use std::collections::BTreeMap;
 
 use super::fields::{Field, Fields};
+use super::hints::{Hints, Inferred, Spare, Unit};
+use crate::calls::reading::names;
 use crate::history::event::{Event, Tape, ValueRef};
 use crate::history::read::{ReadError, Warning};
 use crate::history::{Kind, Process, Sink, Value};
@@ -53,12 +55,19 @@ pub(super) struct Conventions {
     /// The numbers of processes that have names.
     named: BTreeMap<Box<str>, u32>,
     has_numbered: bool,
+    /// None if unknown fields are ignored, and times are nanoseconds.
+    hints: Option<Hints>,
+    /// The unknown field that was taken for the key.
+    key: Option<String>,
+    has_keys: bool,
+    spare: Spare,
 }
 
 impl Conventions {
     /// Whether keys are independent, once events of numbered clients need nothing else from here.
     pub(super) fn settled(&self) -> Option<bool> {
-        self.independent.filter(|_| self.has_numbered)
+        self.independent
+            .filter(|_| self.has_numbered && self.unit().is_none())
     }
 
     pub(super) fn new(options: Options) -> Self {
@@ -68,14 +77,59 @@ impl Conventions {
         }
     }
 
+    /// The unit of times, unless they are nanoseconds.
+    fn unit(&self) -> Option<Unit> {
+        self.hints
+            .as_ref()?
+            .unit
+            .filter(|unit| *unit != Unit::Nanoseconds)
+    }
+
+    pub(super) fn inferred(&self) -> Inferred {
+        let key = self
+            .key
+            .iter()
+            .map(|name| (format!("{name} as the key"), "--key"));
+        Inferred {
+            said: key.chain(self.unit().map(Unit::said)).collect(),
+            keys: if self.has_keys {
+                Vec::new()
+            } else {
+                self.spare.keys()
+            },
+            units: Vec::new(),
+        }
+    }
+
+    /// Looks for the key among the unknown fields of a client's entry.
+    fn find_key(&mut self, fields: &mut Fields<'_>) {
+        let Some(hints) = self.hints.as_ref().filter(|_| fields.key.is_none()) else {
+            return;
+        };
+        let is_free = hints.key.is_none() && self.independent != Some(true);
+        for &(name, node, source) in &fields.others {
+            let given = hints.key.as_deref().or(self.key.as_deref());
+            if given.map_or(is_free && names::is_key(name), |key| key == name) {
+                self.key.get_or_insert_with(|| name.to_owned());
+                fields.key = Some(node);
+            } else if is_free && fields.kind == Some(Kind::Invoke) {
+                self.spare.note(name, source);
+            }
+        }
+    }
+
     /// Hands on an entry.
     #[inline]
     pub(super) fn hand_on<'a>(
         &mut self,
         fields: &mut Fields<'a>,
-        tape: &Tape<'a>,
+        tape: &mut Tape<'a>,
         sink: &mut impl Sink,
     ) -> Result<(), String> {
+        if fields.process != Some(Process::Nemesis) {
+            fields.value = tape.with_fractions(fields.value);
+            self.find_key(fields);
+        }
         if let Some(name) = fields.name {
             let next = crate::by_key::narrow(self.named.len());
             fields.process = Some(Process::Client(
@@ -115,6 +169,10 @@ impl Conventions {
             && event.key.is_none()
         {
             self.split(&mut event)?;
+        }
+        self.has_keys |= event.key.is_some();
+        if let Some(unit) = self.unit() {
+            event.time = event.time.map(|time| time.saturating_mul(unit.nanos()));
         }
         sink.event(&event);
         Ok(())
@@ -199,6 +257,21 @@ fn beginning(text: &str) -> &str {
 pub(super) trait Entries {
     fn new(options: Options) -> Self;
 
+    /// One that also looks for a key among unknown fields, and for the unit of time.
+    fn with(hints: &Hints) -> Self
+    where
+        Self: Sized,
+    {
+        // The reading of the calls takes out a key that the user has named.
+        let mut parser = Self::new(if hints.key.is_some() {
+            PLAIN
+        } else {
+            Options::default()
+        });
+        parser.conventions().hints = Some(hints.clone());
+        parser
+    }
+
     fn conventions(&mut self) -> &mut Conventions;
 
     /// Reads entries until the text ends, and returns how many bytes are read.
@@ -213,11 +286,21 @@ pub(super) fn parse<E: Entries>(
     last: bool,
     sink: &mut impl Sink,
 ) -> Result<usize, ReadError> {
-    if parser.conventions().independent.is_none() {
+    let conventions = parser.conventions();
+    let lacks_unit = conventions
+        .hints
+        .as_ref()
+        .is_some_and(|hints| hints.unit.is_none());
+    if conventions.independent.is_none() || lacks_unit {
         let mut scout = Scout::default();
         // An error in the beginning is found again below.
         drop(E::new(PLAIN).entries(beginning(text), false, &mut scout));
-        parser.conventions().independent = Some(scout.decided && !scout.against);
+        conventions
+            .independent
+            .get_or_insert(scout.decided && !scout.against);
+        if let Some(hints) = &mut conventions.hints {
+            hints.unit.get_or_insert(scout.unit());
+        }
     }
     parser.entries(text, last, sink)
 }
@@ -227,10 +310,31 @@ pub(super) fn parse<E: Entries>(
 struct Scout {
     decided: bool,
     against: bool,
+    times: Vec<u64>,
+}
+
+impl Scout {
+    /// Nanoseconds, unless the times are dates in another unit, and too close together for nanoseconds.
+    fn unit(&self) -> Unit {
+        let (Some(first), Some(last)) = (self.times.first(), self.times.last()) else {
+            return Unit::Nanoseconds;
+        };
+        let gap = last.saturating_sub(*first) / self.times.len() as u64;
+        let epoch = Unit::of_epoch((*first).into());
+        let is_dense = |unit: &Unit| gap.saturating_mul(unit.nanos()) < 10_000_000_000;
+        epoch.filter(is_dense).unwrap_or(Unit::Nanoseconds)
+    }
+}
+
+/// Whether the bracket at the front opens one entry, such as `[3 :ok :read 7]`, and not all of them.
+pub(super) fn is_vector(text: &str) -> bool {
+    let inside = text.strip_prefix('[').unwrap_or_default().trim_start();
+    inside.starts_with(|c: char| c.is_ascii_digit() || c == ':' || c == '"')
 }
 
 impl Sink for Scout {
     fn event(&mut self, event: &Event<'_>) {
+        self.times.extend(event.time);
         if event.process == Process::Nemesis || event.kind != Kind::Invoke {
             return;
         }

@@ -10,11 +10,12 @@ use std::io::{self, Write};
 
 use super::edn::Edn;
 use super::fields::{Field, Fields};
+use super::hints::Inferred;
 use super::jepsen::{self, Conventions, Entries, Frame, Options};
 use super::quick;
 use super::scan::Stop;
 use super::stream::Parse;
-use crate::history::event::Tape;
+use crate::history::event::{Node, Tape};
 use crate::history::read::{Ending, ReadError};
 use crate::history::{Op, Process, Sink, Value};
 
@@ -65,7 +66,12 @@ impl Entries for Maps {
             let start = edn.at;
             self.line = edn.line;
             match (self.frame, byte) {
-                (Frame::Unknown, b'[') => self.frame = Frame::Open(b']'),
+                (Frame::Unknown, b'[' | b'(') if !last && edn.rest()[1..].trim().is_empty() => {
+                    return Ok(start);
+                }
+                (Frame::Unknown, b'[') if !jepsen::is_vector(edn.rest()) => {
+                    self.frame = Frame::Open(b']')
+                }
                 (Frame::Unknown, b'(') => self.frame = Frame::Open(b')'),
                 (Frame::Open(close), byte) if byte == close => self.frame = Frame::Closed,
                 (Frame::Closed, _) => {
@@ -92,7 +98,7 @@ impl Entries for Maps {
                         Ok(()) if edn.line > self.line && has_event_line(edn.since(start)) => {
                             Err(UNCLOSED.to_owned())
                         }
-                        Ok(()) => self.conventions.hand_on(&mut fields, &tape, sink),
+                        Ok(()) => self.conventions.hand_on(&mut fields, &mut tape, sink),
                         Err(Stop::Wrong(why)) => Err(why.0),
                         Err(Stop::Short) if last && swallows(&text[start..]) => {
                             Err(UNCLOSED.to_owned())
@@ -168,6 +174,10 @@ impl Parse for Maps {
         self.line
     }
 
+    fn inferred(&mut self) -> Inferred {
+        self.conventions.inferred()
+    }
+
     fn end(self) -> Ending {
         Ending {
             truncated: self.truncated,
@@ -180,6 +190,9 @@ impl Parse for Maps {
 fn entry<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>, fields: &mut Fields<'a>) -> Result<(), Stop> {
     if edn.peek()? == b'#' {
         edn.tag()?;
+    }
+    if edn.peek()? == b'[' {
+        return vector(edn, tape, fields);
     }
     if edn.peek()? != b'{' {
         return Err(edn.wrong("a map"));
@@ -199,14 +212,51 @@ fn entry<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>, fields: &mut Fields<'a>) ->
         }
         let start = edn.at;
         let node = edn.value(tape, 0)?;
-        fields.is_final |= name == Some(crate::history::FINAL) && edn.since(start) == "true";
-        if let Some(field) = name.and_then(Field::named) {
-            let set = fields.set(field, node, || edn.since(start), tape);
-            set.map_err(Stop::wrong)?;
+        let source = edn.since(start);
+        match (name, name.and_then(Field::named)) {
+            (_, Some(field)) => {
+                let node = if field == Field::Time {
+                    nanoseconds(node)
+                } else {
+                    node
+                };
+                fields
+                    .set(field, node, || source, tape)
+                    .map_err(Stop::wrong)?;
+            }
+            (Some(name), None) => fields.other(name, node, source),
+            (None, None) => {}
         }
     }
     edn.at += 1;
     Ok(())
+}
+
+fn vector<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>, fields: &mut Fields<'a>) -> Result<(), Stop> {
+    edn.at += 1;
+    let mut parts = Vec::new();
+    while edn.peek()? != b']' {
+        let start = edn.at;
+        parts.push((edn.value(tape, 0)?, edn.since(start)));
+    }
+    edn.at += 1;
+    fields.set_all(&parts, tape).map_err(Stop::wrong)
+}
+
+/// A time with a fraction is in seconds, unless it is too large for that.
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "it is rounded, and the cast saturates"
+)]
+fn nanoseconds(time: Node<'_>) -> Node<'_> {
+    match time {
+        Node::Odd(text) if text.contains('.') => match text.parse::<f64>() {
+            Ok(seconds @ ..5e9) => Node::Int((seconds * 1e9).round() as i64),
+            Ok(nanoseconds) => Node::Int(nanoseconds.round() as i64),
+            Err(_) => time,
+        },
+        _ => time,
+    }
 }
 
 /// Writes one operation as a map, and a line end.

@@ -9,6 +9,7 @@
 use std::io::{self, Write};
 
 use super::fields::Fields;
+use super::hints::Inferred;
 use super::jepsen::{self, Conventions, Entries, Frame, Options};
 use super::json::Json;
 use super::jsonl;
@@ -66,7 +67,7 @@ impl Entries for Objects {
         let mut tape = Tape::default();
         let mut json = Json::new(text, self.line);
         loop {
-            let next = json.peek();
+            let next = json.between();
             let start = json.at;
             self.line = json.line;
             let Ok(byte) = next else {
@@ -74,7 +75,10 @@ impl Entries for Objects {
                 return Ok(start);
             };
             let stop = match (self.frame, byte) {
-                (Frame::Unknown, b'[') => {
+                (Frame::Unknown, b'[') if !last && text[start + 1..].trim().is_empty() => {
+                    return Ok(start);
+                }
+                (Frame::Unknown, b'[') if !jepsen::is_vector(&text[start..]) => {
                     self.frame = Frame::Open(b']');
                     json.at += 1;
                     continue;
@@ -98,7 +102,7 @@ impl Entries for Objects {
                     tape.clear();
                     let mut fields = Fields::new(self.line);
                     match entry(&mut json, &mut tape, &mut fields) {
-                        Ok(()) => match self.conventions.hand_on(&mut fields, &tape, sink) {
+                        Ok(()) => match self.conventions.hand_on(&mut fields, &mut tape, sink) {
                             Ok(()) => {
                                 self.after = true;
                                 continue;
@@ -136,6 +140,10 @@ impl Parse for Objects {
         self.line
     }
 
+    fn inferred(&mut self) -> Inferred {
+        self.conventions.inferred()
+    }
+
     fn end(self) -> Ending {
         Ending {
             truncated: self.truncated,
@@ -150,6 +158,9 @@ fn entry<'a>(
     tape: &mut Tape<'a>,
     fields: &mut Fields<'a>,
 ) -> Result<(), Stop> {
+    if json.peek()? == b'[' {
+        return vector(json, tape, fields);
+    }
     json.expect(b'{', "an object")?;
     if json.peek()? == b'}' {
         json.at += 1;
@@ -158,15 +169,36 @@ fn entry<'a>(
     loop {
         let field = json.field(tape)?;
         let start = json.at;
-        let marks_final = json.name() == crate::history::FINAL;
+        let name = json.name();
         let node = json.value(tape, 0)?;
-        fields.is_final |= marks_final && json.since(start) == "true";
-        if let Some(field) = field {
-            let set = fields.set(field, node, || json.since(start), tape);
-            set.map_err(Stop::wrong)?;
+        let source = json.since(start);
+        match field {
+            Some(field) => fields
+                .set(field, node, || source, tape)
+                .map_err(Stop::wrong)?,
+            None => fields.other(name, node, source),
         }
         if !json.another_field()? {
             return Ok(());
         }
     }
+}
+
+fn vector<'a>(
+    json: &mut Json<'a>,
+    tape: &mut Tape<'a>,
+    fields: &mut Fields<'a>,
+) -> Result<(), Stop> {
+    let mut parts = Vec::new();
+    while json.peek()? != b']' {
+        json.expect(
+            if parts.is_empty() { b'[' } else { b',' },
+            "a comma or the end of a list",
+        )?;
+        json.peek()?;
+        let start = json.at;
+        parts.push((json.value(tape, 0)?, json.since(start)));
+    }
+    json.at += 1;
+    fields.set_all(&parts, tape).map_err(Stop::wrong)
 }

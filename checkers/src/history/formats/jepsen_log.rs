@@ -118,7 +118,7 @@ impl Entries for Lines {
             let handed = match entry(line, self.line, &mut tape) {
                 Ok(Some(mut fields)) => self
                     .conventions
-                    .hand_on(&mut fields, &tape, sink)
+                    .hand_on(&mut fields, &mut tape, sink)
                     .map(|()| true),
                 Ok(None) => Ok(false),
                 Err(reason) => Err(reason),
@@ -177,7 +177,10 @@ impl Parse for Lines {
             warnings.push(Warning::new(line, text));
         }
         if self.others > 0 {
-            let text = format!("{} lines of the log hold no event", self.others);
+            let text = match self.others {
+                1 => "1 line of the log holds no event".to_owned(),
+                others => format!("{others} lines of the log hold no event"),
+            };
             warnings.push(Warning::new(None, text));
         }
         warnings.extend(self.conventions.warnings());

@@ -51,6 +51,19 @@ impl<'a> Json<'a> {
         }
     }
 
+    /// As [`peek`](Self::peek), between records: it passes over comments too.
+    #[inline]
+    pub(super) fn between(&mut self) -> Result<u8, Stop> {
+        loop {
+            let byte = self.peek()?;
+            let rest = &self.text[self.at..];
+            if byte != b'#' && !(byte == b'/' && (rest.len() == 1 || rest.starts_with("//"))) {
+                return Ok(byte);
+            }
+            self.at += rest.find('\n').ok_or(Stop::Short)?;
+        }
+    }
+
     /// Reads the name of a field and its colon, and passes over blanks; none if it is not one of
     /// ours.
     #[inline]

@@ -101,7 +101,7 @@ impl Parse for Lines {
         let mut json = Json::new(text, self.line);
         loop {
             // Blank lines count as read even if the next entry is incomplete.
-            let blank = json.peek();
+            let blank = json.between();
             let start = json.at;
             self.line = json.line;
             if blank.is_err() {
@@ -181,7 +181,7 @@ fn entry<'a>(
     if json.line != fields.line {
         return Err(Stop::wrong("the event takes more than one line"));
     }
-    match json.peek() {
+    match json.between() {
         Err(Stop::Short) if last || json.line != fields.line => Ok(()),
         Err(stop) => Err(stop),
         Ok(_) if json.line == fields.line => Err(json.wrong("the end of the line")),

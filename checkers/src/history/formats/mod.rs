@@ -7,6 +7,7 @@ pub mod cobra;
 pub(super) mod deprecated;
 mod edn;
 mod fields;
+pub(super) mod hints;
 pub mod jepsen;
 mod jepsen_edn;
 mod jepsen_json;
@@ -26,10 +27,11 @@ use std::fmt;
 use std::io::{self, BufRead, Write};
 
 use self::call_lines::Object;
+use self::hints::{Hints, Inferred};
 use self::jepsen::{Entries, Options, PLAIN};
 use self::scan::seen;
 use super::read::{Ending, Ops, Read, ReadError};
-use super::{Event, Kind, Nanos, Op, Sink};
+use super::{Event, Kind, Nanos, Op, Sink, Warning};
 use crate::calls::Calls;
 
 /// A format of history files.
@@ -106,23 +108,65 @@ impl Format {
         options: Options,
     ) -> Result<Calls, ReadError> {
         let mut calls = Calls::default();
-        let ending = match self {
-            Self::JepsenEdn => parallel::read(input, options, &mut calls)?,
-            Self::Porcupine => parallel::read(input, PLAIN, &mut calls)?,
-            Self::Plume => stream::stream(
-                sessions::Lines::filling(&mut calls),
-                input,
-                &mut First(false),
-            )?,
-            Self::Binary => {
-                let (columns, ending) = binary::columns(input)?;
-                calls = Calls::of_columns(columns);
-                ending
-            }
-            _ => self.stream(input, options, &mut calls)?,
-        };
+        let (ending, _) = self.fill(input, options, None, &mut calls)?;
         calls.end(&ending);
         Ok(calls)
+    }
+
+    /// As [`calls`](Self::calls), but it repairs common slips on the way, and infers what the file and
+    /// the hints leave open. If the calls are irregular, use [`read_with`](Self::read_with).
+    ///
+    /// # Errors
+    ///
+    /// The first event that cannot be read, with its line.
+    pub fn calls_with(
+        self,
+        input: &mut (dyn BufRead + Send),
+        hints: &Hints,
+    ) -> Result<(Calls, Vec<Warning>, Inferred), ReadError> {
+        let mut calls = Calls::repairing(self);
+        let (ending, inferred) = self.fill(input, Options::default(), Some(hints), &mut calls)?;
+        let warnings = calls.repaired(ending);
+        Ok((calls, warnings, inferred))
+    }
+
+    /// As [`read`](Self::read), but it infers what the file and the hints leave open.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`stream`](Self::stream).
+    pub fn read_with(
+        self,
+        input: impl BufRead,
+        hints: &Hints,
+    ) -> Result<(Read, Inferred), ReadError> {
+        let mut ops = Ops::default();
+        let (ending, inferred) = self.events(input, Options::default(), Some(hints), &mut ops)?;
+        let mut read = ops.end(ending);
+        read.format = Some(self);
+        Ok((read, inferred))
+    }
+
+    fn fill(
+        self,
+        input: &mut (dyn BufRead + Send),
+        options: Options,
+        hints: Option<&Hints>,
+        calls: &mut Calls,
+    ) -> Result<(Ending, Inferred), ReadError> {
+        match self {
+            Self::JepsenEdn => parallel::read(input, parser(options, hints), calls),
+            Self::Porcupine => parallel::read(input, jepsen_edn::Maps::new(PLAIN), calls),
+            Self::Plume => {
+                stream::stream(sessions::Lines::filling(calls), input, &mut First(false))
+            }
+            Self::Binary => {
+                let (columns, ending) = binary::columns(input)?;
+                *calls = Calls::of_columns(columns);
+                Ok((ending, Inferred::default()))
+            }
+            _ => self.events(input, options, hints, calls),
+        }
     }
 
     /// All formats.
@@ -242,12 +286,16 @@ impl Format {
                 Object::Entry => Ok(Self::JepsenJson),
                 Object::Unknown => unknown(format!("the file begins with {}", seen(text, 0))),
             },
-            (Some('['), Some('{'), Some('"'))
-                if call_lines::first_object(&text[1..]) == Object::Call =>
-            {
+            (Some('['), Some('{'), Some('"')) if call_lines::first_object(text) == Object::Call => {
                 Ok(Self::CallLines)
             }
             (Some('['), Some('{'), Some('"')) | (Some('['), Some('{' | ']'), None) => {
+                Ok(Self::JepsenJson)
+            }
+            (Some('[' | '('), ..) if has_vectors(text, ":invoke") || has_vectors(text, ":ok") => {
+                Ok(Self::JepsenEdn)
+            }
+            (Some('['), ..) if has_vectors(text, "\"invoke\"") || has_vectors(text, "\"ok\"") => {
                 Ok(Self::JepsenJson)
             }
             (Some('{'), Some(':'), _) if is_key_value(text) => Ok(Self::Porcupine),
@@ -272,18 +320,38 @@ impl Format {
         options: Options,
         sink: &mut impl Sink,
     ) -> Result<Ending, ReadError> {
+        Ok(self.events(input, options, None, sink)?.0)
+    }
+
+    fn events(
+        self,
+        input: impl BufRead,
+        options: Options,
+        hints: Option<&Hints>,
+        sink: &mut impl Sink,
+    ) -> Result<(Ending, Inferred), ReadError> {
+        let plain = |ending| (ending, Inferred::default());
         match self {
             Self::JsonLines => stream::stream(jsonl::Lines::default(), input, sink),
-            Self::CallLines => stream::stream(call_lines::Lines::default(), input, sink),
-            Self::JepsenEdn => stream::stream(jepsen_edn::Maps::new(options), input, sink),
-            Self::JepsenJson => stream::stream(jepsen_json::Objects::new(options), input, sink),
-            Self::JepsenLog => stream::stream(jepsen_log::Lines::new(options), input, sink),
+            Self::CallLines => {
+                let lines = hints.map(call_lines::Lines::with).unwrap_or_default();
+                stream::stream(lines, input, sink)
+            }
+            Self::JepsenEdn => {
+                stream::stream(parser::<jepsen_edn::Maps>(options, hints), input, sink)
+            }
+            Self::JepsenJson => {
+                stream::stream(parser::<jepsen_json::Objects>(options, hints), input, sink)
+            }
+            Self::JepsenLog => {
+                stream::stream(parser::<jepsen_log::Lines>(options, hints), input, sink)
+            }
             // It is a dialect of EDN.
             Self::Porcupine => stream::stream(jepsen_edn::Maps::new(PLAIN), input, sink),
             Self::Plume => stream::stream(sessions::Lines::default(), input, sink),
-            Self::Dbcop => bincode::stream(input, sink),
-            Self::Cobra => cobra::stream(input, sink),
-            Self::Binary => binary::stream(input, sink),
+            Self::Dbcop => bincode::stream(input, sink).map(plain),
+            Self::Cobra => cobra::stream(input, sink).map(plain),
+            Self::Binary => binary::stream(input, sink).map(plain),
         }
     }
 
@@ -414,15 +482,41 @@ const OTHERS: [(&[u8], &str); 6] = [
     ),
 ];
 
-/// What follows the blanks and comments at the front.
+fn parser<E: Entries>(options: Options, hints: Option<&Hints>) -> E {
+    hints.map_or_else(|| E::new(options), E::with)
+}
+
+/// What follows the blanks and comments at the front: those of EDN, and those that people put above JSON.
 fn after_comments(mut text: &str) -> &str {
     loop {
         text = text.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
-        match text.strip_prefix(';') {
-            Some(comment) => text = comment.find('\n').map_or("", |end| &comment[end..]),
-            None => return text,
+        let line = &text[..text.find('\n').unwrap_or(text.len())];
+        // A tag of EDN has its form on the same line.
+        let is_remark =
+            line.starts_with("# ") || line.starts_with('#') && !line.contains(['{', '[', '(', '_']);
+        if !(line.starts_with(';') || line.starts_with("//") || is_remark) {
+            return text;
         }
+        text = &text[line.len()..];
     }
+}
+
+/// Whether the first entries are vectors, and have this word among their first parts.
+fn has_vectors(text: &str, word: &str) -> bool {
+    let inner = if jepsen::is_vector(text) {
+        text
+    } else {
+        after_comments(&text[1..])
+    };
+    let parts =
+        |entry| str::split(entry, [' ', ',', '\t', '\n', '\r']).filter(|part| !part.is_empty());
+    // A line of a log may begin with a time in brackets.
+    let mut entries = inner
+        .split('[')
+        .skip(1)
+        .take(8)
+        .filter_map(|entry| entry.split(']').next());
+    jepsen::is_vector(inner) && entries.any(|entry| parts(entry).take(5).any(|part| part == word))
 }
 
 /// Whether the first line is one of ours: it has index and time, and only fields of ours.
@@ -430,7 +524,8 @@ fn is_our_line(text: &str) -> bool {
     let line = text.lines().next().unwrap_or_default();
     let mut first = First(false);
     match Format::JsonLines.slice(line.as_bytes(), PLAIN, &mut first) {
-        Ok(_) if first.0 => true,
+        // Others write our fields with seconds, or with other words for the type.
+        Ok(_) if first.0 => call_lines::first_object(text) != Object::Call,
         // Cut off: our writer begins with the index.
         Ok(_) => line.starts_with("{\"index\":") && !text.contains('\n'),
         Err(_) => false,

@@ -8,7 +8,7 @@ use std::io::{self, BufRead, Read};
 use std::ops::Range;
 use std::sync::{Condvar, Mutex, PoisonError};
 
-use super::jepsen::{Entries, Options};
+use super::hints::Inferred;
 use super::jepsen_edn::Maps;
 use super::quick::{self, Cursor, Quick};
 use super::stream::{Parse, ended, piece};
@@ -48,11 +48,10 @@ impl Drop for Wake<'_> {
 
 pub(super) fn read(
     input: &mut (dyn BufRead + Send),
-    options: Options,
+    parser: Maps,
     calls: &mut Calls,
-) -> Result<Ending, ReadError> {
+) -> Result<(Ending, Inferred), ReadError> {
     let input = Mutex::new((input, 0));
-    let parser = Maps::new(options);
     let merge = Mutex::new(Merge {
         calls,
         parser,
@@ -108,10 +107,7 @@ fn rows<'t>(text: &'t str, tokens: &mut Vec<Token>) -> Vec<Row<'t>> {
     while start < text.len() {
         let mut at = Cursor::new(text, start);
         at.exactly(b" ");
-        let fields = quick::fields(&mut at, |at| {
-            let position = tokens.len();
-            tokens::value(at, tokens, 0).map(|()| position)
-        });
+        let fields = quick::fields(&mut at, |at| tokens::value(at, tokens, 0));
         at.exactly(b"\r");
         start = match fields.zip(at.exactly(b"\n")) {
             Some((fields, ())) => {
@@ -191,7 +187,7 @@ impl Merge<'_> {
             key: None,
             value: ValueRef::Nil,
             node: row.node,
-            error: None,
+            error: row.error,
         };
         self.calls.tokens(
             &event,

@@ -6,6 +6,7 @@
 
 use super::edn::Edn;
 use super::json::Json;
+use super::tokens;
 use crate::history::event::{Event, Node, Tape};
 use crate::history::{Kind, Process};
 
@@ -22,6 +23,7 @@ pub(super) struct Quick<'a, V = Node<'a>> {
     pub(super) key: Option<V>,
     pub(super) value: V,
     pub(super) node: Option<&'a str>,
+    pub(super) error: Option<&'a str>,
 }
 
 impl<'a> Quick<'a> {
@@ -40,7 +42,7 @@ impl<'a> Quick<'a> {
             key: self.key.map(|key| tape.view(key)),
             value: tape.view(self.value),
             node: self.node,
-            error: None,
+            error: self.error,
         }
     }
 }
@@ -87,6 +89,7 @@ pub(super) fn line<'a>(json: &mut Json<'a>, tape: &mut Tape<'a>) -> Option<Quick
         key,
         value,
         node,
+        error: None,
     })
 }
 
@@ -96,7 +99,9 @@ pub(super) fn line<'a>(json: &mut Json<'a>, tape: &mut Tape<'a>) -> Option<Quick
 #[inline]
 pub(super) fn map<'a>(edn: &mut Edn<'a>, tape: &mut Tape<'a>) -> Option<Quick<'a>> {
     let mut at = Cursor::new(edn.text(), edn.at);
-    let mut quick = fields(&mut at, |at| at.edn_value(tape, 0))?;
+    let mut quick = fields(&mut at, |at| {
+        tokens::value(at, tape, 0).map(|slot| tape.node(slot))
+    })?;
     quick.key.take_if(|key| matches!(key, Node::Nil));
     edn.at = at.at;
     Some(quick)
@@ -110,7 +115,7 @@ pub(super) fn fields<'a, V>(
 ) -> Option<Quick<'a, V>> {
     at.exactly(b"{")?;
     let (mut index, mut time, mut process, mut kind) = (None, None, None, None);
-    let (mut f, mut key, mut value, mut node) = (None, None, None, None);
+    let (mut f, mut key, mut value, mut node, mut error) = (None, None, None, None, None);
     loop {
         while let b' ' | b',' = at.byte()? {
             at.at += 1;
@@ -132,6 +137,10 @@ pub(super) fn fields<'a, V>(
             time.replace(at.number()?).is_some()
         } else if at.exactly(b":node \"").is_some() {
             node.replace(at.string()?).is_some()
+        } else if at.exactly(b":error :").is_some() {
+            error.replace(at.word()?).is_some()
+        } else if at.exactly(b":error \"").is_some() {
+            error.replace(at.string()?).is_some()
         } else {
             at.exactly(b":key ")?;
             key.replace(read(at)?).is_some()
@@ -150,6 +159,7 @@ pub(super) fn fields<'a, V>(
         key,
         value: value?,
         node,
+        error,
     })
 }
 
@@ -164,6 +174,11 @@ impl<'a> Cursor<'a> {
     pub(super) fn new(text: &'a str, at: usize) -> Self {
         let bytes = text.as_bytes();
         Self { text, bytes, at }
+    }
+
+    #[inline]
+    pub(super) fn text(&self) -> &'a str {
+        self.text
     }
 
     #[inline]
@@ -295,35 +310,5 @@ impl<'a> Cursor<'a> {
             _ => return None,
         };
         matches!(self.byte()?, b',' | b'}' | b']').then_some(node)
-    }
-
-    fn edn_value(&mut self, tape: &mut Tape<'a>, depth: usize) -> Option<Node<'a>> {
-        let node = match self.byte()? {
-            b'-' | b'0'..=b'9' => self.int()?,
-            b'"' => {
-                self.at += 1;
-                Node::Str(self.string()?)
-            }
-            b'n' => self.exactly(b"nil").map(|()| Node::Nil)?,
-            b':' => {
-                self.at += 1;
-                Node::Str(self.word()?)
-            }
-            b'[' if depth < DEEP => {
-                let start = tape.open();
-                let mut len = 0;
-                self.at += 1;
-                while self.exactly(b"]").is_none() {
-                    let slot = tape.slot();
-                    let node = self.edn_value(tape, depth + 1)?;
-                    tape.put(slot, node);
-                    len += 1;
-                    while self.exactly(b" ").is_some() {}
-                }
-                return Some(tape.list(start, len));
-            }
-            _ => return None,
-        };
-        matches!(self.byte()?, b' ' | b',' | b'}' | b']').then_some(node)
     }
 }

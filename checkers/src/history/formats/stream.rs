@@ -2,6 +2,7 @@
 
 use std::io::{self, BufRead, Read as _};
 
+use super::hints::Inferred;
 use crate::history::Sink;
 use crate::history::read::{Ending, ReadError};
 
@@ -30,6 +31,11 @@ pub(super) trait Parse {
     /// The line at which it stands, counted from one.
     fn line(&self) -> usize;
 
+    /// What it made of what the file leaves open, once that is read.
+    fn inferred(&mut self) -> Inferred {
+        Inferred::default()
+    }
+
     /// What is to be said of the file, once it is read.
     fn end(self) -> Ending;
 }
@@ -47,7 +53,7 @@ pub(super) fn slice(
         let (used, cut) = piece(&mut parser, &input[from..to], last, sink)?;
         from += used;
         if last {
-            return Ok(ended(parser, cut));
+            return Ok(ended(parser, cut).0);
         }
         window = if used == 0 { 2 * window } else { WINDOW };
     }
@@ -59,7 +65,7 @@ pub(super) fn stream(
     mut parser: impl Parse,
     mut input: impl BufRead,
     sink: &mut impl Sink,
-) -> Result<Ending, ReadError> {
+) -> Result<(Ending, Inferred), ReadError> {
     let (mut bytes, mut window) = (Vec::new(), STREAMED);
     let mut broken = false;
     loop {
@@ -109,10 +115,11 @@ pub(super) fn lines(
     Ok(at)
 }
 
-pub(super) fn ended(parser: impl Parse, cut: bool) -> Ending {
+pub(super) fn ended(mut parser: impl Parse, cut: bool) -> (Ending, Inferred) {
+    let inferred = parser.inferred();
     let mut ending = parser.end();
     ending.truncated |= cut;
-    ending
+    (ending, inferred)
 }
 
 /// Hands on what of `bytes` is text: how many are dealt with, and whether they end within a

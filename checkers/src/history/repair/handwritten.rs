@@ -25,7 +25,7 @@ pub(super) fn invoke(ops: &mut Vec<Op>, lines: &mut Vec<usize>) -> Option<Warnin
     let mut all = vec![(unordered, 1)];
     for (op, line) in ops.drain(..).zip(lines.drain(..)) {
         if op.process != Process::Nemesis {
-            let value = if super::READS.contains(&op.f.as_str()) {
+            let value = if super::names::reads(op.f.as_str()) {
                 Value::Nil
             } else {
                 op.value.clone()
@@ -94,7 +94,7 @@ pub(super) fn restart(ops: &mut [Op], lines: &[usize]) -> Option<Warning> {
             if crashed.remove(&number) {
                 highest = highest.checked_add(1)?;
                 renamed.insert(number, highest);
-                warning.get_or_insert_with(|| Warning::new(*line, format!("process {number} continues after info: it is taken as a new process, {highest}")));
+                warning.get_or_insert_with(|| restarted(*line, number, highest));
             }
         } else if op.kind == Kind::Info && open.get(&number) == Some(&op.f) {
             crashed.insert(number);
@@ -102,4 +102,11 @@ pub(super) fn restart(ops: &mut [Op], lines: &[usize]) -> Option<Warning> {
         op.process = Process::Client(*renamed.get(&number).unwrap_or(&number));
     }
     warning
+}
+
+pub(crate) fn restarted(line: usize, old: u32, new: u32) -> Warning {
+    Warning::new(
+        line,
+        format!("process {old} continues after info: it is taken as a new process, {new}"),
+    )
 }

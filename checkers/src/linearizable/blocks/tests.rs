@@ -6,14 +6,15 @@ use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use super::Blocks;
-use crate::Budget;
 use crate::calls::Calls;
 use crate::history::{History, Kind, Op, Process, Value};
 use crate::linearizable::exact::{Exact, Finding, by_key};
 use crate::linearizable::parts::judge_all;
-use crate::linearizable::search::oracle::Made;
+use crate::linearizable::search::Item;
+use crate::linearizable::search::oracle::{Made, history, possible};
 use crate::linearizable::trial::{agree, seeds};
-use crate::model::Register;
+use crate::model::{Known, Model, Register};
+use crate::{Budget, Checker, Linearizable, Verdict};
 
 /// A few processes; values are unique, or repeat now and then.
 fn made(rng: &mut ChaCha8Rng) -> Vec<Made> {
@@ -192,5 +193,47 @@ fn registers_agree_with_brute_force() {
     assert!(
         valid * 4 > seeds && invalid * 4 > seeds && searched * 10 < seeds,
         "{valid} {invalid} {searched}"
+    );
+}
+
+#[test]
+fn refusals_and_deletes_agree_with_brute_force() {
+    let (mut wrong_refusals, mut with_deletes) = (0, 0);
+    for seed in 0..seeds(100_000) {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let mut made = made(&mut rng);
+        for call in &mut made {
+            match call.f {
+                "cas" if call.kind == Kind::Ok && rng.random_bool(0.6) => call.kind = Kind::Fail,
+                "write" if seed % 4 == 0 && rng.random_bool(0.5) => {
+                    (call.f, call.argument, call.result) = ("delete", Value::Nil, Value::Nil);
+                }
+                _ => {}
+            }
+        }
+        let calls = mismatching(history(&made).into_ops());
+        let items = (0..).take(calls.len()).filter_map(|call| {
+            let ops = calls.ops(call);
+            Some(Item {
+                call: Register::decode(&calls.call(&ops)).unwrap()?,
+                begins: calls.begins[call as usize],
+                ends: calls.ends[call as usize],
+            })
+        });
+        let truth = possible(&items.collect::<Vec<_>>(), &Register::default());
+        let report = Linearizable::of(Known::CasRegister).judge(&calls, &Budget::unlimited());
+        assert_eq!(
+            report.verdict != Verdict::Violated,
+            truth,
+            "seed {seed}: {made:#?}"
+        );
+        let mut sentences = report.anomalies.iter().flat_map(|anomaly| &anomaly.because);
+        wrong_refusals += usize::from(sentences.any(|one| one.contains("before the refused")));
+        with_deletes +=
+            usize::from(report.verdict == Verdict::Held && calls.function("delete").is_some());
+    }
+    assert!(
+        wrong_refusals > 500 && with_deletes > 500,
+        "{wrong_refusals} {with_deletes}"
     );
 }

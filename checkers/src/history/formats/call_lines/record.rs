@@ -1,166 +1,525 @@
-//! One operation, from the fields of a JSON object or the cells of a row.
+//! The operations of all records, as numbers, and their events in the order of time.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::times::Stamp;
+use super::layout::{Field, Layout, misspelled, status};
+use super::times::{self, Notation, Stamp};
+use super::{Cell, table, wrong};
 use crate::calls::functions::Function;
-use crate::history::{Kind, Value};
+use crate::calls::operations::Role;
+use crate::calls::reading::names::{self, Hint};
+use crate::hash::Table;
+use crate::history::columns::Names;
+use crate::history::dictionary::{Dictionary, Interned, NIL};
+use crate::history::event::Tape;
+use crate::history::formats::hints::{Hints, Inferred, Spare, Unit};
+use crate::history::{COUNTED, Event, Kind, Nanos, Process, ReadError, Sink, ValueRef, Warning};
 
-/// Whether a function has no argument, so that its value is what it returned.
-fn returns(f: &str) -> bool {
-    let f = if f == "r" { "read" } else { f };
-    Function::named(f).is_some_and(|function| !function.has_argument)
+/// One operation. Texts and values are numbers of the dictionary, and nil if there are none.
+#[derive(Clone, Copy)]
+struct Row {
+    start: Stamp,
+    end: Stamp,
+    line: u32,
+    client: u32,
+    key: u32,
+    argument: u32,
+    result: u32,
+    node: u32,
+    error: u32,
+    f: u16,
+    kind: Kind,
 }
 
-/// Each field, and its other names.
-const FIELDS: [(&str, &[&str]); 10] = [
-    ("client", &["process", "thread", "session", "clientid"]),
-    ("f", &["op", "operation", "function"]),
-    ("key", &[]),
-    ("value", &["input", "argument"]),
-    ("result", &["output", "response"]),
-    ("start", &["starttime", "begin"]),
-    ("end", &["endtime"]),
-    ("type", &["status", "outcome"]),
-    ("node", &[]),
-    ("error", &[]),
-];
-
-/// The field of this name, whatever its letter case and punctuation.
-pub(super) fn field(name: &str) -> Option<&'static str> {
-    let letters = || {
-        name.bytes()
-            .filter(u8::is_ascii_alphanumeric)
-            .map(|byte| byte.to_ascii_lowercase())
-    };
-    let is = |other: &&str| letters().eq(other.bytes());
-    let found = FIELDS
-        .iter()
-        .find(|(field, others)| is(field) || others.iter().any(is));
-    found.map(|(field, _)| *field)
+/// What the name of a function says of a record with one value.
+#[derive(Clone, Copy)]
+struct Form {
+    /// The value is the result.
+    is_bare: bool,
+    /// A result is a count, even if it equals the argument.
+    counts: bool,
 }
 
-/// A value, and its text in the file.
-pub(super) struct Cell<'t> {
-    pub(super) name: &'t str,
-    pub(super) value: Value,
-    pub(super) source: &'t str,
+pub(super) struct Records {
+    layout: Layout,
+    rows: Vec<Row>,
+    values: Dictionary,
+    fs: Names,
+    forms: Vec<Form>,
+    notation: Option<Notation>,
+    /// By client: the row of its invocation, if records are events.
+    open: Table<u32, usize>,
+    /// Unknown fields, each with the first line that has it.
+    ignored: BTreeMap<String, usize>,
+    spare: Spare,
+    /// The first line of the nemesis.
+    nemesis: Option<usize>,
 }
 
-impl Cell<'_> {
-    fn text(self) -> String {
-        self.value.as_str().unwrap_or(self.source).to_owned()
+/// The cells of a record, by [`Field`].
+struct Cells<'t>([Option<Cell<'t>>; Field::Phase as usize + 1]);
+
+impl<'t> Cells<'t> {
+    fn get(&self, field: Field) -> Option<Cell<'t>> {
+        self.0[field as usize].filter(|cell| cell.text().is_some())
     }
 
-    fn time(self) -> Result<Stamp, String> {
-        let (name, source) = (self.name, self.source);
-        Stamp::parse(&self.text()).ok_or_else(|| {
+    fn text(&self, field: Field) -> Option<&'t str> {
+        self.0[field as usize]?.text()
+    }
+
+    fn need(&self, field: Field) -> Result<&'t str, String> {
+        let name = Hints::FIELDS.get(field as usize).unwrap_or(&"type");
+        self.text(field).ok_or_else(|| format!("it has no {name}"))
+    }
+
+    fn kind(&self, field: Field) -> Result<Kind, String> {
+        let word = self.need(field)?;
+        status(word).ok_or_else(|| format!("type {word:?} is none of ok, fail and info"))
+    }
+}
+
+impl Records {
+    pub(super) fn new(layout: Layout) -> Self {
+        Self {
+            layout,
+            rows: Vec::new(),
+            values: Dictionary::default(),
+            fs: Names::default(),
+            forms: Vec::new(),
+            notation: None,
+            open: Table::default(),
+            ignored: BTreeMap::new(),
+            spare: Spare::default(),
+            nemesis: None,
+        }
+    }
+
+    pub(super) fn add(&mut self, all: &[Cell<'_>], line: usize) -> Result<(), String> {
+        let mut cells = Cells([None; _]);
+        let is_event = self.layout.has(Field::Phase);
+        for (position, cell) in all.iter().enumerate() {
+            if let Some(field) = self
+                .layout
+                .field(position, cell.name)
+                .filter(|field| *field != Field::Unused)
+            {
+                table::exact(*cell).or_else(|why| {
+                    if Stamp::is_never(cell.source) {
+                        Ok(())
+                    } else {
+                        Err(why)
+                    }
+                })?;
+                if cells.0[field as usize].replace(*cell).is_some() {
+                    return Err(format!("the field {} appears twice", cell.name));
+                }
+            }
+        }
+        let invokes = !is_event || cells.kind(Field::Phase)? == Kind::Invoke;
+        if cells.0.iter().flatten().count() < all.len() {
+            self.note_unknown(all, &cells, line, invokes)?;
+        }
+        let client = cells.need(Field::Client)?;
+        if client.trim_start_matches(':') == "nemesis" {
+            self.nemesis.get_or_insert(line);
+            return Ok(());
+        }
+        let mut text = |field| cells.text(field).map_or(NIL, |text| self.values.text(text));
+        let (node, error) = (text(Field::Node), text(Field::Error));
+        let mut row = Row {
+            start: Stamp::NEVER,
+            end: Stamp::NEVER,
+            line: u32::try_from(line).map_err(|_| "there are too many lines before it")?,
+            client: self.values.text(client),
+            f: self.function(&cells)?,
+            key: self.key(&cells),
+            argument: self.value(&cells, Field::Value)?,
+            result: self.value(&cells, Field::Result)?,
+            node,
+            error,
+            kind: Kind::Info,
+        };
+        if is_event {
+            return self.event(row, &cells, invokes);
+        }
+        cells.need(Field::Start)?;
+        row.start = self.stamp(&cells, Field::Start)?;
+        let is_endless = cells.text(Field::End).is_some_and(Stamp::is_never);
+        if !is_endless {
+            row.end = self.stamp(&cells, Field::End)?;
+        }
+        row.kind = match self.layout.has(Field::Type) {
+            true => cells.kind(Field::Type)?,
+            false if error == NIL && row.end != Stamp::NEVER => Kind::Ok,
+            false => Kind::Info,
+        };
+        match row.kind {
+            Kind::Invoke => {
+                return Err(
+                    "it is an invocation, and the records above are whole operations".to_owned(),
+                );
+            }
+            Kind::Info if row.end < row.start => row.end = Stamp::NEVER,
+            Kind::Info => {}
+            Kind::Ok if is_endless => row.kind = Kind::Info,
+            Kind::Fail if is_endless => row.end = row.start,
+            _ if row.end == Stamp::NEVER => return Err("it has no end".to_owned()),
+            _ if row.end < row.start => return Err("it ends before it starts".to_owned()),
+            _ => {}
+        }
+        if row.result != NIL {
+            self.mark_count(&mut row);
+        } else if !self.forms[usize::from(row.f)].is_bare {
+            row.result = row.argument;
+        } else if !self.layout.reads_have_results {
+            (row.argument, row.result) = (NIL, row.argument);
+        }
+        self.rows.push(row);
+        Ok(())
+    }
+
+    /// In an event, a count that equals the increment would look like Jepsen's echo of the argument.
+    fn mark_count(&mut self, row: &mut Row) {
+        if self.forms[usize::from(row.f)].counts
+            && row.result == row.argument
+            && row.kind == Kind::Ok
+        {
+            row.error = self.values.text(COUNTED);
+        }
+    }
+
+    fn note_unknown(
+        &mut self,
+        all: &[Cell<'_>],
+        known: &Cells<'_>,
+        line: usize,
+        invokes: bool,
+    ) -> Result<(), String> {
+        for (position, cell) in all.iter().enumerate() {
+            let (None, Some(text)) = (self.layout.field(position, cell.name), cell.text()) else {
+                continue;
+            };
+            if !self.ignored.contains_key(cell.name) && self.ignored.len() < 10 {
+                misspelled(cell.name, |field| known.0[field as usize].is_none())?;
+                self.ignored.insert(cell.name.to_owned(), line);
+            }
+            if invokes && cell.json.is_none_or(ValueRef::is_scalar) {
+                self.spare.note(cell.name, text);
+            }
+        }
+        Ok(())
+    }
+
+    fn event(&mut self, mut row: Row, cells: &Cells<'_>, invokes: bool) -> Result<(), String> {
+        row.start = match self.layout.has(Field::Time) {
+            true => cells
+                .need(Field::Time)
+                .and_then(|_| self.stamp(cells, Field::Time))?,
+            false => Stamp::of_line(row.line),
+        };
+        let open = self
+            .open
+            .remove(&row.client)
+            .map(|open| &mut self.rows[open]);
+        let (name, client) = (
+            &self.fs.list()[usize::from(row.f)],
+            cells.need(Field::Client)?,
+        );
+        let begun = match (open, invokes) {
+            (None, true) => {
+                self.open.insert(row.client, self.rows.len());
+                self.rows.push(row);
+                return Ok(());
+            }
+            (Some(open), true) => {
+                let line = open.line;
+                return Err(format!(
+                    "client {client} starts {name} while its operation of line {line} is still open"
+                ));
+            }
+            (Some(open), false) if open.f == row.f && [NIL, open.key].contains(&row.key) => open,
+            (_, false) => return Err(format!("{name} of client {client} ends but never began")),
+        };
+        if row.start < begun.start {
+            return Err("it ends before it starts".to_owned());
+        }
+        begun.kind = match cells.get(Field::Type) {
+            Some(_) => cells.kind(Field::Type)?,
+            None if row.error != NIL && cells.text(Field::Phase) != Some("ok") => {
+                match cells.kind(Field::Phase)? {
+                    Kind::Fail => Kind::Fail,
+                    _ => Kind::Info,
+                }
+            }
+            None => cells.kind(Field::Phase)?,
+        };
+        if begun.kind == Kind::Invoke {
+            return Err("its type is that of an invocation, but it completes one".to_owned());
+        }
+        let has_own = row.result != NIL || self.layout.reads_have_results;
+        begun.result = if has_own { row.result } else { row.argument };
+        (begun.end, begun.error) = (row.start, row.error);
+        begun.node = if row.node == NIL {
+            begun.node
+        } else {
+            row.node
+        };
+        Ok(())
+    }
+
+    fn function(&mut self, cells: &Cells<'_>) -> Result<u16, String> {
+        let name = cells.need(Field::F)?;
+        let is_table = cells.get(Field::F).is_some_and(|cell| cell.json.is_none());
+        let lower = (is_table && self.fs.find(name).is_none()).then(|| name.to_lowercase());
+        let name = lower.as_deref().unwrap_or(name);
+        let f = self
+            .fs
+            .place(name)
+            .ok_or("there are too many functions before it")?;
+        if usize::from(f) == self.forms.len() {
+            let function = Function::named(name).or_else(|| match names::of_function(name) {
+                Hint::Means([meaning, ..]) => Function::named(meaning),
+                _ => None,
+            });
+            self.forms.push(Form {
+                is_bare: function.is_some_and(|function| !function.has_argument),
+                counts: function
+                    .is_some_and(|one| matches!(one.role, Role::Increment | Role::Decrement)),
+            });
+        }
+        Ok(f)
+    }
+
+    fn key(&mut self, cells: &Cells<'_>) -> u32 {
+        match cells.get(Field::Key) {
+            None => NIL,
+            Some(Cell {
+                json: Some(value), ..
+            }) => self.values.intern(value),
+            // The keys 1.1 and 1.10 differ.
+            Some(Cell { source, .. }) => {
+                let number = crate::history::mixed::number(source);
+                self.values
+                    .intern(number.map_or(ValueRef::Str(source), ValueRef::Int))
+            }
+        }
+    }
+
+    fn value(&mut self, cells: &Cells<'_>, field: Field) -> Result<u32, String> {
+        match cells.get(field) {
+            None => Ok(NIL),
+            Some(Cell {
+                json: Some(value), ..
+            }) => Ok(self.values.intern(value)),
+            Some(Cell { source, .. }) => table::value(source, &mut self.values),
+        }
+    }
+
+    fn stamp(&mut self, cells: &Cells<'_>, field: Field) -> Result<Stamp, String> {
+        let Some(cell @ Cell { name, source, .. }) = cells.get(field) else {
+            return Ok(Stamp::NEVER);
+        };
+        let (stamp, notation) = cell.text().and_then(Stamp::parse).ok_or_else(|| {
             format!(
                 "{name} {source} is no number of seconds, and no time like 2026-03-01T10:00:01.25Z"
             )
-        })
-    }
-}
-
-pub(super) struct Call {
-    pub(super) line: usize,
-    pub(super) client: String,
-    pub(super) f: String,
-    pub(super) key: Option<Value>,
-    pub(super) argument: Value,
-    pub(super) result: Value,
-    /// Whether the file gives the result apart from the value.
-    pub(super) has_result: bool,
-    pub(super) start: Stamp,
-    pub(super) end: Option<Stamp>,
-    pub(super) kind: Kind,
-    pub(super) node: Option<String>,
-    pub(super) error: Option<String>,
-}
-
-/// Unknown fields, each with the first line that has it.
-pub(super) type Ignored = BTreeMap<String, usize>;
-
-impl Call {
-    pub(super) fn of(
-        mut cells: Vec<Cell<'_>>,
-        line: usize,
-        ignored: &mut Ignored,
-    ) -> Result<Self, String> {
-        // A field's own name wins over its other names.
-        let is_own = |name: &str| {
-            FIELDS
-                .iter()
-                .any(|(field, _)| field.eq_ignore_ascii_case(name))
-        };
-        cells.sort_by_key(|cell| !is_own(cell.name));
-        let mut fields: BTreeMap<&str, Cell<'_>> = BTreeMap::new();
-        let mut unknown = Vec::new();
-        for cell in cells {
-            match field(cell.name) {
-                Some(field) if !fields.contains_key(field) => drop(fields.insert(field, cell)),
-                Some(field) if is_own(cell.name) || !is_own(fields[field].name) => {
-                    return Err(format!("the field {field} appears twice"));
-                }
-                _ if cell.value == Value::Nil || ignored.contains_key(cell.name) => {}
-                _ => unknown.push(cell.name),
-            }
+        })?;
+        if *self.notation.get_or_insert(notation) != notation {
+            let reason = "its times are written unlike those of other lines; use one notation, and a \
+                          time zone for all or for none";
+            return Err(reason.to_owned());
         }
-        for name in unknown {
-            let is_meant = |field: &&str| {
-                !fields.contains_key(field) && strsim::osa_distance(field, name) <= field.len() / 2
+        Ok(stamp)
+    }
+
+    /// What the events cannot carry.
+    pub(super) fn warnings(&self) -> Result<Vec<Warning>, ReadError> {
+        let faults = self
+            .nemesis
+            .map(|line| Warning::new(line, "the records of the nemesis are left out"));
+        let Some(&line) = self.ignored.values().min() else {
+            return Ok(Vec::from_iter(faults));
+        };
+        let names = Vec::from_iter(self.ignored.keys().map(|name| format!("{name:?}"))).join(", ");
+        let is_read = |row: &&Row| row.kind == Kind::Ok && self.forms[usize::from(row.f)].is_bare;
+        let mut reads = self.rows.iter().filter(is_read).peekable();
+        if reads.peek().is_some() && reads.all(|read| read.result == NIL) {
+            let reason = format!(
+                "no read has a result, and there are unknown fields ({names}); say which has it with \
+                 --field NAME=result, or remove them"
+            );
+            return Err(ReadError::Line { line, reason });
+        }
+        let unknown = Warning::new(line, format!("unknown fields are ignored: {names}"));
+        Ok(faults.into_iter().chain([unknown]).collect())
+    }
+
+    fn is_timed(&self) -> bool {
+        !self.layout.has(Field::Phase) || self.layout.has(Field::Time)
+    }
+
+    /// Decides the unit of time; the rows are sorted.
+    fn unit(&self, given: Option<Unit>, first: Stamp, inferred: &mut Inferred) -> Unit {
+        if self.notation != Some(Notation::Number) {
+            return Unit::Seconds;
+        }
+        if let Some(unit) = given.or(self.layout.unit) {
+            return unit;
+        }
+        let some = self.rows.iter().step_by(self.rows.len() / 1_000 + 1);
+        let some = some.filter(|row| row.kind != Kind::Info);
+        let units = times::units(
+            first,
+            &some.map(|row| (row.start, row.end)).collect::<Vec<_>>(),
+        );
+        let unit = units[0];
+        inferred
+            .said
+            .extend((unit != Unit::Seconds).then(|| unit.said()));
+        if units.len() > 1 {
+            inferred.units = units;
+        }
+        unit
+    }
+
+    /// Hands on the starts and ends of all operations in the order of their times.
+    pub(super) fn hand_on(
+        &mut self,
+        unit: Option<Unit>,
+        sink: &mut impl Sink,
+    ) -> Result<Inferred, ReadError> {
+        let mut inferred = Inferred {
+            said: std::mem::take(&mut self.layout.said),
+            ..Inferred::default()
+        };
+        if self.layout.may_have_key && !self.layout.has(Field::Key) {
+            inferred.keys = self.spare.keys();
+        }
+        self.values.forget_index();
+        // The last is the first, so that memory is given back while the sink fills.
+        self.rows
+            .sort_unstable_by_key(|row| Reverse((row.start, row.end, row.line)));
+        let Some(first) = self.rows.last().map(|row| row.start) else {
+            return Ok(inferred);
+        };
+        let unit = self.unit(unit, first, &mut inferred);
+        let (mut rows, mut clients) = (std::mem::take(&mut self.rows), Table::default());
+        let mut next = self.number_clients(&rows, &mut clients);
+        let mut ends: BTreeMap<(Nanos, usize), (Row, u32)> = BTreeMap::new();
+        let mut tape = Tape::default();
+        for place in 0.. {
+            let Some(row) = rows.pop() else { break };
+            if place % (1 << 16) == 0 {
+                rows.shrink_to_fit();
+            }
+            let far = || {
+                let reason = "its times are far from those of other lines; they must be numbers of seconds, or all in one other unit";
+                wrong(row.line as usize, reason)
             };
-            if let Some(meant) = ["key", "value", "result"].into_iter().find(is_meant) {
-                return Err(format!(
-                    "the field {name:?} is not known: rename it to {meant}, or remove it"
-                ));
+            let start = row.start.since(first, unit).ok_or_else(far)?;
+            // At equal times the operations of one client keep their order.
+            while let Some(end) = ends.first_entry().filter(|end| end.key().0 <= start) {
+                let ((time, _), (row, process)) = end.remove_entry();
+                self.emit(&row, row.kind, time, process, &mut tape, sink);
             }
-            ignored.insert(name.to_owned(), line);
-        }
-        let mut take = |name: &str| fields.remove(name).filter(|cell| cell.value != Value::Nil);
-        let lacks = |name: &str| format!("it has no {name}");
-        let mut need = |name: &str| take(name).ok_or_else(|| lacks(name));
-        let (client, f) = (need("client")?.text(), need("f")?.text());
-        let kind = match &*need("type")?.text().to_lowercase() {
-            "ok" => Kind::Ok,
-            "fail" => Kind::Fail,
-            "info" => Kind::Info,
-            other => return Err(format!("type {other:?} is none of ok, fail and info")),
-        };
-        let start = need("start")?.time()?;
-        let end = take("end").map(Cell::time).transpose()?;
-        match end {
-            Some(end) if end.notation == start.notation && end < start => {
-                return Err("it ends before it starts".to_owned());
+            let (process, before) = clients.get_mut(&row.client).expect("all are numbered");
+            match before.replace(row) {
+                Some(Row {
+                    kind: Kind::Info, ..
+                }) => (*process, next) = (next, next + 1),
+                Some(before) if before.end > row.start => return Err(self.overlap(&before, &row)),
+                _ => {}
             }
-            None if kind != Kind::Info => return Err(lacks("end")),
-            Some(_) | None => {}
+            self.emit(&row, Kind::Invoke, start, *process, &mut tape, sink);
+            match row.end.since(first, unit) {
+                Some(end) => _ = ends.insert((end, place), (row, *process)),
+                None if row.kind == Kind::Info => {}
+                None => return Err(far()),
+            }
         }
-        let [key, given, result] = ["key", "value", "result"].map(|name| Some(take(name)?.value));
-        let has_result = result.is_some();
-        let (argument, result) = match (given.unwrap_or_default(), result) {
-            (given, Some(result)) => (given, result),
-            (given, None) if returns(&f) => (Value::Nil, given),
-            (given, None) => (given.clone(), given),
-        };
-        let [node, error] = ["node", "error"].map(|name| take(name).map(Cell::text));
-        Ok(Self {
-            line,
-            client,
-            f,
-            key,
-            argument,
-            result,
-            has_result,
-            start,
-            end,
-            kind,
-            node,
-            error,
-        })
+        for ((time, _), (row, process)) in ends {
+            self.emit(&row, row.kind, time, process, &mut tape, sink);
+        }
+        Ok(inferred)
     }
 
-    pub(super) fn is_read(&self) -> bool {
-        self.kind == Kind::Ok && returns(&self.f)
+    fn text(&self, number: u32) -> Option<&str> {
+        match self.values.get(number) {
+            Interned::Str(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    fn emit<'r>(
+        &'r self,
+        row: &Row,
+        kind: Kind,
+        time: Nanos,
+        process: u32,
+        tape: &mut Tape<'r>,
+        sink: &mut impl Sink,
+    ) {
+        tape.clear();
+        let key = (row.key != NIL).then(|| self.values.unfold(row.key, tape));
+        let value = self.values.unfold(
+            if kind == Kind::Ok {
+                row.result
+            } else {
+                row.argument
+            },
+            tape,
+        );
+        sink.event(&Event {
+            line: row.line as usize,
+            index: None,
+            time: self.is_timed().then_some(time),
+            process: Process::Client(process),
+            kind,
+            f: &self.fs.list()[usize::from(row.f)],
+            key: key.map(|key| tape.view(key)),
+            value: tape.view(value),
+            node: self.text(row.node),
+            error: self.text(row.error).filter(|_| kind != Kind::Invoke),
+        });
+    }
+
+    fn overlap(&self, before: &Row, row: &Row) -> ReadError {
+        let [earlier, f] = [before, row].map(|row| &self.fs.list()[usize::from(row.f)]);
+        let reason = format!(
+            "client {} starts {f} while its {earlier} of line {} is still open; give clients that \
+             run at the same time names of their own",
+            self.text(row.client).unwrap_or_default(),
+            before.line
+        );
+        wrong(row.line as usize, &reason)
+    }
+
+    /// Gives each client the number in which its name ends, if those all differ. Returns the first
+    /// number that is free: after an unknown outcome, a client goes on as a new process.
+    fn number_clients(&self, rows: &[Row], clients: &mut Table<u32, (u32, Option<Row>)>) -> u32 {
+        let all: BTreeSet<u32> = rows.iter().fold(BTreeSet::new(), |mut all, row| {
+            all.insert(row.client);
+            all
+        });
+        let named: BTreeMap<&str, u32> = all
+            .iter()
+            .filter_map(|id| Some((self.text(*id)?, *id)))
+            .collect();
+        let own = named.keys().map(|name| {
+            let digits = name.trim_start_matches(|c: char| !c.is_ascii_digit());
+            digits.parse().ok().filter(|number| *number < 1 << 31)
+        });
+        let differ = |own: &Vec<u32>| own.iter().collect::<BTreeSet<_>>().len() == named.len();
+        let own = own.collect::<Option<Vec<u32>>>().filter(differ);
+        let numbers = own.unwrap_or_else(|| (0..).take(named.len()).collect());
+        clients.extend(
+            named
+                .values()
+                .zip(&numbers)
+                .map(|(id, number)| (*id, (*number, None))),
+        );
+        numbers.iter().max().map_or(0, |most| most + 1)
     }
 }

@@ -1,160 +1,207 @@
 //! CSV and TSV, as spreadsheets export them.
 
-use super::record::{Call, Cell, Ignored, field};
+use super::layout::is_field;
+use super::times::Stamp;
+use super::{Cell, Each};
+use crate::history::dictionary::{Dictionary, FALSE, NIL, TRUE};
 use crate::history::event::Tape;
 use crate::history::formats::json::Json;
-use crate::history::{ReadError, Value};
+use crate::history::{ReadError, ValueRef};
 
 /// The number of lines searched for the header row. What is above it is a title.
-const TITLE: usize = 10;
+pub(super) const TITLE: usize = 10;
 
-struct Header {
-    offset: usize,
-    lines_above: usize,
+#[derive(Clone)]
+pub(super) struct Table {
+    pub(super) line: usize,
+    /// The length of the title, until it is passed.
+    title: usize,
     separator: u8,
+    /// Empty until the header is read.
+    names: Vec<String>,
 }
 
-fn header(text: &str) -> Option<Header> {
-    let mut offset = 0;
-    for (lines_above, line) in text.split_inclusive('\n').take(TITLE).enumerate() {
-        let fits =
-            |separator: &u8| line.split(char::from(*separator)).filter_map(field).count() >= 3;
-        if let Some(separator) = b",;\t|".iter().copied().find(fits) {
-            return Some(Header {
-                offset,
-                lines_above,
-                separator,
-            });
-        }
-        offset += line.len();
-    }
-    None
+/// A header has known names, or has only words and stands above a row with two times.
+fn is_header(line: &str, below: &str, separator: u8) -> bool {
+    let cells =
+        |line| str::split(line, char::from(separator)).map(|cell| cell.trim().trim_matches('"'));
+    let is_word = |cell: &str| cell.starts_with(char::is_alphabetic) && !cell.contains([':', ' ']);
+    cells(line).filter(|cell| is_field(cell)).count() >= 3
+        || cells(line).count() >= 5
+            && cells(line).all(is_word)
+            && cells(below).count() >= cells(line).count()
+            && cells(below).any(|cell| Stamp::parse(cell).is_some())
 }
 
 pub(in crate::history::formats) fn is_table(text: &str) -> bool {
-    !text.trim_start().starts_with(['{', '[', '(']) && header(text).is_some()
+    !crate::history::formats::after_comments(text).starts_with(['{', '[', '('])
+        && Table::of(text).is_ok()
 }
 
-pub(super) fn read(text: &str, ignored: &mut Ignored) -> Result<Vec<Call>, ReadError> {
-    let wrong = |line: usize, reason: String| ReadError::Line { line, reason };
-    let header = header(text).ok_or_else(|| {
-        wrong(
-            1,
-            "expected an object, or a header row such as client,f,key,value,start,end,type"
-                .to_owned(),
-        )
-    })?;
-    let text = &text.as_bytes()[header.offset..];
-    let mut builder = csv::ReaderBuilder::new();
-    builder
-        .delimiter(header.separator)
-        .flexible(true)
-        .trim(csv::Trim::All);
-    let mut rows = builder.from_reader(text);
-    let mut line = header.lines_above + 1;
-    let names = rows
-        .headers()
-        .map_err(|error| wrong(line, error.to_string()))?
-        .clone();
-    let (mut calls, mut counted) = (Vec::new(), 0);
-    for row in rows.records() {
-        let row = row.map_err(|error| wrong(line, error.to_string()))?;
-        // The reader's own line number is off after CRLF and blank lines.
-        let start = row
-            .position()
-            .and_then(|at| usize::try_from(at.byte()).ok())
-            .unwrap_or(counted);
-        let start = start
-            + text[start..]
-                .iter()
-                .take_while(|byte| b"\r\n".contains(byte))
-                .count();
-        line += text[counted..start]
-            .iter()
-            .filter(|byte| **byte == b'\n')
-            .count();
-        counted = start;
-        if row.iter().all(str::is_empty) || row == names {
-            continue;
+impl Table {
+    pub(super) fn of(text: &str) -> Result<Self, ReadError> {
+        let mut title = text.len() - text.trim_start_matches('\n').len();
+        let blank = title;
+        let lines: Vec<&str> = text[title..]
+            .split_inclusive('\n')
+            .take(TITLE + 1)
+            .collect();
+        for (above, line) in lines.iter().enumerate().take(TITLE) {
+            let below = lines.get(above + 1).copied().unwrap_or_default();
+            let fits = |separator: &u8| is_header(line, below, *separator);
+            if let Some(separator) = b",;\t|".iter().copied().find(fits) {
+                return Ok(Self {
+                    line: blank + above + 1,
+                    title,
+                    separator,
+                    names: Vec::new(),
+                });
+            }
+            title += line.len();
         }
-        let call =
-            cells(&names, &row, header.separator).and_then(|cells| Call::of(cells, line, ignored));
-        calls.push(call.map_err(|reason| wrong(line, reason))?);
+        let reason =
+            "expected an object, or a header row such as client,f,key,value,start,end,type";
+        Err(ReadError::Line {
+            line: 1,
+            reason: reason.to_owned(),
+        })
     }
-    Ok(calls)
+
+    pub(super) fn read(
+        &mut self,
+        text: &str,
+        last: bool,
+        each: Each<'_>,
+    ) -> Result<usize, ReadError> {
+        let title = std::mem::take(&mut self.title);
+        let text = &text.as_bytes()[title..];
+        let mut builder = csv::ReaderBuilder::new();
+        builder
+            .delimiter(self.separator)
+            .flexible(true)
+            .has_headers(false);
+        let mut rows = builder.from_reader(text);
+        let (mut row, mut done) = (csv::StringRecord::new(), 0);
+        let breaks = |bytes: &[u8]| bytes.iter().filter(|byte| **byte == b'\n').count();
+        loop {
+            let read = rows.read_record(&mut row);
+            let end = usize::try_from(rows.position().byte()).unwrap_or(text.len());
+            // The last row may go on in the next text.
+            if end == text.len() && !last {
+                return Ok(title + done);
+            }
+            // The reader's own line number is off after CRLF and blank lines.
+            let blank = text[done..end]
+                .iter()
+                .take_while(|byte| b"\r\n".contains(byte));
+            let start = done + blank.count();
+            let line = self.line + breaks(&text[done..start]);
+            let within = breaks(&text[start..end]);
+            let wrong = |reason| ReadError::Line { line, reason };
+            if !read.map_err(|error| wrong(error.to_string()))? {
+                return Ok(title + end);
+            }
+            (self.line, done) = (line + within, end);
+            let is_long = text[start..end].contains(&b'"');
+            if !self.row(&row, is_long, line, each).map_err(wrong)? {
+                return Ok(title + done);
+            }
+        }
+    }
+
+    fn row(
+        &mut self,
+        row: &csv::StringRecord,
+        has_quotes: bool,
+        line: usize,
+        each: Each<'_>,
+    ) -> Result<bool, String> {
+        let sources = || row.iter().map(str::trim);
+        if self.names.is_empty() {
+            self.names = sources().map(str::to_owned).collect();
+            return Ok(true);
+        }
+        let (names, separator) = (&self.names, char::from(self.separator));
+        let is_comment = row.len() < names.len() && row[0].starts_with('#');
+        if is_comment
+            || sources().all(str::is_empty)
+            || sources().eq(names.iter().map(|name| &**name))
+        {
+            return Ok(true);
+        }
+        let is_row = |line: &str| line.split(separator).count() >= names.len();
+        if has_quotes && sources().any(|cell| cell.split(['\n', '\r']).skip(1).any(is_row)) {
+            return Err(
+                "a quote is not closed, so that a cell holds the rows below; close it".to_owned(),
+            );
+        }
+        if row.len() < names.len()
+            || row
+                .iter()
+                .skip(names.len())
+                .any(|cell| !cell.trim().is_empty())
+        {
+            let cells = if row.len() == 1 { "cell" } else { "cells" };
+            return Err(format!(
+                "it has {} {cells}, and the header has {}; put a cell that contains {separator:?}, such as a \
+                 list or a decimal number, in quotes",
+                row.len(),
+                names.len()
+            ));
+        }
+        let mut cells = Vec::with_capacity(names.len());
+        cells.extend(names.iter().zip(sources()).map(|(name, source)| Cell {
+            name,
+            source,
+            json: None,
+        }));
+        each(&cells, line)
+    }
 }
 
-fn cells<'t>(
-    names: &'t csv::StringRecord,
-    row: &'t csv::StringRecord,
-    separator: u8,
-) -> Result<Vec<Cell<'t>>, String> {
-    let separator = char::from(separator);
-    let is_row = |line: &str| line.split(separator).count() >= names.len();
-    if row
-        .iter()
-        .any(|cell| cell.split(['\n', '\r']).skip(1).any(is_row))
-    {
-        return Err(
-            "a quote is not closed, so that a cell holds the rows below; close it".to_owned(),
-        );
-    }
-    if row.len() < names.len() || row.iter().skip(names.len()).any(|cell| !cell.is_empty()) {
+/// Refuses a number whose last digits a spreadsheet has dropped.
+pub(super) fn exact(cell: Cell<'_>) -> Result<(), String> {
+    let Cell { name, source, json } = cell;
+    let has_exponent = source.as_bytes().contains(&b'+') && source.contains("E+");
+    if json.is_none() && has_exponent && source.replace(',', ".").parse::<f64>().is_ok() {
         return Err(format!(
-            "it has {} cells, and the header has {}; put a cell that contains {separator:?}, such as a \
-             list or a decimal number, in quotes",
-            row.len(),
-            names.len()
+            "a spreadsheet has rounded {name} to {source}; format the column as text and export it again"
         ));
     }
-    let cell = |(name, source): (&'t str, &'t str)| {
-        let is_rounded = source.contains("E+") && source.replace(',', ".").parse::<f64>().is_ok();
-        let value = match field(name) {
-            _ if source.is_empty() => Value::Nil,
-            Some(_) if is_rounded => {
-                return Err(format!(
-                    "a spreadsheet has rounded {name} to {source}; format the column as text and export it again"
-                ));
-            }
-            Some("f") => Value::str(&source.to_lowercase()),
-            Some("value" | "result") => value(source)?,
-            // The keys 1.1 and 1.10 differ.
-            Some("key") => {
-                crate::history::mixed::number(source).map_or_else(|| Value::str(source), Value::Int)
-            }
-            _ => Value::str(source),
-        };
-        Ok(Cell {
-            name,
-            value,
-            source,
-        })
-    };
-    names.iter().zip(row).map(cell).collect()
+    Ok(())
 }
 
-fn value(cell: &str) -> Result<Value, String> {
+/// The number of the value in a cell.
+pub(super) fn value(cell: &str, values: &mut Dictionary) -> Result<u32, String> {
+    if let Some(number) = crate::history::mixed::number(cell) {
+        return Ok(values.intern(ValueRef::Int(number)));
+    }
+    let is = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(cell));
     let is_structured = cell.starts_with(['[', '{']);
-    let text = match &*cell.to_lowercase() {
-        "null" | "nil" | "none" | "nan" | "\\n" => return Ok(Value::Nil),
-        "true" => return Ok(Value::Bool(true)),
-        "false" => return Ok(Value::Bool(false)),
+    let text = match cell {
+        _ if is(&["", "null", "nil", "none", "nan", "\\n"]) => return Ok(NIL),
+        _ if is(&["true"]) => return Ok(TRUE),
+        _ if is(&["false"]) => return Ok(FALSE),
         _ if is_structured => format!("{cell} "),
         // The comma of 1,000 may separate thousands.
-        _ if cell
-            .rsplit_once(',')
-            .is_some_and(|(_, digits)| digits.len() == 3) =>
+        _ if cell.starts_with(char::is_alphabetic)
+            || cell
+                .rsplit_once(',')
+                .is_some_and(|(_, digits)| digits.len() == 3) =>
         {
-            return Ok(Value::str(cell));
+            return Ok(values.text(cell));
         }
         _ => format!("{} ", cell.replace(',', ".")),
     };
     let (mut json, mut tape) = (Json::new(&text, 1), Tape::default());
     match json.value(&mut tape, 0) {
-        Ok(node) if json.peek().is_err() => Ok(tape.with_fractions(node)),
+        Ok(node) if json.peek().is_err() => {
+            let node = tape.with_fractions(node);
+            Ok(values.intern(tape.view(node)))
+        }
         _ if is_structured => Err(format!(
             "{cell} is not JSON; write a list as [1, \"a\", null]"
         )),
-        _ => Ok(Value::str(cell)),
+        _ => Ok(values.text(cell)),
     }
 }

@@ -1,15 +1,16 @@
-//! Timestamps as people export them, without loss of precision.
+//! Timestamps as people export them, without loss of precision, and the unit of those that are numbers.
 
 use jiff::civil::{DateTime, Time};
 use jiff::{Timestamp, tz::Offset};
 
+use crate::history::formats::hints::Unit;
+
 /// The precision of a number, in decimal places.
-const PLACES: i32 = 18;
+const PLACES: i32 = 9;
 const ONE: i128 = 10_i128.pow(PLACES.unsigned_abs());
-const NANOSECOND: i128 = ONE / 1_000_000_000;
 
 /// How a time is written. Only times of one notation can be compared.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Notation {
     Number,
     Zoned,
@@ -17,19 +18,38 @@ pub(super) enum Notation {
     OfDay,
 }
 
+/// A time in billionths of its unit, which for dates is the second. It takes twelve bytes, as there are
+/// millions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Stamp {
-    pub(super) notation: Notation,
-    scaled: i128,
-}
+pub(super) struct Stamp(i32, u32, u32);
 
 impl Stamp {
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    /// The end of an operation that has none.
+    pub(super) const NEVER: Self = Self(i32::MAX, 0, 0);
+
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "each part takes 32 bits"
+    )]
+    fn new(scaled: i128) -> Option<Self> {
+        let high = i32::try_from(scaled >> 64)
+            .ok()
+            .filter(|high| *high < i32::MAX)?;
+        Some(Self(high, (scaled >> 32) as u32, scaled as u32))
+    }
+
+    pub(super) fn scaled(self) -> i128 {
+        i128::from(self.0) << 64 | i128::from(self.1) << 32 | i128::from(self.2)
+    }
+
+    pub(super) fn of_line(line: u32) -> Self {
+        Self::new(i128::from(line) * ONE).expect("it is small")
+    }
+
+    pub(super) fn parse(text: &str) -> Option<(Self, Notation)> {
         if let Some(scaled) = decimal(text) {
-            return Some(Self {
-                notation: Notation::Number,
-                scaled,
-            });
+            return Some((Self::new(scaled)?, Notation::Number));
         }
         if !text.contains(':') {
             return None;
@@ -48,44 +68,100 @@ impl Stamp {
                 time.duration_since(Time::midnight()).as_nanos(),
             )
         };
-        Some(Self {
-            notation,
-            scaled: nanos * NANOSECOND,
-        })
+        Some((Self::new(nanos)?, notation))
     }
 
-    /// Nanoseconds since the first time of the file, whose magnitude gives the unit of all. None if
-    /// that is over 30 years, which means that units are mixed.
-    pub(super) fn since(self, first: Self) -> Option<u64> {
-        let nanosecond = match (first.scaled / ONE).checked_ilog10() {
-            Some(17..) => ONE,
-            Some(14..) => ONE / 1_000,
-            Some(11..) => ONE / 1_000_000,
-            _ => NANOSECOND,
+    /// Whether this text stands for an end that never came: infinity, -1, or the greatest number of a type.
+    pub(super) fn is_never(text: &str) -> bool {
+        const GREATEST: [&str; 4] = ["-1", "2147483647", "4294967295", "9007199254740991"];
+        let may_be_large =
+            text.len() >= 19 || text.ends_with(char::is_alphabetic) || text.contains(['e', 'E']);
+        GREATEST.contains(&text)
+            || may_be_large
+                && text
+                    .parse::<f64>()
+                    .is_ok_and(|number| number.is_nan() || number > 9e18)
+    }
+
+    /// Nanoseconds since the first time of the file. None if that is over 30 years, which means that
+    /// units are mixed.
+    pub(super) fn since(self, first: Self, unit: Unit) -> Option<u64> {
+        let billionths = self.scaled() - first.scaled();
+        let nanos = match (unit, u64::try_from(billionths)) {
+            (Unit::Seconds, nanos) => nanos.ok()?,
+            _ => u64::try_from((billionths * i128::from(unit.nanos()) + ONE / 2) / ONE).ok()?,
         };
-        let rounded = self
-            .scaled
-            .checked_sub(first.scaled)?
-            .checked_add(nanosecond / 2)?;
-        u64::try_from(rounded / nanosecond)
-            .ok()
-            .filter(|nanos| *nanos <= 10_u64.pow(18))
+        (nanos <= 10_u64.pow(18)).then_some(nanos)
     }
 }
 
+/// The units that these numbers can plausibly have, the likeliest first: by the first time, and by the
+/// starts and ends of some operations.
+pub(super) fn units(first: Stamp, some: &[(Stamp, Stamp)]) -> Vec<Unit> {
+    const SECOND: i128 = 1_000_000_000;
+    const HOUR: i128 = 3_600 * SECOND;
+    let mut durations: Vec<i128> = some
+        .iter()
+        .map(|(start, end)| end.scaled() - start.scaled())
+        .collect();
+    durations.retain(|duration| *duration > 0);
+    durations.sort_unstable();
+    let median = durations
+        .get(durations.len().saturating_sub(1) / 2)
+        .copied()
+        .unwrap_or(ONE);
+    let nanos = |scaled: i128, unit: Unit| scaled * i128::from(unit.nanos()) / ONE;
+    let epoch = Unit::of_epoch(first.scaled() / ONE);
+    if let Some(unit) = epoch.filter(|unit| nanos(median, *unit) <= HOUR) {
+        return vec![unit];
+    }
+    // Scripts write seconds with fractions.
+    if median < ONE {
+        return vec![Unit::Seconds];
+    }
+    let mut all = Unit::ALL.to_vec();
+    all.retain(|unit| (50..=HOUR).contains(&nanos(median, *unit)));
+    // Other clocks count from the start of a process or a machine.
+    let is_recent =
+        |unit: &Unit| *unit == Unit::Seconds || nanos(first.scaled(), *unit) < 400 * 24 * HOUR;
+    if all.iter().any(is_recent) {
+        all.retain(is_recent);
+    }
+    // An operation takes some milliseconds.
+    all.sort_by_key(|unit| match nanos(median, *unit) {
+        nanos if *unit == Unit::Seconds && nanos <= 10 * SECOND => 0,
+        nanos => nanos.ilog2().abs_diff(5_000_000_u32.ilog2()) + 1,
+    });
+    all.extend(all.is_empty().then_some(Unit::Nanoseconds));
+    all
+}
+
 fn decimal(text: &str) -> Option<i128> {
-    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let (whole, fraction) = number.split_once(['.', ',']).unwrap_or((number, ""));
-    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
+    let (negative, text) = match text.as_bytes() {
+        [b'-', rest @ ..] => (true, rest),
+        [b'+', rest @ ..] | rest => (false, rest),
+    };
+    let (mut digits, mut count, mut point, mut exponent) = (0_i128, 0, None, 0);
+    for (at, byte) in text.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' if count < 37 => {
+                (digits, count) = (digits * 10 + i128::from(byte - b'0'), count + 1);
+            }
+            b'.' | b',' if point.is_none() => point = Some(count),
+            b'e' | b'E' => {
+                exponent = str::from_utf8(&text[at + 1..]).ok()?.parse::<i8>().ok()?;
+                break;
+            }
+            _ => return None,
+        }
     }
-    let digits: i128 = format!("{whole}{fraction}").parse().ok()?;
-    let shift =
-        PLACES + i32::from(exponent.parse::<i8>().ok()?) - i32::try_from(fraction.len()).ok()?;
-    let factor = 10_i128.checked_pow(shift.unsigned_abs())?;
-    if shift < 0 {
-        Some(digits / factor)
-    } else {
-        digits.checked_mul(factor)
-    }
+    let shift = PLACES + i32::from(exponent) - (count - point.unwrap_or(count));
+    let factor = 10_i128
+        .checked_pow(shift.unsigned_abs())
+        .filter(|_| count > 0)?;
+    let scaled = match shift {
+        ..0 => (digits + factor / 2) / factor,
+        _ => digits.checked_mul(factor)?,
+    };
+    Some(if negative { -scaled } else { scaled })
 }

@@ -1,0 +1,238 @@
+//! Operations and results that the reading does not explain. They support neither a pass nor an accusation.
+
+use std::collections::BTreeSet;
+
+use super::shapes::{
+    ACKNOWLEDGEMENT, LIST, MAP, NOTHING, NUMBER, Profile, STEPS, Shapes, fields, items, number,
+    of_argument, only, shape, text,
+};
+use super::{Reading, meanings, names};
+use crate::by_key::narrow;
+use crate::calls::functions::Function;
+use crate::calls::operations::Role;
+use crate::calls::{Calls, NO_VALUE};
+use crate::history::dictionary::{FALSE, Interned, NIL, Step};
+use crate::history::{COUNTED, Kind, Value};
+use crate::{Anomaly, Report, Verdict};
+
+const OWN_MODEL: &str = "check it with --model-program";
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Doubts {
+    /// The first one.
+    why: Option<String>,
+    /// The keys that may have changed in an unknown way. Nil stands for all.
+    keys: BTreeSet<Value>,
+    /// Why a violation proves nothing, although a pass would.
+    withheld: Option<String>,
+}
+
+pub(super) fn find(reading: &mut Reading) {
+    let (calls, doubts) = (&reading.calls, &mut reading.doubts);
+    let is_log = meanings::is_log(calls);
+    for ((f, name), profile) in (0..).zip(calls.fs.list()).zip(&reading.profiles) {
+        let own = || {
+            (0..calls.len()).filter(move |at| calls.f[*at] == f && calls.outcome[*at] != Kind::Fail)
+        };
+        let is_known = !reading.unknown.iter().any(|other| **other == **name);
+        let Some(function) = Function::named(name).filter(|_| is_known) else {
+            let is_aside = names::of_function(name) == names::Hint::Aside;
+            if !(is_aside && (is_log || calls.fs.list().len() == 1)) {
+                doubts.unknown(calls, name, *profile, own());
+            }
+            continue;
+        };
+        use Role::{Add, Append, Cas, Decrement, Delete, Enqueue, Increment, Push, Put, Write};
+        let (role, is_keyless) = (function.role, !profile.has_keys);
+        // The shapes of the results that checkers understand.
+        let understood: Shapes = match role {
+            Role::Transaction => {
+                let answered = own().filter(|_| profile.answers & STEPS != 0);
+                answered.for_each(|at| doubts.steps(calls, at));
+                continue;
+            }
+            Role::Read | Role::Get if is_keyless && profile.arguments != NOTHING => {
+                doubts.arguments_of_reads(calls, own());
+                continue;
+            }
+            Role::Acquire | Role::Release => ACKNOWLEDGEMENT | NUMBER | MAP,
+            Write | Put | Cas | Delete | Add | Role::Remove | Append | Enqueue | Push => {
+                ACKNOWLEDGEMENT
+            }
+            Increment | Decrement => ACKNOWLEDGEMENT,
+            _ => continue,
+        };
+        let counts = matches!(role, Increment | Decrement);
+        if counts || !only(profile.answers, understood & !MAP) {
+            let acknowledged = own().filter(|at| calls.outcome[*at] == Kind::Ok);
+            acknowledged.for_each(|at| doubts.result(calls, at, role, understood));
+        }
+        if !matches!(role, Add | Append | Enqueue | Push) {
+            continue;
+        }
+        let is_silent =
+            |at: &usize| calls.outcome[*at] == Kind::Info && of_argument(calls, *at) == NOTHING;
+        for at in own()
+            .take_while(|_| profile.arguments & NOTHING != 0)
+            .filter(is_silent)
+        {
+            let why = "does not say what it added; give its invocation a value";
+            doubts.add(calls, at, Some(calls.key[at]), why);
+        }
+        if profile.arguments & LIST != 0 {
+            doubts.batches(calls, f, own());
+        }
+    }
+}
+
+impl Doubts {
+    pub(super) fn add(&mut self, calls: &Calls, at: usize, key: Option<u32>, why: &str) {
+        let call = narrow(at);
+        self.why.get_or_insert_with(|| {
+            format!("{} at index {} {why}", calls.name(call), calls.index(call))
+        });
+        self.keys.extend(key.map(|key| calls.value(key)));
+    }
+
+    pub(super) fn withhold(&mut self, why: String) {
+        self.withheld.get_or_insert(why);
+    }
+
+    fn unknown(
+        &mut self,
+        calls: &Calls,
+        name: &str,
+        profile: Profile,
+        own: impl Iterator<Item = usize>,
+    ) {
+        let observes = meanings::only_observes(name, profile);
+        let why = match observes {
+            true => format!(
+                "is no operation that schism knows; say which it is, as in --as {name}=read, or \
+                 leave it out with --ignore {name}"
+            ),
+            false => format!(
+                "is no operation that schism knows; say which it is, as in --as {name}=write, or \
+                 {OWN_MODEL}"
+            ),
+        };
+        own.for_each(|at| self.add(calls, at, (!observes).then_some(calls.key[at]), &why));
+    }
+
+    /// Reads with different arguments may read different things.
+    fn arguments_of_reads(&mut self, calls: &Calls, own: impl Iterator<Item = usize>) {
+        let argument = |at: usize| (calls.argument[at], calls.second[at]);
+        let is_answered = |at: &usize| calls.outcome[*at] == Kind::Ok && !calls.is_echo(*at);
+        let mut asking = own
+            .filter(is_answered)
+            .filter(|at| argument(*at) != (NIL, NO_VALUE));
+        let first = asking.next().map(argument);
+        if let Some(at) = asking.find(|at| Some(argument(*at)) != first) {
+            let why = "has an argument, which may name a key; say where writes have it with --key";
+            self.add(calls, at, Some(NIL), why);
+        }
+    }
+
+    /// A list whose items come back one by one was no single element.
+    fn batches(&mut self, calls: &Calls, f: u16, own: impl Iterator<Item = usize>) {
+        let others = (0..calls.len()).filter(|at| calls.f[*at] != f && !calls.is_echo(*at));
+        let mut returned = BTreeSet::new();
+        for result in others.map(|at| calls.result[at]) {
+            returned.insert(result);
+            returned.extend(items(calls, result));
+        }
+        for at in own {
+            let first = match calls.second[at] {
+                NO_VALUE => items(calls, calls.argument[at]).first(),
+                _ => Some(&calls.argument[at]),
+            };
+            if first.is_some_and(|first| *first != NIL && returned.contains(first)) {
+                let why = "adds several elements at once; record one operation for each";
+                self.add(calls, at, Some(calls.key[at]), why);
+            }
+        }
+    }
+
+    fn steps(&mut self, calls: &Calls, at: usize) {
+        if calls.outcome[at] != Kind::Ok || calls.is_echo(at) {
+            return;
+        }
+        let both = [calls.argument[at], calls.result[at]].map(|value| calls.values.get(value));
+        let [Interned::Steps(asked), Interned::Steps(done)] = both else {
+            return;
+        };
+        let fits = |(asked, done): (Step, Step)| {
+            (asked.act(), asked.key()) == (done.act(), done.key())
+                && (!asked.writes() || [NIL, done.value()].contains(&asked.value()))
+        };
+        if asked.iter().len() != done.iter().len() || !asked.iter().zip(done.iter()).all(fits) {
+            for step in asked.iter().chain(done.iter()) {
+                let why = "completed with other steps than it was invoked with; correct the client";
+                self.add(calls, at, Some(step.key()), why);
+            }
+        }
+    }
+
+    fn result(&mut self, calls: &Calls, at: usize, role: Role, understood: Shapes) {
+        let result = calls.result[at];
+        let is_marked = || {
+            let mark = calls.error(narrow(at)).map(|text| calls.values.get(text));
+            mark == Some(Interned::Str(COUNTED))
+        };
+        let is_one = role == Role::Cas && number(calls, result) == Some(1);
+        // A grant may come with details, unless one of them may be a refusal.
+        let denies = |[_, part]: &[u32; 2]| {
+            *part == FALSE || text(calls, *part).is_some_and(names::is_refusal)
+        };
+        let is_understood =
+            only(shape(calls, result), understood) && !fields(calls, result).iter().any(denies);
+        if (calls.is_echo(at) || is_one || is_understood) && !is_marked() {
+            return;
+        }
+        // A count leaves no doubt about the effect.
+        let is_count =
+            number(calls, result).is_some() && matches!(role, Role::Increment | Role::Decrement);
+        let why = match is_count {
+            true => format!("returns a count, which no built-in model checks; {OWN_MODEL}"),
+            false => format!(
+                "returns {}, which no built-in model checks; name it with --refusal if the operation \
+                 did nothing, or {OWN_MODEL}",
+                crate::explain::short(&calls.value(result))
+            ),
+        };
+        self.add(calls, at, (!is_count).then_some(calls.key[at]), &why);
+    }
+
+    /// Keeps only violations on keys that are not in doubt.
+    pub(super) fn apply(&self, report: &mut Report, calls: &Calls) {
+        if let Some(why) = self
+            .withheld
+            .as_ref()
+            .filter(|_| report.verdict == Verdict::Violated)
+        {
+            report.anomalies.clear();
+            (report.verdict, report.why) = (Verdict::Undecided, Some(why.clone()));
+        }
+        let Some(why) = &self.why else { return };
+        let is_touched = |call: u32| {
+            let invocation = calls.ops(call).0;
+            let steps = invocation.value.as_list().unwrap_or_default().iter();
+            let mut keys = steps
+                .filter_map(|step| step.as_list()?.get(1))
+                .chain(&invocation.key);
+            keys.any(|key| self.keys.contains(key))
+        };
+        let is_sound = |anomaly: &Anomaly| {
+            !self.keys.contains(&Value::Nil)
+                && anomaly
+                    .key
+                    .as_ref()
+                    .is_none_or(|key| !self.keys.contains(key))
+                && !calls.by_indices(&anomaly.ops).into_iter().any(is_touched)
+        };
+        report.anomalies.retain(is_sound);
+        if report.anomalies.is_empty() {
+            (report.verdict, report.why) = (Verdict::Undecided, Some(why.clone()));
+        }
+    }
+}

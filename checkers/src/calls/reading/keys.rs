@@ -1,0 +1,280 @@
+//! Finds a key inside the values: the first element of a list, or fields of a map.
+//!
+//! It is certain if reads name it when they are invoked. If only their results have it, the values may
+//! as well be documents in one register, and there are two readings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::names::{self, Hint};
+use super::shapes::{self, COMPOSITE, NOTHING, SCALAR, fields, items, only, shape};
+use super::{FIRST, Given, NO_KEY, Reading, steps};
+use crate::by_key::narrow;
+use crate::calls::functions::Function;
+use crate::calls::operations::Role;
+use crate::calls::{Calls, NO_VALUE};
+use crate::history::Kind;
+use crate::history::dictionary::NIL;
+
+/// How many calls are looked at.
+const SAMPLE: usize = 2_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Place {
+    First,
+    /// By the numbers of their names.
+    Fields(Vec<u32>),
+}
+
+impl Place {
+    /// The key and the rest of a value.
+    fn split(&self, calls: &mut Calls, value: u32) -> Option<(u32, u32)> {
+        let (key, rest): (Vec<u32>, u32) = match self {
+            Self::First => match *items(calls, value) {
+                [key] => (vec![key], NIL),
+                [key, rest] => (vec![key], rest),
+                [key, old, new] => (vec![key], calls.values.list(&[old, new])),
+                _ => return None,
+            },
+            Self::Fields(names) => {
+                let all = fields(calls, value).iter();
+                let (key, rest): (Vec<[u32; 2]>, Vec<_>) =
+                    all.partition(|[name, _]| names.contains(name));
+                if key.len() < names.len() {
+                    return None;
+                }
+                let rest = match rest[..] {
+                    _ if rest.iter().all(|[_, value]| *value == NIL) => NIL,
+                    [[_, value]] => value,
+                    _ => calls.values.map(rest.as_flattened()),
+                };
+                (key.iter().map(|[_, key]| *key).collect(), rest)
+            }
+        };
+        match key[..] {
+            _ if !key.iter().all(|key| only(shape(calls, *key), SCALAR)) => None,
+            [key] => Some((key, rest)),
+            _ => Some((calls.values.list(&key), rest)),
+        }
+    }
+
+    fn name(&self, calls: &Calls) -> String {
+        match self {
+            Self::First => FIRST.to_owned(),
+            Self::Fields(names) => {
+                let names = names.iter().filter_map(|name| shapes::text(calls, *name));
+                names.collect::<Vec<_>>().join(",")
+            }
+        }
+    }
+}
+
+/// How well a place does as the key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    /// Reads name it.
+    Asked,
+    /// Results have it, and it repeats or has the name of a key.
+    Answered,
+}
+
+pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
+    let profiles = &reading.profiles;
+    let has_composites = profiles.iter().any(|one| one.arguments & COMPOSITE != 0);
+    if profiles.iter().any(|one| one.has_keys) || !has_composites && !may_name_locks(&reading) {
+        return vec![reading];
+    }
+    let places = match given.key.as_deref() {
+        Some(NO_KEY) => Vec::new(),
+        Some(FIRST) => vec![Some(Place::First)],
+        Some(names) => {
+            let names = names.split(',').map(|name| reading.calls.values.text(name));
+            vec![Some(Place::Fields(names.collect()))]
+        }
+        None if !has_composites => vec![Some(Place::First), None],
+        None => infer(&mut reading),
+    };
+    let is_choice = places.len() > 1;
+    reading.branch(places, |reading, place| {
+        let name = place.as_ref().map(|place| place.name(&reading.calls));
+        if is_choice {
+            let name = name.as_deref().unwrap_or(NO_KEY);
+            reading.flags.push(format!("--key {name}"));
+        }
+        let (Some(place), Some(name)) = (place, name) else {
+            return;
+        };
+        take_out(&mut reading.calls, &place);
+        reading.survey();
+        let what = match place {
+            Place::First => "the first element".to_owned(),
+            Place::Fields(_) => name,
+        };
+        let phrase = format!("{what} of each value as its key");
+        reading.said.push((phrase, "--key"));
+    })
+}
+
+/// Whether some process acquires with different arguments, which then are not its own name.
+fn may_name_locks(reading: &Reading) -> bool {
+    let calls = &reading.calls;
+    let is_lock = |name: &str| {
+        matches!(
+            names::of_function(name),
+            Hint::Means(["acquire" | "release"])
+        )
+    };
+    let mut functions = calls.fs.list().iter().zip(&reading.profiles);
+    let mut first = BTreeMap::new();
+    functions.all(|(name, profile)| is_lock(name) && only(profile.arguments, SCALAR))
+        && (0..calls.len()).any(|at| {
+            *first.entry(calls.process[at]).or_insert(calls.argument[at]) != calls.argument[at]
+        })
+}
+
+fn infer(reading: &mut Reading) -> Vec<Option<Place>> {
+    let calls = &mut reading.calls;
+    let names = calls.fs.list().to_vec();
+    // The arguments of these have a form of their own.
+    let has_own_form = |name: &str| {
+        use Role::{Assign, GuardedWrite, Insert, Poll, Subscribe, Transfer};
+        let role = Function::named(name).map(|function| function.role);
+        matches!(
+            role,
+            Some(Assign | GuardedWrite | Insert | Poll | Subscribe | Transfer)
+        )
+    };
+    if names.iter().any(|name| has_own_form(name)) {
+        return Vec::new();
+    }
+    let counts: Vec<bool> = (names.iter().zip(&reading.profiles))
+        .map(|(name, profile)| profile.has_data() && names::of_function(name) != Hint::Aside)
+        .collect();
+    let sample = (0..calls.len()).filter(|at| counts[usize::from(calls.f[*at])]);
+    let sample: Vec<usize> = sample.take(SAMPLE).collect();
+    let maps = sample.iter().filter(|at| calls.second[**at] == NO_VALUE);
+    let mut maps = maps.map(|at| fields(calls, calls.argument[*at]));
+    let places: Vec<Place> = match maps.find(|fields| !fields.is_empty()) {
+        Some(fields) => {
+            let names = fields.iter().take(16);
+            names.map(|[name, _]| Place::Fields(vec![*name])).collect()
+        }
+        None => vec![Place::First],
+    };
+    let found = places.into_iter();
+    let found = found.filter_map(|place| Some((evidence(calls, &sample, &place)?, place)));
+    let (asked, answered): (Vec<_>, Vec<_>) = found.partition(|(how, _)| *how == Evidence::Asked);
+    let mut asked = asked.into_iter().map(|(_, place)| place);
+    if let Some(mut place) = asked.next() {
+        // A read that names several fields has a key of several parts.
+        for other in asked {
+            if let (Place::Fields(names), Place::Fields(more)) = (&mut place, other) {
+                names.extend(more);
+            }
+        }
+        return vec![Some(place)];
+    }
+    let is_taken = |name: &str| matches!(Role::of(name), Role::Dequeue | Role::Pop | Role::Drain);
+    if answered.is_empty() || names.iter().any(|name| is_taken(name)) {
+        return Vec::new();
+    }
+    let keyed = answered.into_iter().take(3).map(|(_, place)| Some(place));
+    std::iter::once(None).chain(keyed).collect()
+}
+
+fn evidence(calls: &mut Calls, sample: &[usize], place: &Place) -> Option<Evidence> {
+    let (mut written, mut writes, mut keyed) = (BTreeSet::new(), 0, 0);
+    let (mut asked, mut answered, mut has_steps) = (Vec::new(), 0, false);
+    for &at in sample {
+        let (argument, result) = (calls.asked(at), calls.answered(at));
+        let has_answer = calls.outcome[at] == Kind::Ok && result != NIL;
+        match place.split(calls, argument) {
+            Some((key, NIL)) => {
+                asked.push(key);
+                keyed += 1;
+            }
+            Some((key, rest)) => {
+                has_steps |= steps::are_steps(calls, rest);
+                written.insert(key);
+                writes += 1;
+            }
+            None if only(shape(calls, argument), SCALAR) => {
+                let other = place.split(calls, result).filter(|_| has_answer);
+                if matches!(place, Place::Fields(_)) && other.is_some_and(|of| of.0 != argument) {
+                    return None;
+                }
+                asked.extend((result != argument).then_some(argument));
+            }
+            None if argument != NIL => return None,
+            None if has_answer => {
+                place.split(calls, result)?;
+                answered += 1;
+            }
+            None => {}
+        }
+    }
+    let is_named = matches!(place, Place::Fields(_)) && names::is_key(&place.name(calls));
+    let known = asked.iter().filter(|key| written.contains(key)).count();
+    let is_asked = !asked.is_empty() && (is_named || 3 * known >= asked.len());
+    // Locks have a key and no value.
+    let is_all = writes == 0 && keyed == sample.len();
+    if answered == 0 && (is_all || writes > 0 && (is_asked || is_named || has_steps)) {
+        return Some(Evidence::Asked);
+    }
+    let repeats = is_named || 2 * written.len() <= writes;
+    (answered > 0 && written.len() > 1 && repeats).then_some(Evidence::Answered)
+}
+
+fn take_out(calls: &mut Calls, place: &Place) {
+    // The result of a function that names its key alone has the key only if all its results do.
+    let mut has_key = vec![true; calls.fs.list().len()];
+    for at in (0..calls.len()).filter(|at| calls.outcome[*at] == Kind::Ok) {
+        let answer = items(calls, calls.result[at]);
+        if only(shapes::of_argument(calls, at), SCALAR) && calls.result[at] != NIL {
+            let is_own = matches!(answer, [key, _] if *key == calls.argument[at]);
+            has_key[usize::from(calls.f[at])] &= is_own || *place != Place::First;
+        }
+    }
+    for at in 0..calls.len() {
+        let (argument, result) = (calls.asked(at), calls.answered(at));
+        let is_bare = only(shape(calls, argument), SCALAR);
+        let answer = (has_key[usize::from(calls.f[at])] || !is_bare)
+            .then(|| place.split(calls, result))
+            .flatten();
+        let (key, rest) = match (place.split(calls, argument), answer) {
+            (Some(asked), _) => asked,
+            (None, _) if is_bare => (argument, NIL),
+            (None, Some((key, _))) if shape(calls, argument) == NOTHING => (key, NIL),
+            (None, _) => continue,
+        };
+        calls.ask(at, rest);
+        calls.key[at] = key;
+        match answer {
+            Some((of, rest)) => {
+                calls.result[at] = rest;
+                calls.crossed.extend((of != key).then_some(narrow(at)));
+            }
+            // A number may be read from the key of that number.
+            None if is_bare && result == argument && !is_read(calls, at) => calls.result[at] = NIL,
+            None => {}
+        }
+    }
+    calls.objects.take();
+}
+
+fn is_read(calls: &Calls, at: usize) -> bool {
+    let hint = names::of_function(calls.name(narrow(at)));
+    let changes = matches!(
+        hint,
+        Hint::Means(["delete" | "remove" | "acquire" | "release", ..])
+    );
+    calls.outcome[at] == Kind::Ok && !changes
+}
+
+/// Drops the readings with a key that only results have, if the history is long and makes sense without it.
+pub(super) fn drop_needless(all: &mut Vec<Reading>) {
+    let flag = format!("--key {NO_KEY}");
+    let is_plain = |one: &Reading| one.flags.contains(&flag);
+    if all.iter().any(|one| is_plain(one) && one.fit().is_good()) {
+        all.retain(is_plain);
+    }
+}

@@ -1,0 +1,210 @@
+//! What names suggest. Every list of other people's words is here; a name only narrows what the
+//! structure of a history allows.
+
+/// What the name of a function suggests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hint {
+    /// One of these operations.
+    Means(&'static [&'static str]),
+    /// The same, if the results confirm it: the name has other words too.
+    Resembles(&'static [&'static str]),
+    /// It is about a client or a node.
+    Aside,
+    /// It has a condition, or does several things, so no built-in operation is safe to assume.
+    Special,
+    /// Nothing.
+    Neutral,
+}
+
+const OPERATIONS: [(&str, &[&str]); 27] = [
+    (
+        "read r fetch load select query lookup find",
+        &["read", "get"],
+    ),
+    ("get", &["get", "read"]),
+    ("readset members smembers elements lrange", &["read"]),
+    (
+        "write w store upsert assign overwrite save",
+        &["write", "put"],
+    ),
+    ("set update", &["write", "put"]),
+    ("put", &["put", "write", "enqueue", "add"]),
+    (
+        "cas compareandset compareandswap compareexchange cmpxchg",
+        &["cas"],
+    ),
+    ("delete del erase unset clear", &["delete", "remove"]),
+    ("remove rm srem discard disj", &["remove", "delete"]),
+    ("add", &["add", "enqueue"]),
+    ("sadd conj", &["add"]),
+    ("insert", &["add"]),
+    ("contains has member ismember sismember", &["contains"]),
+    ("increment inc incr incrby", &["increment"]),
+    ("decrement dec decr decrby subtract", &["decrement"]),
+    ("append", &["append", "enqueue"]),
+    ("enqueue enq offer produce send publish", &["enqueue"]),
+    ("dequeue deq take consume receive recv poll", &["dequeue"]),
+    ("drain", &["drain"]),
+    ("push", &["push", "enqueue", "append"]),
+    ("pop", &["pop", "dequeue"]),
+    ("acquire lock", &["acquire"]),
+    ("release unlock", &["release"]),
+    ("txn tx transaction", &["txn"]),
+    ("transfer", &["transfer"]),
+    ("generate", &["generate"]),
+    ("scan", &["scan"]),
+];
+
+/// Words that do not change what an operation does.
+const FILLERS: &str = "final last all full strong try do op by value val key item element \
+    message msg register reg counter set list queue kv db client accounts balances";
+const SPECIAL: &str = "if nx setnx xx unless and or cond conditional max min range count size len \
+    length stale local weak dirty relaxed swap getset mul multiply";
+const ASIDE: &str = "status resolve nodelog echo crash unsubscribe debugtopicpartitions ping \
+    health stats info sleep noop nop connect reconnect disconnect open close";
+
+fn has(list: &str, word: &str) -> bool {
+    list.split(' ').any(|one| one.eq_ignore_ascii_case(word))
+}
+
+/// The words of `tryLock`, `try-lock!` or `TRY_LOCK`.
+fn words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let mut before = ' ';
+    for c in name.chars() {
+        if c.is_uppercase() && before.is_lowercase() {
+            spaced.push(' ');
+        }
+        spaced.push(if c.is_alphanumeric() { c } else { ' ' });
+        before = c;
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
+}
+
+pub(crate) fn of_function(name: &str) -> Hint {
+    let means = |word: &str| {
+        let row = OPERATIONS.iter().find(|(names, _)| has(names, word));
+        row.map(|(_, meanings)| *meanings)
+    };
+    let words = words(name);
+    let whole = words.concat();
+    if let Some(meanings) = means(&whole) {
+        return Hint::Means(meanings);
+    }
+    if has(ASIDE, &whole) {
+        return Hint::Aside;
+    }
+    if words.iter().any(|word| has(SPECIAL, word)) {
+        return Hint::Special;
+    }
+    // A single letter is a word only on its own: `op-r` says nothing.
+    let verbs = words.iter().filter(|word| word.len() > 1);
+    let mut verbs: Vec<&String> = verbs.filter(|word| means(word).is_some()).collect();
+    if verbs.len() > 1 {
+        verbs.retain(|word| !has(FILLERS, word) && *word != "lock");
+    }
+    let [verb] = verbs[..] else {
+        return if verbs.is_empty() {
+            Hint::Neutral
+        } else {
+            Hint::Special
+        };
+    };
+    let meanings = means(verb).unwrap_or_default();
+    let is_filler = |word: &String| word == verb || has(FILLERS, word) || word == "lock";
+    match words.iter().all(is_filler) {
+        true => Hint::Means(meanings),
+        false => Hint::Resembles(meanings),
+    }
+}
+
+/// Whether the name says that the function only reads.
+pub(crate) fn reads(name: &str) -> bool {
+    matches!(of_function(name), Hint::Means(["read" | "get", ..]))
+}
+
+/// Whether the name says that it is called when the system has settled.
+pub(super) fn is_final(name: &str) -> bool {
+    words(name).iter().any(|word| word == "final")
+}
+
+/// Whether a field of this name is likely to hold the key.
+pub(crate) fn is_key(field: &str) -> bool {
+    const KEYS: &str = "key k register reg object obj resource variable var item path cell";
+    let words = words(field);
+    let is_filler = |word: &&String| has("id name", word);
+    matches!(words.iter().filter(|word| !is_filler(word)).collect::<Vec<_>>()[..], [word] if has(KEYS, word))
+}
+
+/// Whether a field of this name is likely to say where or how an operation ran.
+pub(crate) fn is_circumstance(field: &str) -> bool {
+    const WORDS: &str = "node host server replica endpoint address region zone dc leader client \
+        thread worker session process latency duration elapsed time timestamp attempt attempts retry \
+        retries comment note debug index seq term epoch version revision consistency level final";
+    words(field).iter().any(|word| has(WORDS, word))
+}
+
+/// Whether a field of a compare-and-set holds the expected value.
+pub(super) fn is_expected(field: &str) -> bool {
+    let is = |word: &String| has("old from expected expect prev previous compare", word);
+    words(field).iter().any(is)
+}
+
+/// The two accounts and the amount of a transfer.
+pub(super) const TRANSFER: [&str; 3] = [
+    "from debit source src sender",
+    "to credit target destination dest dst receiver",
+    "amount amt value sum",
+];
+
+pub(super) fn is_one_of(list: &str, field: &str) -> bool {
+    words(field).iter().any(|word| has(list, word))
+}
+
+/// Whether a result says that the operation succeeded.
+#[inline]
+pub(super) fn is_done(result: &str) -> bool {
+    let is = |word: &str| result.eq_ignore_ascii_case(word);
+    is("ok") || is("done") || is("success")
+}
+
+/// Whether a result or a status says that the operation did not happen.
+pub(crate) fn is_refusal(word: &str) -> bool {
+    const WORDS: &str = "fail failed failure refused rejected denied aborted abort conflict \
+        mismatch busy locked full";
+    has(WORDS, word)
+}
+
+/// Whether a result or a status leaves open whether the operation happened.
+pub(crate) fn is_unknown(word: &str) -> bool {
+    const WORDS: &str = "info unknown timeout timedout error err exception indeterminate pending \
+        crashed maybe";
+    has(WORDS, &words(word).concat())
+}
+
+/// Whether a result says that there was nothing.
+pub(super) fn is_empty(word: &str) -> bool {
+    const WORDS: &str = "empty none nil null nothing notfound missing absent exhausted";
+    word.is_empty() || has(WORDS, &words(word).concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_read_word_by_word() {
+        for (name, hint) in [
+            ("final-read-set", Hint::Means(&["read", "get"])),
+            ("tryLock", Hint::Means(&["acquire"])),
+            ("release_lock", Hint::Means(&["release"])),
+            ("COMPARE_AND_SET", Hint::Means(&["cas"])),
+            ("get-leader", Hint::Resembles(&["get", "read"])),
+            ("put-if-absent", Hint::Special),
+            ("read-modify-write", Hint::Special),
+            ("op-r", Hint::Neutral),
+        ] {
+            assert_eq!(of_function(name), hint, "{name}");
+        }
+    }
+}

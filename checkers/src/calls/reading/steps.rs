@@ -1,0 +1,249 @@
+//! Transactions: lists of steps such as `[:r key value]`, whatever their function and their steps are called.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::names::{self, Hint};
+use super::shapes::{ACKNOWLEDGEMENT, LIST, NOTHING, Profile, STEPS, items, only, shape, text};
+use super::{Given, Reading};
+use crate::calls::{Calls, NO_VALUE};
+use crate::history::Kind;
+use crate::history::dictionary::{Act, Interned, NIL, Step};
+
+/// The name of a step.
+fn name_of(calls: &Calls, step: u32) -> Option<&str> {
+    match *items(calls, step) {
+        [name, _] | [name, _, _] => text(calls, name),
+        _ => None,
+    }
+}
+
+fn act_of(name: &str) -> Option<Act> {
+    Act::of(name).or(match names::of_function(name) {
+        Hint::Means(["read" | "get", ..]) => Some(Act::Read),
+        Hint::Means(["write" | "put", ..]) => Some(Act::Write),
+        Hint::Means([meaning, ..]) => Act::of(meaning),
+        _ => None,
+    })
+}
+
+/// Whether a value is a list of steps that have known names.
+pub(super) fn are_steps(calls: &Calls, value: u32) -> bool {
+    let steps = items(calls, value);
+    let is_step = |step: &u32| name_of(calls, *step).and_then(act_of).is_some();
+    !steps.is_empty() && steps.iter().all(is_step)
+}
+
+/// Whether a function is invoked with steps, or returns them.
+pub(super) fn is_transaction(calls: &Calls, f: u16, profile: Profile) -> bool {
+    if profile.arguments & LIST == 0
+        && (profile.arguments != NOTHING || profile.results & LIST == 0)
+    {
+        return false;
+    }
+    let mut names = BTreeSet::new();
+    for at in (0..calls.len()).filter(|at| calls.f[*at] == f).take(200) {
+        let pair = [calls.argument[at], calls.second[at]];
+        let steps = match pair {
+            [NIL, NO_VALUE] => items(calls, calls.result[at]),
+            [list, NO_VALUE] => items(calls, list),
+            _ => &pair,
+        };
+        for step in steps {
+            let Some(name) = name_of(calls, *step) else {
+                return false;
+            };
+            names.insert((
+                name,
+                items(calls, *step).len(),
+                items(calls, *step).get(2) == Some(&NIL),
+            ));
+        }
+    }
+    let is_known = |name: &str| act_of(name).is_some();
+    if profile.arguments == NOTHING {
+        return !names.is_empty() && names.iter().all(|one| is_known(one.0) && one.1 == 3);
+    }
+    // Steps of unknown names show themselves by a read that is filled in.
+    let is_filled = profile.answers & LIST != 0 && names.iter().any(|one| one.2);
+    let is_log = names.iter().any(|one| matches!(one.0, "send" | "poll"));
+    !is_log && (names.iter().any(|one| is_known(one.0)) || is_filled && names.len() <= 4)
+}
+
+pub(super) fn read(reading: &mut Reading, given: &Given) {
+    let Some((txn, profile)) = reading.profile("txn") else {
+        return;
+    };
+    let is_plain = only(profile.arguments | profile.results, STEPS) && !profile.has_keys;
+    if !is_plain && !super::meanings::is_log(&reading.calls) {
+        let acts = acts(reading, txn, given);
+        let calls = &mut reading.calls;
+        for at in calls.of_function(txn) {
+            rewrite(calls, at, &acts, given.keys_are_databases);
+        }
+        reading.survey();
+    }
+    if reading.profiles[usize::from(txn)].arguments & STEPS != 0 {
+        wrap_singles(reading);
+    }
+}
+
+/// What each name of a step does, by the number of the name.
+fn acts(reading: &mut Reading, txn: u16, given: &Given) -> BTreeMap<u32, Act> {
+    let calls = &mut reading.calls;
+    // By name: whether it is ever invoked with a value.
+    let mut has_value: BTreeMap<u32, bool> = BTreeMap::new();
+    let (mut written, mut answered) = (BTreeSet::new(), Vec::new());
+    for at in calls.of_function(txn) {
+        let lists = [calls.asked(at), calls.answered(at)];
+        for (list, is_answer) in lists.into_iter().zip([false, true]) {
+            for step in items(calls, list) {
+                let (&[name, key, ref rest @ ..], Some(_)) =
+                    (items(calls, *step), name_of(calls, *step))
+                else {
+                    continue;
+                };
+                let value = rest.first().copied().unwrap_or(NIL);
+                *has_value.entry(name).or_default() |= !is_answer && value != NIL;
+                match is_answer {
+                    false => drop(written.insert((key, value))),
+                    true => answered.push((name, key, value)),
+                }
+            }
+        }
+    }
+    let told = |name: &str| {
+        let meaning = given.meanings.iter().rfind(|(other, _)| other == name);
+        act_of(meaning.map_or(name, |(_, meaning)| meaning))
+    };
+    let spelled = |name: u32| text(calls, name).unwrap_or_default();
+    let known = has_value.keys();
+    let mut acts: BTreeMap<u32, Act> = known
+        .filter_map(|name| Some((*name, told(spelled(*name))?)))
+        .collect();
+    let unknown = |with_value: bool| {
+        let names = has_value
+            .iter()
+            .filter(|(name, has)| **has == with_value && !acts.contains_key(name));
+        names.map(|(name, _)| *name).collect::<Vec<_>>()
+    };
+    let (readers, writers) = (unknown(false), unknown(true));
+    let has = |reads: bool| acts.values().any(|act| (*act == Act::Read) == reads);
+    let is_neutral = |name: &u32| names::of_function(spelled(*name)) == Hint::Neutral;
+    // One unknown step may be the only reader, and one the only writer.
+    if readers.len() + usize::from(has(true)) != 1
+        || writers.len() + usize::from(has(false)) != 1
+        || !readers.iter().chain(&writers).all(is_neutral)
+    {
+        return acts;
+    }
+    answered.retain(|(name, _, value)| {
+        *value != NIL && (readers.contains(name) || acts.get(name) == Some(&Act::Read))
+    });
+    let of_lists = answered.iter().any(|read| shape(calls, read.2) & LIST != 0);
+    let mut longest: BTreeMap<u32, &[u32]> = BTreeMap::new();
+    let is_explained = |(_, key, value): &&(u32, u32, u32)| {
+        let (seen, longest) = (items(calls, *value), longest.entry(*key).or_default());
+        let is_prefix = seen.starts_with(longest) || longest.starts_with(seen);
+        *longest = if seen.len() > longest.len() {
+            seen
+        } else {
+            longest
+        };
+        match of_lists {
+            true => is_prefix && seen.iter().all(|one| written.contains(&(*key, *one))),
+            false => written.contains(&(*key, *value)),
+        }
+    };
+    let explained = answered.iter().filter(is_explained).count();
+    if explained == 0 || 10 * explained < 9 * answered.len() {
+        return acts;
+    }
+    let write = if of_lists {
+        (Act::Append, "append")
+    } else {
+        (Act::Write, "write")
+    };
+    let guesses = readers.iter().map(|name| (*name, (Act::Read, "read")));
+    for (name, (act, meaning)) in guesses.chain(writers.iter().map(|name| (*name, write))) {
+        acts.insert(name, act);
+        let phrase = format!("the step {} as {meaning}", spelled(name));
+        reading.said.push((phrase, "--as"));
+    }
+    acts
+}
+
+/// The steps of a value, if all can be read.
+fn steps_of(calls: &Calls, value: u32, acts: &BTreeMap<u32, Act>) -> Option<Vec<Step>> {
+    if let Interned::Steps(steps) = calls.values.get(value) {
+        return Some(steps.iter().collect());
+    }
+    let step = |step: &u32| match *items(calls, *step) {
+        [name, key, value] => Some(Step::new(*acts.get(&name)?, key, value)),
+        [name, key] if acts.get(&name) == Some(&Act::Read) => Some(Step::new(Act::Read, key, NIL)),
+        _ => None,
+    };
+    let steps: Vec<Step> = items(calls, value)
+        .iter()
+        .map(step)
+        .collect::<Option<_>>()?;
+    (!steps.is_empty()).then_some(steps)
+}
+
+fn rewrite(calls: &mut Calls, at: usize, acts: &BTreeMap<u32, Act>, keys_are_databases: bool) {
+    let database = Some(calls.key[at]).filter(|key| *key != NIL && keys_are_databases);
+    let [asked, answered] = [calls.asked(at), calls.answered(at)].map(|value| {
+        let mut steps = steps_of(calls, value, acts)?;
+        if let Some(database) = database {
+            for step in steps.iter_mut().filter(|step| step.act() != Act::Scan) {
+                let key = calls.values.list(&[database, step.key()]);
+                *step = Step::new(step.act(), key, step.value());
+            }
+        }
+        Some(calls.values.of_steps(&steps))
+    });
+    let is_bare = calls.argument[at] == NIL && calls.second[at] == NO_VALUE;
+    if let Some(asked) = asked.or(answered.filter(|_| is_bare)) {
+        calls.ask(at, asked);
+        if database.is_some() {
+            calls.key[at] = NIL;
+        }
+    }
+    let writes = |steps| matches!(calls.values.get(steps), Interned::Steps(steps) if steps.iter().all(Step::writes));
+    let is_acknowledged = only(shape(calls, calls.result[at]), ACKNOWLEDGEMENT);
+    if let Some(answered) = answered.or(asked.filter(|asked| is_acknowledged && writes(*asked))) {
+        calls.result[at] = answered;
+    }
+}
+
+/// Beside transactions, a single operation on a key is a transaction of one step.
+fn wrap_singles(reading: &mut Reading) {
+    let calls = &mut reading.calls;
+    let names = calls.fs.list().iter().zip(&reading.profiles);
+    let single = |name: &str| match name {
+        "read" | "get" | "write" | "put" | "append" | "add" => act_of(name),
+        _ => None,
+    };
+    let acts: Vec<Option<Act>> = names
+        .map(|(name, profile)| single(name).filter(|_| profile.has_keys))
+        .collect();
+    if acts.iter().all(Option::is_none) {
+        return;
+    }
+    for at in 0..calls.len() {
+        let (Some(act), key @ 1..) = (acts[usize::from(calls.f[at])], calls.key[at]) else {
+            continue;
+        };
+        let (argument, mut result) = (calls.asked(at), calls.answered(at));
+        if calls.outcome[at] != Kind::Ok
+            || act != Act::Read && only(shape(calls, result), ACKNOWLEDGEMENT)
+        {
+            result = argument;
+        }
+        let [argument, result] =
+            [argument, result].map(|value| calls.values.of_steps(&[Step::new(act, key, value)]));
+        calls.ask(at, argument);
+        (calls.result[at], calls.key[at]) = (result, NIL);
+        calls.recast(at, "txn");
+    }
+    reading.survey();
+}

@@ -1,0 +1,193 @@
+//! Records as JSON objects: one after another, on one line or several, or in an array.
+
+use super::layout::{self, Field as Meaning};
+use super::{Cell, Each, SAMPLE, wrong};
+use crate::history::event::{Node, Tape};
+use crate::history::formats::fields::Field;
+use crate::history::formats::jepsen::Frame;
+use crate::history::formats::json::Json;
+use crate::history::formats::scan::Stop;
+use crate::history::{ReadError, ValueRef};
+
+#[derive(Clone)]
+pub(super) struct Objects {
+    pub(super) line: usize,
+    /// Whether the file ends within a record or the array.
+    pub(super) is_cut: bool,
+    frame: Frame,
+}
+
+impl Default for Objects {
+    fn default() -> Self {
+        Self {
+            line: 1,
+            is_cut: false,
+            frame: Frame::Unknown,
+        }
+    }
+}
+
+impl Objects {
+    pub(super) fn read(
+        &mut self,
+        text: &str,
+        last: bool,
+        each: Each<'_>,
+    ) -> Result<usize, ReadError> {
+        let mut json = Json::new(text, self.line);
+        let (mut tape, mut nodes) = (Tape::default(), Vec::new());
+        loop {
+            let next = json.between();
+            let start = json.at;
+            self.line = json.line;
+            let Ok(byte) = next else {
+                self.is_cut |= last && matches!(self.frame, Frame::Open(_));
+                return Ok(if last { text.len() } else { start });
+            };
+            match (self.frame, byte) {
+                (Frame::Unknown, b'[') => self.frame = Frame::Open(b']'),
+                (Frame::Open(close), byte) if byte == close => self.frame = Frame::Closed,
+                (Frame::Open(_) | Frame::None, b',') => {}
+                (Frame::Closed, _) => {
+                    return Err(self.error(json.wrong("nothing after the end of the history")));
+                }
+                _ => {
+                    if self.frame == Frame::Unknown {
+                        self.frame = Frame::None;
+                    }
+                    match object(&mut json, &mut tape, &mut nodes) {
+                        Ok(()) => {}
+                        Err(Stop::Short) if !last => return Ok(start),
+                        Err(Stop::Short) if is_only_cut(&text[start..]) => {
+                            self.is_cut = true;
+                            return Ok(text.len());
+                        }
+                        Err(stop) => return Err(self.error(stop)),
+                    }
+                    let cells = nodes.iter().map(|&(name, source, node)| Cell {
+                        name,
+                        source,
+                        json: Some(tape.view(node)),
+                    });
+                    let goes_on = each(&cells.collect::<Vec<_>>(), self.line);
+                    if !goes_on.map_err(|reason| wrong(self.line, &reason))? {
+                        return Ok(json.at);
+                    }
+                    continue;
+                }
+            }
+            json.at += 1;
+        }
+    }
+
+    fn error(&self, stop: Stop) -> ReadError {
+        match stop {
+            Stop::Short => wrong(self.line, "it ends too early"),
+            Stop::Wrong(why) => wrong(self.line, &why.0),
+        }
+    }
+}
+
+/// Whether an unfinished record was cut off while it was written. If its line ends, or another record
+/// begins inside it, a bracket is missing instead.
+fn is_only_cut(record: &str) -> bool {
+    let mut later = record.lines().skip(1);
+    let is_one_line = record.lines().next().is_some_and(|line| line.trim() != "{");
+    !(is_one_line && record.contains('\n') || later.any(|line| line.starts_with('{')))
+}
+
+/// Reads the fields of an object: the name, the text and the value of each.
+fn object<'a>(
+    json: &mut Json<'a>,
+    tape: &mut Tape<'a>,
+    nodes: &mut Vec<(&'a str, &'a str, Node<'a>)>,
+) -> Result<(), Stop> {
+    tape.clear();
+    nodes.clear();
+    json.expect(b'{', "an object")?;
+    loop {
+        json.field(tape)?;
+        let (name, start) = (json.name(), json.at);
+        let node = json.value(tape, 0)?;
+        nodes.push((name, json.since(start), tape.with_fractions(node)));
+        if !json.another_field()? {
+            return Ok(());
+        }
+    }
+}
+
+/// What the objects of a JSON text are.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::history::formats) enum Object {
+    /// Records of this format.
+    Call,
+    /// Events with the fields of Jepsen.
+    Entry,
+    /// Neither.
+    Unknown,
+}
+
+/// What the first objects of a text are, by their fields.
+pub(in crate::history::formats) fn first_object(text: &str) -> Object {
+    let (mut found, mut count) = (Object::Unknown, 0);
+    let read = Objects::default().read(text, false, &mut |cells, _| {
+        let time = cells.iter().find(|cell| cell.name == "time");
+        let is_whole = |cell: &Cell<'_>| {
+            matches!(cell.json, Some(ValueRef::Nil)) || cell.source.parse::<i128>().is_ok()
+        };
+        if count == 0 {
+            found = of_names(&cells.iter().map(|cell| cell.name).collect::<Vec<_>>());
+        }
+        let kind = cells.iter().find(|cell| cell.name == "type");
+        let kind = kind.and_then(|cell| cell.text()).unwrap_or("ok");
+        let is_other = !["invoke", "ok", "fail", "info"].contains(&kind) && layout::is_status(kind);
+        if found == Object::Entry && (is_other || !time.is_none_or(is_whole)) {
+            found = Object::Call;
+        }
+        count += 1;
+        Ok(count < SAMPLE)
+    });
+    if count > 0 {
+        return found;
+    }
+    // The first is broken or cut off: its reader says how.
+    drop(read);
+    let mut json = Json::new(text.strip_prefix('[').unwrap_or(text), 1);
+    let mut nodes = Vec::new();
+    drop(object(&mut json, &mut Tape::default(), &mut nodes));
+    let names = nodes.iter().map(|(name, ..)| *name).chain([json.name()]);
+    of_names(&names.collect::<Vec<_>>())
+}
+
+fn of_names(names: &[&str]) -> Object {
+    let has = |name: &str| names.contains(&name);
+    let is_other = |name: &&str| Field::named(name).is_none();
+    let means = |field: Meaning| {
+        names
+            .iter()
+            .any(|name| is_other(name) && layout::may_be(name, field))
+    };
+    let lacks_some = !(has("process") && has("type") && has("f"));
+    let is_renamed = [
+        ("process", Meaning::Client),
+        ("f", Meaning::F),
+        ("type", Meaning::Type),
+        ("time", Meaning::Time),
+        ("value", Meaning::Value),
+    ]
+    .iter()
+    .any(|(own, field)| !has(own) && means(*field));
+    if means(Meaning::Start) && (means(Meaning::End) || !has("time") && !has("index"))
+        || is_renamed && names.len() > 2
+        || lacks_some && names.len() > 3 && names.iter().any(is_other) && !has("index")
+        || !has("time")
+            && (2..names.len()).contains(&names.iter().filter(|name| is_other(name)).count())
+            && !has("index")
+    {
+        Object::Call
+    } else if !names.iter().all(is_other) {
+        Object::Entry
+    } else {
+        Object::Unknown
+    }
+}
