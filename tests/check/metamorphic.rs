@@ -297,7 +297,6 @@ fn keeps_verdicts(
         );
         lost.extend((before != after).then_some((kind, seed, after)));
     }
-    println!("{name}: {same} of {all} are the same");
     assert!(
         violated > 0 && 10 * same >= 9 * all,
         "{same} of {all}; lost: {lost:?}"

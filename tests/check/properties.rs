@@ -407,10 +407,10 @@ fn damaged_histories_are_read_without_a_panic() {
                 Reading::all(calls, &Given::default())
                     .iter()
                     .map(|one| one.calls.whole())
-                    .count()
+                    .collect::<Vec<_>>()
             };
             assert!(
-                std::panic::catch_unwind(whole).is_ok_and(|count| count > 0),
+                std::panic::catch_unwind(whole).is_ok_and(|all| !all.is_empty()),
                 "{text}"
             );
             read += 1;
