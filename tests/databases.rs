@@ -117,7 +117,7 @@ fn a_directory_that_cannot_be_emptied_is_no_place_to_begin() {
 
 #[test]
 fn a_cluster_that_never_forms_proves_nothing() {
-    let parts = ["failed to find it ready", "its log ends: \"busy\""];
+    let parts = ["failed to find it ready", "its log ends: busy"];
     assert_refused("unformed", PRETENDER, &etcd("/var/lib/pretender"), &parts);
 }
 

@@ -288,6 +288,7 @@ impl SystemOptions for Options {
             cause,
         })?;
         described.system(
+            &self.name,
             nodes,
             clientele,
             Tenure::Whole,

@@ -224,6 +224,9 @@ pub struct NodeState {
     pub result: Value,
 }
 
+/// So begins the state in [`Equal`] of a node that did not get ready; the reason follows.
+pub(crate) const NOT_READY: &str = "not ready: ";
+
 /// Whether the nodes came to agree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Equal {

@@ -471,12 +471,16 @@ impl RunVerdict {
         if evidence.differ.is_some() {
             verdict.recovery.equal = Some(false);
         }
-        if evidence.differ.is_some() || evidence.is_without_faults {
-            let figures = json!({
+        if evidence.differ.is_some() || evidence.unrecovered.is_some() || evidence.is_without_faults
+        {
+            let mut figures = json!({
                 "differ": evidence.differ,
                 "may_differ": evidence.may_differ,
                 "without_faults": evidence.is_without_faults,
             });
+            if let Some(unrecovered) = evidence.unrecovered {
+                figures["unrecovered"] = unrecovered.into();
+            }
             verdict.figures.insert(EVIDENCE.to_owned(), figures);
         }
         verdict.notes.extend(evidence.notes);
@@ -561,7 +565,7 @@ impl RunVerdict {
         for claim in &mut self.claims {
             claim.findings.truncate(1);
         }
-        let of_evidence = [(EVIDENCE, "differ"), (EVIDENCE, "may_differ")];
+        let of_evidence = ["differ", "may_differ", "unrecovered"].map(|name| (EVIDENCE, name));
         let kept = [&ROW_METRICS.map(Metric::path)[..], &of_evidence].concat();
         self.figures.retain(|checker, figures| {
             if checker == SITUATIONS {
@@ -682,6 +686,11 @@ impl RunVerdict {
     /// The replicas that differ in the end, in words.
     pub(crate) fn differing(&self) -> Option<&str> {
         self.evidence("differ")?.as_str()
+    }
+
+    /// The nodes that did not recover, and a second leader, in words.
+    pub(crate) fn unrecovered(&self) -> Option<&str> {
+        self.evidence("unrecovered")?.as_str()
     }
 
     /// Whether it is of a run whose trial has no fault.

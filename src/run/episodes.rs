@@ -1,5 +1,6 @@
 //! Many runs for one start of a cluster. Each has keys of its own, and is an ordinary run otherwise.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -26,6 +27,8 @@ pub(crate) struct Episodes {
     run: Run,
     /// The trial that started the cluster, if one runs.
     started_by: Option<Scenario>,
+    /// How many runs that cluster has had, by trial and seed.
+    runs: BTreeMap<(String, u64), usize>,
 }
 
 pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
@@ -64,6 +67,7 @@ impl Episodes {
             tested: Duration::ZERO,
             run: Run::new("explore"),
             started_by: None,
+            runs: BTreeMap::new(),
         }
     }
 
@@ -74,11 +78,13 @@ impl Episodes {
         plan: &mut Scenario,
         directory: &Path,
     ) -> Result<RunVerdict, StoreError> {
+        let earlier = self.runs.entry((plan.name.clone(), plan.seed)).or_default();
         let tenure = match &self.started_by {
             _ if plan.is_attached() => Tenure::Whole,
-            Some(_) => Tenure::Later,
+            Some(_) => Tenure::Later(*earlier),
             None => Tenure::First,
         };
+        *earlier += 1;
         let nodes = self.nodes[..plan.node_count()].to_vec();
         let record = block_on(record(
             plan,
@@ -118,7 +124,8 @@ impl Episodes {
                 .claim(claim)
                 .is_some_and(|of| of.verdict != Verdict::Violated)
         });
-        if !has_survived || verdict.recovery.equal == Some(false) {
+        if !has_survived || verdict.unrecovered().is_some() || verdict.recovery.equal == Some(false)
+        {
             self.wipe();
         }
         Ok(verdict)
@@ -126,6 +133,7 @@ impl Episodes {
 
     /// The next episode starts a new cluster.
     pub(crate) fn wipe(&mut self) {
+        self.runs.clear();
         let Some(plan) = self.started_by.take() else {
             return;
         };

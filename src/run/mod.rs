@@ -278,7 +278,7 @@ impl Testbed for HostTestbed {
     async fn set_up(&mut self) -> Result<(), RunError> {
         let Cluster { nodes, db } = &*self.cluster;
         db.begin().await?;
-        let is_new = self.tenure != Tenure::Later;
+        let is_new = self.tenure.is_new();
         let logins = if is_new {
             self.run.occupy(nodes, &**db).await?
         } else {

@@ -24,7 +24,7 @@ use crate::nemesis::scheduler::{Schedule, Scheduler};
 use crate::nemesis::witness::Seen;
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::interpreter::{
-    InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World, wait,
+    InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World, nanos, wait,
 };
 use crate::run::json;
 use crate::run::progress::Display;
@@ -188,6 +188,7 @@ impl<T: Observable> Phases<'_, T> {
         let load = &self.plan.load;
         self.display.phase("set up");
         self.testbed.set_up().await?;
+        let before = self.first_roles().await;
         let mut interpreter = Interpreter::new(load.clients, &Seeds::new(self.plan.seed));
 
         self.begin("load");
@@ -264,7 +265,10 @@ impl<T: Observable> Phases<'_, T> {
         } else {
             Duration::ZERO
         };
-        let settling = self.settle(&mut interpreter, limit).await?;
+        let recovered_by = healed_at.saturating_add(nanos(load.recovery()));
+        let settling = self
+            .settle(&mut interpreter, &before, &equal, (limit, recovered_by))
+            .await?;
         let wanted = wanted_node_states(self.plan);
         if !wanted.is_empty() {
             let process = interpreter.reserve_process();

@@ -1,11 +1,14 @@
 //! Builds the operator and the clients of a system that a file describes. The file says where its nodes are and how they are steered, and its
 //! clients are a program in any language, or requests that the file describes.
 //!
-//! **Keys** of a run begin with a prefix that no other run has. An attached system, which was
+//! **Keys** of a run begin with a prefix that no other run on that cluster has. If schism deploys the cluster, the
+//! seed and the name of the trial decide the prefix, and with it the shard of each key. An attached system, which was
 //! there before the run, keeps nothing of it, and nothing else of its is touched.
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
+
+use sha2::{Digest, Sha256};
 
 use super::attach::{self, access::Access};
 use super::clients::left::UNFINISHED;
@@ -58,13 +61,21 @@ pub(crate) enum Tenure {
     Whole,
     /// It starts the cluster, and leaves it running.
     First,
-    /// It finds the cluster running, and leaves it so.
-    Later,
+    /// It finds the cluster running, and leaves it so. So many runs of the same trial and seed came before it there.
+    Later(usize),
+}
+
+impl Tenure {
+    /// Whether the run starts the cluster.
+    pub(crate) fn is_new(self) -> bool {
+        !matches!(self, Self::Later(_))
+    }
 }
 
 impl SystemFile {
     pub(crate) fn system(
         &self,
+        trial: &str,
         nodes: &[Node],
         clientele: Clientele,
         tenure: Tenure,
@@ -72,7 +83,19 @@ impl SystemFile {
         directory: Arc<Directory>,
     ) -> Result<System, DbError> {
         let targets = nodes.iter().map(|node| self.target(node)).collect();
-        let shared = self.share(targets, clientele, &nonce())?;
+        let mut run = nonce();
+        if self.deploy {
+            let earlier = match tenure {
+                Tenure::Later(earlier) => earlier,
+                Tenure::Whole | Tenure::First => 0,
+            };
+            let hash = Sha256::digest(format!("{trial} {} {earlier}", clientele.seed));
+            run.replace_range(
+                ..8,
+                &String::from_iter(hash[..4].iter().map(|byte| format!("{byte:02x}"))),
+            );
+        }
+        let shared = self.share(targets, clientele, &run)?;
         let names = nodes.iter().map(|node| Arc::clone(&node.name));
         let routing = Routing::new(names, clientele, Arc::clone(&directory));
         let clients = Clients {

@@ -193,6 +193,7 @@ impl Scenario {
                 reference::system(mode.clone(), nodes, self.clientele(), binary, directory)
             }
             Subject::Described(system) => system.system(
+                &self.name,
                 nodes,
                 self.clientele(),
                 tenure,

@@ -36,8 +36,10 @@ fn json(place: &Place, file: &str) -> serde_json::Value {
 
 #[test]
 fn a_right_client_passes_every_check() {
+    // Its followers forward reads.
+    let system = format!("client.final-reads = 'leader'\n{SYSTEM}");
     let said = schism(
-        &store("conform-right", SYSTEM),
+        &store("conform-right", &system),
         0,
         "probe system.toml --strict",
     );
@@ -48,7 +50,6 @@ fn a_right_client_passes_every_check() {
             "all 6000 elements",
             "none misclassified",
             "after a restart",
-            "at a partitioned follower lacks a new write",
         ],
     );
 }

@@ -4,12 +4,15 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
-const DEFECTS: [&str; 5] = [
+const DEFECTS: [&str; 8] = [
     "loses",
     "loses-later",
     "diverges",
     "crashes",
     "never-recovers",
+    "diverges-unacknowledged",
+    "stays-down",
+    "second-leader",
 ];
 const STEPS: [&str; 6] = ["ready", "leads", "promote", "rejoin", "settled", "state"];
 
@@ -80,6 +83,11 @@ impl Case {
         let fault = ["partition", "partition", "kill", "pause"]
             .choose(rng)
             .unwrap();
+        // Only the step leads shows a second leader.
+        let defect = match (defect, mistake) {
+            ("second-leader", Mistake::Missing("leads")) => "stays-down",
+            _ => defect,
+        };
         let case = Self::new(defect, mistake, fault);
         Self {
             seed,
@@ -113,7 +121,7 @@ impl Case {
             )
         };
         let texts = [
-            get("role"),
+            format!("{} | grep -qE 'leader|follower'", get("role")),
             format!(
                 "role=$({}) || exit 2; case $role in *leader*) ;; *) exit 1 ;; esac",
                 get("role")

@@ -120,8 +120,11 @@ fn verdicts_agree_with_the_ledger() {
             true => outcome.code == 0,
             false => outcome.accuses && !outcome.has_dropped,
         };
-        defective += usize::from(outcome.is_defective);
-        found += usize::from(outcome.is_defective && outcome.code == 1);
+        // These two make a run undecided, since a wrong step looks the same.
+        let is_provable =
+            outcome.is_defective && !["stays-down", "second-leader"].contains(&case.defect);
+        defective += usize::from(is_provable);
+        found += usize::from(is_provable && outcome.code == 1);
         wrong += usize::from(is_wrong);
         if is_wrong || truth == CORRECT && outcome.code != 0 {
             println!("{case:?}: {truth}\n{}", outcome.said);
@@ -239,6 +242,75 @@ fn replicas_that_differ_are_named_and_pass_only_if_they_may() {
         .replace("\nread =", "\n#")
         .replace("final-read =", "read =");
     assert_says(&system, calm, 1, &["stale"]);
+}
+
+/// A trial without faults.
+fn calm(case: &Case) -> String {
+    let trial = case.trial();
+    trial.split("[[fault]]").next().unwrap().to_owned()
+}
+
+#[test]
+fn lasting_divergence_of_unacknowledged_writes_is_a_violation() {
+    let case = Case::new("diverges-unacknowledged", Mistake::None, "kill");
+    // No client ever sees these writes.
+    let trial = calm(&case) + "read-percent = 0";
+    let parts = ["n3 differs from n1, n2", "had returned the same for"];
+    assert_says(&case.system(), &trial, 1, &parts);
+}
+
+#[test]
+fn a_node_that_stays_down_is_in_the_headline_although_it_is_not_read() {
+    let case = Case {
+        victim: 1,
+        ..Case::new("stays-down", Mistake::Missing("settled"), "partition")
+    };
+    let system = format!("client.final-reads = 'leader'{}", case.system());
+    let parts = ["After healing n1 did not recover.", "n1 did not get ready"];
+    assert_says(&system, &case.trial(), 2, &parts);
+}
+
+#[test]
+fn a_second_leader_is_in_the_headline_also_among_equals() {
+    let case = Case::new("second-leader", Mistake::None, "partition");
+    for equals in [false, true] {
+        let system = format!("equals = {equals}{}", case.system());
+        let parts = ["After healing n1 and n", "each say that they lead."];
+        assert_says(&system, &case.trial(), 2, &parts);
+    }
+}
+
+#[test]
+fn reads_that_other_nodes_serve_do_not_show_convergence() {
+    let case = Case::new("diverges", Mistake::Missing("state"), "kill");
+    let system = case
+        .system()
+        .replace("final-read =", "#")
+        .replace("/read/", "/quorum/");
+    let trial = format!("expect.convergence = 'held'\n{}", calm(&case));
+    assert_says(&system, &trial, 2, &["followers may have forwarded"]);
+}
+
+#[test]
+fn more_time_is_not_advised_where_it_cannot_help() {
+    let case = Case::new("none", Mistake::None, "kill");
+    let (system, trial) = (case.system(), calm(&case).replace("'8s'", "'1s'"));
+    for (system, remedy) in [
+        (system.replace("final-read =", "#"), "client.final-reads"),
+        (system.replace("exit 1 ;;", "exit 22 ;;"), "with status 1"),
+        (
+            Case::new("none", Mistake::Idle("leads"), "kill").system(),
+            "each say that they lead",
+        ),
+    ] {
+        let Outcome { code, said, .. } = run(&system, &trial);
+        let said = Vec::from_iter(said.split_whitespace()).join(" ");
+        assert!(code == 2 && said.contains(remedy), "{said}");
+        assert!(
+            !said.contains("load.recovery") && !said.contains("did not recover"),
+            "{said}"
+        );
+    }
 }
 
 #[test]

@@ -98,6 +98,10 @@ class Store:
                 ledger("dropped", len(self.pending))
             if self.defect == "never-recovers":
                 ledger("defect", "takes no more writes")
+            if self.defect == "stays-down" and self.is_victim:
+                ledger("defect", "serves no more clients")
+            if self.defect == "second-leader" and self.me == 1 != term[1]:
+                ledger("defect", "still says that it leads")
             self.term, self.pending, self.deposed_at = term, {}, None
             self.save({})
             return True
@@ -106,7 +110,7 @@ class Store:
         """Whether this node has all of it afterwards."""
         with self.lock:
             new = {key: entry for key, entry in data.items() if entry > self.data.get(key, [])}
-            is_deaf = self.defect == "diverges" and self.is_victim
+            is_deaf = self.defect.startswith("diverges") and self.is_victim
             skipped = [key for key in new if is_deaf and key.endswith("7")]
             for key in skipped:
                 ledger("skipped", key)
@@ -184,13 +188,18 @@ class Store:
                 self.pending[key] = entry
         else:
             self.majority({key: entry})
+        if self.defect == "diverges-unacknowledged" and key.endswith("7"):
+            raise TimeoutError
 
     def from_client(self, line):
         _, verb, *words = line.decode().split()[1].split("/")
         entry = []
         try:
+            if self.defect == "stays-down" and self.is_victim and self.term[0] > 1:
+                raise TimeoutError
             if verb == "role":
-                entry = ["leader" if self.leads() else "follower"]
+                claims = self.leads() or (self.defect, self.me) == ("second-leader", 1)
+                entry = ["leader" if claims else "follower"]
             elif verb == "state":
                 entry = [sum(value for _, value in {**self.data, **self.pending}.values())]
             elif verb == "pending":
@@ -201,6 +210,8 @@ class Store:
                 self.follow([2, int(words[0])], at_once=True)
             elif verb == "local":
                 entry = self.pending.get(words[0]) or self.data.get(words[0])
+            elif verb == "quorum":
+                entry = self.read(words[0])
             elif not self.leads():
                 return http(421, "{}")
             elif verb == "read":

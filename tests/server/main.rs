@@ -125,6 +125,15 @@ fn probe_refuses_final_reads_that_followers_refuse_or_forward() {
     let said = schism(&place, 1, "probe db/system.toml");
     has(&said, &["so it needs other nodes", remedy]);
 
+    let place = system(
+        "server-local",
+        &format!("{SERVER} --local-reads"),
+        LEADS,
+        "",
+    );
+    let said = schism(&place, 0, "probe db/system.toml");
+    has(&said, &["at a partitioned follower lacks a new write"]);
+
     let place = system("server-leader", SERVER, &[LEADS, AT_LEADER].concat(), "");
     let said = schism(&place, 0, "probe db/system.toml --quick");
     has(&said, &["each takes effect once: write, create, cas"]);
@@ -166,5 +175,40 @@ fn the_file_of_init_runs_a_server_beside_it() {
     has(
         &schism(&place, 64, "run t.toml"),
         &["set load.cas-percent = 0"],
+    );
+}
+
+#[test]
+fn the_seed_decides_the_keys_and_a_reused_cluster_gets_new_ones() {
+    let more = format!(
+        "{LEADS}{AT_LEADER}steps.before-load = {{ here = true, run = 'echo $PREFIX >>prefixes' }}\n"
+    );
+    let place = system("server-keys", SERVER, &more, "");
+    schism(&place, 0, "run trial.toml --seed 7");
+    schism(&place, 0, "run trial.toml --seeds 7..8 --reuse-cluster");
+    let prefixes = fs::read_to_string(place.0.join("db/prefixes")).expect("the step writes it");
+    let [first, again, other] = Vec::from_iter(prefixes.lines())[..] else {
+        panic!("{prefixes}");
+    };
+    assert!(first == again && first != other, "{prefixes}");
+}
+
+#[test]
+fn data_outside_the_directory_is_not_blamed_on_the_server() {
+    let command = format!("cd /var/tmp; {SERVER}");
+    let place = system("server-outside", &command, &[LEADS, AT_LEADER].concat(), "");
+    let twice = "{ echo \"inventory = '$SCHISM_LAB_INVENTORY'\"; cat trial.toml; } >t.toml\n\
+                 \"$0\" run t.toml || exit 99; \"$0\" run t.toml";
+    let system = fs::read_to_string(place.0.join("db/system.toml")).expect("it was written");
+    place.file(
+        "db/system.toml",
+        &system.replace("image.program", "upload.server"),
+    );
+    let mut lab = place.command("lab exec --nodes 2 -- sh -c");
+    lab.args([twice, env!("CARGO_BIN_EXE_schism")]);
+    let said = output(3, lab.envs(std::env::vars()));
+    has(
+        &Vec::from_iter(said.split_whitespace()).join(" "),
+        &["it has data of an earlier run"],
     );
 }

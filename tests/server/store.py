@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A foreground store with ETags. The first node leads and has all data; the others refuse, or forward.
 
-server --id N --listen ADDRESS:PORT --peers ADDRESS:PORT,... [--forwards] [--ignores-conditions]
+server --id N --listen ADDRESS:PORT --peers ADDRESS:PORT,... [--forwards] [--local-reads] [--ignores-conditions]
 """
 
 import argparse
@@ -17,6 +17,7 @@ parser.add_argument("--id", type=int)
 parser.add_argument("--listen")
 parser.add_argument("--peers")
 parser.add_argument("--forwards", action="store_true")
+parser.add_argument("--local-reads", action="store_true")
 parser.add_argument("--ignores-conditions", action="store_true")
 flags = parser.parse_args()
 lock, data = threading.Lock(), {}
@@ -36,7 +37,7 @@ def forward(method, path, headers, body):
 
 
 def serve(method, path, headers, body):
-    if flags.id != 1:
+    if flags.id != 1 and not (flags.local_reads and method == "GET"):
         return forward(method, path, headers, body) if flags.forwards else (421, "", None)
     value, tag = data.get(path, (None, None))
     if method == "GET":

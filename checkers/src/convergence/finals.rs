@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use super::state::{Contents, Read, State};
 use crate::calls::objects::Typed;
 use crate::calls::operations::StateOperation;
-use crate::calls::{BEFORE, NEVER, Rank};
+use crate::calls::{BEFORE, Calls, NEVER, Rank};
 use crate::history::Nanos;
 use crate::history::dictionary::NIL;
 use crate::sorting::sort_by_number;
@@ -64,15 +64,19 @@ impl<'s> Finals<'s> {
     ///
     /// **Cost**: linear in the elements of the reads.
     pub(super) fn outcome(&self, state: &State<'_>) -> Outcome {
-        if differing(self.contents()).is_none() {
+        let Some((one, other)) = differing(self.contents()) else {
             return Outcome::Equal;
-        }
+        };
         let (open, over): (Vec<&Change>, Vec<&Change>) = state
             .changes
             .iter()
             .partition(|change| change.ends == NEVER);
         if over.iter().any(|change| change.ends >= self.began) {
             return Outcome::Open("it was changed while the nodes were finally read");
+        }
+        // No change came in between reads that returned the same again and again.
+        if unchanged_ms(state.history).is_some() {
+            return Outcome::Differ(one, other);
         }
         // What a client saw before had taken effect.
         let before = state.reads.iter().filter(|read| read.ends < self.began);
@@ -159,6 +163,16 @@ pub(super) struct Settled {
     pub(super) changed: Nanos,
     pub(super) not_before: Nanos,
     pub(super) by: Nanos,
+}
+
+/// For how long a run repeated the final reads with the same results, when its time for recovery was over.
+pub(super) fn unchanged_ms(calls: &Calls) -> Option<i64> {
+    let evidence = calls.nemesis().iter().rfind(|op| op.f == "evidence")?;
+    evidence
+        .value
+        .get("settling")?
+        .get("unchanged-ms")?
+        .as_int()
 }
 
 /// Two nodes that differ, if any do.

@@ -287,7 +287,10 @@ fn describe_divergence(
                 ms(quiet)
             )
         });
-    let conclusion = format!("{}; {}{after}.", side(nodes[0]), side(nodes[1]));
+    let lasted = finals::unchanged_ms(history).map_or(String::new(), |ms| {
+        format!(" Both had returned the same for {:.1} s.", ms as f64 / 1e3)
+    });
+    let conclusion = format!("{}; {}{after}.{lasted}", side(nodes[0]), side(nodes[1]));
     let reads = nodes.map(|node| finals.of_node(node).1.call);
     (reads.to_vec(), conclusion)
 }

@@ -4,7 +4,7 @@
 //! are read on all nodes until at most one node leads, the nodes agree, and nothing changes any
 //! more. Only the last round enters the history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use workloads::finals::{self, Finals};
 use workloads::generator::{self, Invocation};
 
 use super::{Observable, Phases, RunError};
+use crate::hosts::{Equal, NOT_READY};
 use crate::run::interpreter::{Interpreter, World, nanos};
 use crate::systems::clients::ANY_NODE;
 use crate::systems::description::FinalReads;
@@ -25,15 +26,35 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const ATTEMPTS: usize = 8;
 /// How long a cluster must stay unchanged.
 const STABLE: Nanos = 2_000_000_000;
+/// How long the nodes may take to say their roles for the first time.
+const FIRST_ROLES: Nanos = 3_000_000_000;
 /// The time between two rounds.
 const PAUSE: Nanos = 1_000_000_000;
 
 impl<T: Observable> Phases<'_, T> {
-    /// Records the final reads, after waiting at most for `limit`.
+    /// The roles before the load, of a system that a file describes.
+    pub(super) async fn first_roles(&mut self) -> Settling {
+        if self.plan.system.described().is_none() {
+            return Settling::default();
+        }
+        let deadline = self.now() + FIRST_ROLES;
+        loop {
+            let roles = self.all_roles().await;
+            if roles.silent.is_empty() || self.now() >= deadline || self.is_stopped() {
+                return roles;
+            }
+            self.pause(PAUSE / 50).await;
+        }
+    }
+
+    /// Records the final reads, after waiting at most for `limit`. A difference counts as lasting only after
+    /// `recovered_by`.
     pub(super) async fn settle(
         &mut self,
         interpreter: &mut Interpreter,
-        limit: Duration,
+        before: &Settling,
+        equal: &Equal,
+        (limit, recovered_by): (Duration, Nanos),
     ) -> Result<Settling, RunError> {
         let nodes = match self.plan.system.is(|system| system.client.forwards) {
             true => vec![ANY_NODE.into()],
@@ -59,12 +80,16 @@ impl<T: Observable> Phases<'_, T> {
                     .iter()
                     .all(|name| Some(&**name) != read.node.as_deref())
             });
-            let events = self.read_all(interpreter, reads).await?;
+            let mut events = self.read_all(interpreter, reads).await?;
+            let redirecting = attribute(&mut events);
             let mut replicas = Replicas::default();
             events.iter().for_each(|op| replicas.take(op));
             let roles = Settling {
-                retired,
-                ..self.roles().await
+                uncompared: self
+                    .uncompared(&events, &retired, &redirecting)
+                    .filter(|_| !equal.is_compared),
+                retired: [retired, redirecting].concat(),
+                ..self.roles(before).await
             };
             let now = self.now();
             let same = last.filter(|(_, before, led)| (before, led) == (&replicas, &roles));
@@ -78,7 +103,19 @@ impl<T: Observable> Phases<'_, T> {
             let is_first = since == now && began < deadline.saturating_add(STABLE);
             let may_stabilize = is_read && !stable && (is_first || since < now);
             if agree && stable || now >= deadline && !may_stabilize || self.is_stopped() {
-                break (events, Settling { stable, ..roles });
+                let has_lasted = stable
+                    && !is_compared
+                    && now >= recovered_by
+                    && replicas.difference().is_some();
+                let settling = Settling {
+                    stable,
+                    unchanged_ms: has_lasted.then(|| (began - since) / 1_000_000),
+                    unready: unready(equal),
+                    leaders_before: before.leaders.clone(),
+                    silent_before: before.silent.clone(),
+                    ..roles
+                };
+                break (events, settling);
             }
             last = Some((since, replicas, roles));
             self.pause(PAUSE).await;
@@ -95,7 +132,7 @@ impl<T: Observable> Phases<'_, T> {
         reads: &[Invocation],
     ) -> Result<Vec<String>, RunError> {
         let is_of_leader = self.plan.system.is(|system| {
-            system.client.final_reads == FinalReads::Leader && !system.client.forwards
+            system.client.final_reads == Some(FinalReads::Leader) && !system.client.forwards
         });
         // After a failover the other nodes may be gone.
         if !is_of_leader && !self.plan.has_failover() {
@@ -118,6 +155,42 @@ impl<T: Observable> Phases<'_, T> {
         Ok(names
             .filter(|name| !leaders.is_empty() && !leaders.contains(name))
             .collect())
+    }
+
+    /// Why a round of final reads does not compare the replicas, and what would.
+    fn uncompared(
+        &self,
+        events: &[Op],
+        retired: &[String],
+        redirecting: &[String],
+    ) -> Option<String> {
+        let client = &self.plan.system.described()?.client;
+        let mut reads = events
+            .iter()
+            .filter_map(|op| ordinary(op.f.as_str()))
+            .peekable();
+        if reads.peek().is_none() || self.plan.has_failover() || self.plan.node_count() < 2 {
+            return None;
+        }
+        // A server of Redis says when it does not serve a read itself.
+        let is_local = client.redis.is_some()
+            || client.final_reads == Some(FinalReads::EachNode)
+            || reads.all(|f| self.testbed.reads_locally(f));
+        let why = if !redirecting.is_empty() {
+            format!(
+                "{} redirected final reads, which count for the node that served them",
+                redirecting.join(", ")
+            )
+        } else if !retired.is_empty() || !client.reads_followers() {
+            "no follower was read; add a step state".to_owned()
+        } else if !is_local {
+            "followers may have forwarded the final reads; give the client a final-read that is local, \
+             or set client.final-reads = \"each-node\" if its read is"
+                .to_owned()
+        } else {
+            return None;
+        };
+        Some(format!("the replicas were not compared: {why}"))
     }
 
     /// One round. Reads that fail are repeated on new connections, as long as that helps.
@@ -143,7 +216,7 @@ impl<T: Observable> Phases<'_, T> {
         Ok(events)
     }
 
-    async fn roles(&mut self) -> Settling {
+    async fn roles(&mut self, before: &Settling) -> Settling {
         let mut roles = self.all_roles().await;
         if self.plan.has_failover() {
             let all = self
@@ -153,12 +226,17 @@ impl<T: Observable> Phases<'_, T> {
                 .map(|name| name.to_string());
             roles.silent = all.filter(|_| roles.leaders.is_empty()).collect();
         }
-        // Where every node takes writes, none can be deposed.
-        if self.plan.system.is(|system| system.equals) {
-            Settling::default()
-        } else {
-            roles
+        if !self.plan.system.is(|system| system.equals) {
+            return roles;
         }
+        // Where every node takes writes, none can be deposed. But one leader must not become two.
+        let had_one =
+            before.leaders.len() == 1 && before.silent.is_empty() && !self.plan.has_failover();
+        if !had_one || roles.leaders.len() < 2 {
+            roles.leaders.clear();
+        }
+        roles.silent.clear();
+        roles
     }
 
     async fn all_roles(&mut self) -> Settling {
@@ -202,11 +280,7 @@ impl<T: Observable> Phases<'_, T> {
                 value,
                 node,
             };
-            let ordinary = match read.f.as_str() {
-                "final-read" | "final-read-counter" => Some("read"),
-                "final-read-set" => Some("read-set"),
-                _ => None,
-            };
+            let ordinary = ordinary(read.f.as_str());
             if let Some(f) = ordinary.filter(|f| must_agree && !self.testbed.reads_locally(f)) {
                 let twin = twins.entry(process);
                 let twin = *twin.or_insert_with(|| Process::Client(interpreter.reserve_process()));
@@ -261,5 +335,74 @@ impl<T: Observable> Phases<'_, T> {
 
     fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
+    }
+}
+
+/// The read of clients that a final read stands for.
+fn ordinary(f: &str) -> Option<&'static str> {
+    match f {
+        "final-read" | "final-read-counter" => Some("read"),
+        "final-read-set" => Some("read-set"),
+        _ => None,
+    }
+}
+
+fn unready(equal: &Equal) -> BTreeMap<String, String> {
+    let states = equal.states.iter();
+    let why = |state: &Value| Some(state.as_str()?.strip_prefix(NOT_READY)?.to_owned());
+    states
+        .filter_map(|(node, state)| Some((node.clone(), why(state)?)))
+        .collect()
+}
+
+/// Makes each redirected read one of the node that served it, without its failed attempts. Returns the nodes that
+/// redirected.
+fn attribute(events: &mut Vec<Op>) -> Vec<String> {
+    let mut open = BTreeMap::new();
+    let mut calls = Vec::new();
+    for (at, op) in events.iter().enumerate() {
+        match op.kind {
+            Kind::Invoke => drop(open.insert(op.process, at)),
+            _ => calls.extend(open.remove(&op.process).map(|start| (start, at))),
+        }
+    }
+    let read = |op: &Op| (op.node.clone(), op.f.clone(), op.key.clone());
+    let (mut redirected, mut dropped) = (BTreeSet::new(), BTreeSet::new());
+    // The attempt that succeeded is the last one.
+    for (start, end) in calls.into_iter().rev() {
+        let (asked, served) = (read(&events[start]), events[end].node.clone());
+        if events[end].kind != Kind::Ok {
+            dropped.extend(
+                redirected
+                    .contains(&asked)
+                    .then_some([start, end])
+                    .into_iter()
+                    .flatten(),
+            );
+        } else if served.is_some() && served != asked.0 {
+            events[start].node = served;
+            redirected.insert(asked);
+        }
+    }
+    let mut positions = 0..;
+    events.retain(|_| positions.next().is_some_and(|at| !dropped.contains(&at)));
+    let nodes = redirected.into_iter().filter_map(|(node, ..)| node);
+    let nodes: BTreeSet<String> = nodes.map(|node| node.to_string()).collect();
+    Vec::from_iter(nodes)
+}
+
+#[cfg(test)]
+mod tests {
+    use checkers::history::notation::ops;
+
+    use super::*;
+
+    #[test]
+    fn a_redirected_read_is_one_of_the_node_that_served_it() {
+        let mut events =
+            ops("1:fr%n2 2:fr%n3 1:fail%n2 2:fail%n3 3:fr%n2 3:ok=7%n1 4:fr%n1 4:ok=7%n1");
+        assert_eq!(attribute(&mut events), ["n2"]);
+        let nodes = Vec::from_iter(events.iter().filter_map(|op| op.node.as_deref()));
+        assert_eq!(nodes, ["n3", "n3", "n1", "n1", "n1", "n1"]);
     }
 }

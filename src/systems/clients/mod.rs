@@ -188,6 +188,20 @@ impl Link {
         }
     }
 
+    /// The node that got the last request to this one, after redirections; none if it is not of the cluster.
+    fn reached(&self, node: usize) -> Option<usize> {
+        let Way::Redis(links) = &self.way else {
+            return Some(node);
+        };
+        let Some((host, port)) = &links[node].redirected else {
+            return Some(node);
+        };
+        let mut targets = self.shared.targets.iter();
+        targets.position(|target| {
+            target.port == *port && [&target.ip, &target.address].contains(&host)
+        })
+    }
+
     fn note(&mut self, request: &Request) -> std::io::Result<()> {
         for key in request.keys().into_iter().filter(|_| !request.is_step()) {
             if !self.known.contains(key) {
@@ -309,13 +323,15 @@ impl Client for OwnClient {
             }
         };
         let is_chosen_here = !shared.options.client.chooses || request.is_final;
-        Reply {
-            outcome,
-            node: match shared.options.client.forwards {
-                true => op.node.clone(),
-                false => is_chosen_here.then(|| self.router.name(node)),
-            },
-        }
+        let has_failed = !matches!(outcome, Outcome::Ok(_));
+        let node = match self.link.reached(node) {
+            _ if shared.options.client.forwards || request.is_final && has_failed => {
+                op.node.clone()
+            }
+            Some(node) => is_chosen_here.then(|| self.router.name(node)),
+            None => request.is_final.then(|| ANY_NODE.into()),
+        };
+        Reply { outcome, node }
     }
 }
 

@@ -69,6 +69,8 @@ type Address = (String, u16);
 pub(crate) struct Link {
     open: BTreeMap<Address, Connection>,
     moved: BTreeMap<Option<String>, Address>,
+    /// Where the last command ended up, if that is another node.
+    pub(super) redirected: Option<Address>,
 }
 
 impl Redis {
@@ -138,9 +140,11 @@ impl Redis {
         let mut address = link
             .moved
             .remove(&request.key)
+            .filter(|_| !request.is_final)
             .unwrap_or_else(|| home.clone());
         let mut is_asking = false;
         for _ in 0..=REDIRECTIONS {
+            link.redirected = (address != home).then(|| address.clone());
             let mut open = link.open.remove(&address);
             let answer = self
                 .ask_at(&mut open, (target, &address), request, is_asking, deadline)

@@ -234,17 +234,16 @@ pub(crate) struct Client {
     /// Whether another node than the one that is asked may serve a read. Histories then name no node.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub forwards: bool,
-    /// Which nodes are read at the end of a run.
-    #[serde(skip_serializing_if = "is_default")]
-    pub final_reads: FinalReads,
+    /// Which nodes are read at the end of a run. Default: each, but only a read that is known to be local supports
+    /// `convergence`.
+    pub final_reads: Option<FinalReads>,
 }
 
 /// Which nodes are read at the end of a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FinalReads {
-    /// Every node returns what it holds itself. This is the default.
-    #[default]
+    /// Every node, and each returns what it holds itself.
     EachNode,
     /// Only the leader, because followers refuse reads or forward them. Final reads then do not compare the replicas.
     Leader,
@@ -253,7 +252,7 @@ pub(crate) enum FinalReads {
 impl Client {
     /// Whether a final read is meant to show what a follower holds.
     pub(crate) fn reads_followers(&self) -> bool {
-        !self.forwards && self.final_reads == FinalReads::EachNode
+        !self.forwards && self.final_reads != Some(FinalReads::Leader)
     }
 
     /// The operations that are described; none if a program says what it does.
@@ -403,7 +402,7 @@ impl SystemFile {
                     .into(),
             );
         }
-        if client.final_reads == FinalReads::Leader && self.equals {
+        if client.final_reads == Some(FinalReads::Leader) && self.equals {
             return Err(
                 "client.final-reads = \"leader\" needs a leader, and equals = true says that there is none; \
                  remove one, or write client.forwards = true"

@@ -21,7 +21,7 @@ use self::stage::{Said, Stage};
 use crate::hosts::attached::Attached;
 use crate::hosts::remote::{Command, RemoteError, ask_all, on_all, quote};
 use crate::hosts::{
-    Clocks, Db, DbError, Equal, Job, Kept, Leaders, Members, Node, NodeState, Processes,
+    Clocks, Db, DbError, Equal, Job, Kept, Leaders, Members, NOT_READY, Node, NodeState, Processes,
 };
 use crate::secrets::scrub;
 use crate::store;
@@ -394,7 +394,7 @@ impl Db for Operator {
     fn setup<'a>(&'a self, node: &'a Node, _: &'a [Node]) -> Job<'a, ()> {
         Box::pin(async move {
             let options = &self.shared.options;
-            let is_new = options.deploy && self.tenure != Tenure::Later;
+            let is_new = options.deploy && self.tenure.is_new();
             if is_new {
                 self.install(node).await?;
                 self.step("start", options.steps.start.as_ref(), node, None)
@@ -451,8 +451,11 @@ impl Db for Operator {
                     format!("ended by your guard: failed to {error}"),
                 )
             })?;
-            if self.tenure != Tenure::Later {
+            if self.tenure.is_new() {
                 self.prepare(nodes, leader).await?;
+                if let Some(server) = stage.server(&nodes[leader]) {
+                    server.prove_wiped().await?;
+                }
             }
             self.step(
                 "before-load",
@@ -483,13 +486,19 @@ impl Db for Operator {
                 })
                 .await?;
             }
-            let settled = async |node: &Node| match &steps.settled {
-                Some(step) => match stage.ask(step, node).await {
-                    Said::Yes(_) => Ok(()),
-                    Said::No => Err("it says that it lacks something".to_owned()),
-                    Said::Nothing(why) => Err(why),
-                },
-                None => stage.answers(node).await,
+            let settled = async |node: &Node| {
+                stage
+                    .answers(node)
+                    .await
+                    .map_err(|why| format!("{NOT_READY}{why}"))?;
+                match &steps.settled {
+                    Some(step) => match stage.ask(step, node).await {
+                        Said::Yes(_) => Ok(()),
+                        Said::No => Err("it says that it lacks something".to_owned()),
+                        Said::Nothing(why) => Err(why),
+                    },
+                    None => Ok(()),
+                }
             };
             let states = ask_all(nodes, async |node| until(limit, || settled(node)).await).await;
             if let Some(step) = &steps.before_final_reads {
@@ -504,7 +513,7 @@ impl Db for Operator {
             let word = |state: &Result<(), String>| match state {
                 Ok(()) if steps.settled.is_some() => Value::str("has settled"),
                 Ok(()) => Value::str("answers"),
-                Err(why) => Value::str(why),
+                Err(why) => Value::str(why.find(NOT_READY).map_or(why, |at| &why[at..])),
             };
             let states_by_name = nodes.iter().zip(&states);
             let reached = states.iter().all(Result::is_ok);

@@ -5,12 +5,15 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
+use super::EVERY;
 use super::stage::Stage;
 use crate::hosts::footprint::{CHILDREN, DATA, IS_GONE, SERVER, SERVER_PID, as_user};
 use crate::hosts::image::Layer;
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 use crate::secrets::scrub;
+use crate::systems::clients::Answer;
+use crate::systems::clients::request::Request;
 use crate::systems::description::SystemFile;
 use crate::systems::description::process::OUTPUT;
 use crate::systems::host::wrong;
@@ -133,6 +136,33 @@ impl Server<'_> {
     pub(super) async fn wipe(&self) -> Result<(), DbError> {
         let script = format!("{}rm -rf {DATA}\n", end());
         self.run("end the server", script).await.map(drop)
+    }
+
+    /// An error if it has what an earlier run with the same keys wrote last. The checkers would blame the server.
+    pub(super) async fn prove_wiped(&self) -> Result<(), DbError> {
+        let shared = &self.stage.shared;
+        let operations =
+            workloads::find(shared.names.workload).map_or(&[][..], |about| about.operations);
+        let last = [("write", "read", "r0"), ("add", "read-set", "s0")];
+        let Some((_, f, key)) = last.into_iter().find(|(f, ..)| operations.contains(f)) else {
+            return Ok(());
+        };
+        let request = Request {
+            f,
+            key: Some(format!("{}{key}", shared.names.prefix)),
+            ..Request::default()
+        };
+        let at = self.stage.position(self.node);
+        match shared.open(u32::MAX).ask(at, &request, EVERY * 2).await {
+            Answer::Ok(held)
+                if held.as_int().is_some() || held.as_list().is_some_and(|all| !all.is_empty()) =>
+            {
+                let cause = "it has data of an earlier run; keep its data in its working directory, or remove \
+                             that in a step wipe";
+                Err(wrong("start the server anew", &self.node.name, cause))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// An error if its command has ended by itself.

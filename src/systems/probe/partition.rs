@@ -46,13 +46,19 @@ impl Probe<'_> {
             self.untried("partition", &format!("failed to {error}"));
             return Ok(());
         }
+        let first = self
+            .final_read(follower, subject.shown_by, &self.new_key())
+            .await;
         let written = until(WRITE_LIMIT, || async {
             let mut link = self.client();
             let case = self.case(*subject, &mut link).await?;
             self.done(&mut link, &case.request).await.map(|_| case)
         });
         match written.await {
-            Ok(case) => self.read_at_isolated(follower, &case).await,
+            Ok(case) => {
+                self.read_at_isolated(follower, &case, matches!(first, Answer::Ok(_)))
+                    .await
+            }
             Err(why) => self.untried(
                 "partition",
                 &format!(
@@ -64,27 +70,38 @@ impl Probe<'_> {
         network.heal(follower).await
     }
 
-    async fn read_at_isolated(&self, node: usize, case: &Case) {
-        let f = case.subject.shown_by;
+    async fn final_read(&self, node: usize, f: &'static str, key: &str) -> Answer {
         let request = Request {
             is_final: true,
-            ..self.observation(f, &case.key)
+            ..self.observation(f, key)
         };
-        match self.client().ask(node, &request, TIMEOUT).await {
+        self.client().ask(node, &request, TIMEOUT).await
+    }
+
+    async fn read_at_isolated(&self, node: usize, case: &Case, served_at_first: bool) {
+        let f = case.subject.shown_by;
+        match self.final_read(node, f, &case.key).await {
             Answer::Ok(seen) if count(&seen) > 0 => self.say(
                 Mark::Wrong,
                 format!("a final {f} at a partitioned follower has a new write, so another node served it; correct that, or set client.forwards = true"),
             ),
             Answer::Ok(_) => self.say(Mark::Fine, format!("a final {f} at a partitioned follower lacks a new write")),
-            // Some servers take no clients without a quorum.
-            other if self.shared.reads_locally(f) => self.say(
-                Mark::Open,
-                format!("a final {f} at a partitioned follower gave {}, which does not show whether it is local", said(&other)),
-            ),
-            other => self.say(
-                Mark::Wrong,
-                format!("a final {f} at a partitioned follower gave {}, so it needs other nodes and does not show what this one holds; {READ_THE_LEADER}", said(&other)),
-            ),
+            // Some servers take no clients once they miss their quorum.
+            _ if served_at_first => self.say(Mark::Fine, format!("a partitioned follower served a final {f} at first")),
+            other => {
+                let failed = format!("a final {f} at a partitioned follower gave {}", said(&other));
+                let options = &self.shared.options;
+                let is_vouched = options.probe.skip.contains_key("local-reads")
+                    || options.steps.state.is_some()
+                    || self.shared.programs.is_some() && self.shared.reads_locally(f);
+                match is_vouched {
+                    true => self.say(Mark::Open, format!("{failed}, which does not show whether it is local")),
+                    false => self.say(
+                        Mark::Wrong,
+                        format!("{failed}, so it needs other nodes; {READ_THE_LEADER}; if it is local, say why in probe.skip.local-reads"),
+                    ),
+                }
+            }
         }
     }
 }

@@ -89,7 +89,9 @@ impl Probe<'_> {
     pub(super) async fn who_is_asked(&mut self) -> bool {
         let (mut refusing, mut refusal) = (Vec::new(), String::new());
         for node in 0..self.nodes.len() {
-            if self.shared.options.client.final_reads == FinalReads::Leader && node != self.leader {
+            if self.shared.options.client.final_reads == Some(FinalReads::Leader)
+                && node != self.leader
+            {
                 continue;
             }
             let before: Vec<u64> = self.relays.iter().map(Relay::sent).collect();

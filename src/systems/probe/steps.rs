@@ -44,6 +44,12 @@ impl Probe<'_> {
             Some(processes) => {
                 for node in nodes {
                     match processes.find(node).await {
+                        Ok(_) if options.command().is_some() => {
+                            self.say(
+                                Mark::Fine,
+                                format!("{}: its server runs in the foreground", node.name),
+                            );
+                        }
                         Ok(process) => self.say(Mark::Fine, format!("{}: {process}", node.name)),
                         Err(error) => self.say(Mark::Wrong, format!("failed to {error}")),
                     }

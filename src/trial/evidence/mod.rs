@@ -5,10 +5,13 @@
 //! stored run gets the same verdict again.
 
 mod course;
+mod ending;
 pub(crate) mod load;
 mod planned;
 pub(crate) mod replicas;
 mod situations;
+
+use std::collections::BTreeMap;
 
 use checkers::calls::Calls;
 use checkers::compose::side_by_side;
@@ -17,6 +20,7 @@ use checkers::{Budget, Report, Verdict};
 use serde::{Deserialize, Serialize};
 
 use self::course::Run;
+use self::ending::Ending;
 use self::replicas::Replicas;
 use crate::nemesis::witness::{Seen, Service};
 use crate::settings;
@@ -52,11 +56,25 @@ pub(crate) struct Settling {
     pub leaders: Vec<String>,
     /// The nodes that were asked for their role and did not say it.
     pub silent: Vec<String>,
-    /// Where only the leader is read: the other nodes.
+    /// The nodes that were not read because only the leader counts, and those that redirected a read.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub retired: Vec<String>,
     /// Whether roles and final reads had stopped changing.
     pub stable: bool,
+    /// If the nodes differed when the time for recovery was over: for how long no final read had changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unchanged_ms: Option<u64>,
+    /// The nodes that did not get ready after healing, and why.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unready: BTreeMap<String, String>,
+    /// Why nothing shows that the replicas are equal, even if all final reads agree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uncompared: Option<String>,
+    /// As `leaders` and `silent`, before the load. Only of a system that a file describes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub leaders_before: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub silent_before: Vec<String>,
 }
 
 /// The writes that were tried after healing.
@@ -128,7 +146,9 @@ pub(crate) struct Evidence {
     pub situations: Option<Situations>,
     /// The replicas that differ in the end, in words.
     pub differ: Option<String>,
-    /// Whether they may.
+    /// The nodes that did not recover, and a second leader, in words.
+    pub unrecovered: Option<String>,
+    /// Whether they may differ.
     pub may_differ: bool,
     /// Whether it is a run that had no fault.
     pub is_without_faults: bool,
@@ -169,6 +189,7 @@ impl Evidence {
                 reached: Ok(()),
                 situations: None,
                 differ: None,
+                unrecovered: None,
                 may_differ,
                 is_without_faults: false,
                 notes: Vec::new(),
@@ -186,17 +207,15 @@ impl Evidence {
             Source::Run | Source::Stored => Doubt::NotValid,
         };
         let unfelt = || run.unfelt_partition(&observed?.seen.dropped_by_fault);
-        let unsettled = replicas
-            .unread()
-            .or_else(|| unsettled(observed?, calls, differ.is_some()));
-        let unsettled = unsettled.map(|why| {
-            format!("the cluster did not settle: {why}; raise load.recovery if it needs more time")
-        });
-        let forbidden = forbidden.map(|_| {
-            "the replicas did not become equal; raise load.recovery, or set \
-             options.may-differ = true if they need not"
-                .to_owned()
-        });
+        let ending = Ending {
+            calls,
+            replicas: &replicas,
+            observed,
+        };
+        let unsettled = ending.unsettled(differ.is_some());
+        let forbidden = forbidden.map(|_| ending.unequal(plan.system.is_promoted()));
+        let uncompared =
+            observed.and_then(|observed| observed.settling.as_ref()?.uncompared.clone());
         let untested = run.unanswered().or_else(|| load.lack());
         let without_process = observed.map(|observed| observed.seen.without_process.join(", "));
         let without_process = without_process
@@ -236,6 +255,7 @@ impl Evidence {
                 .filter(|_| untested.is_none())
                 .into_iter()
                 .chain(without_process)
+                .chain(uncompared.filter(|_| unsettled.is_none() && differ.is_none()))
                 .chain(run.unproven_action())
                 .collect(),
             load_tested: unless(Doubt::Partial, untested.map(|why| load.with_error(&why))),
@@ -245,6 +265,7 @@ impl Evidence {
                 observed.and_then(|_| unchecked_survival(calls)),
             ),
             differ,
+            unrecovered: ending.unrecovered().filter(|_| run.cut_short().is_none()),
             may_differ,
             is_without_faults: source != Source::File && plan.faults.is_empty(),
         }
@@ -264,30 +285,6 @@ impl Evidence {
     }
 }
 
-fn unsettled(observed: &Observed, calls: &Calls, differ: bool) -> Option<String> {
-    let Some(settling) = &observed.settling else {
-        return Some("the run did not wait for that".to_owned());
-    };
-    if let Err(why) = settling.leadership() {
-        return Some(why);
-    }
-    if !settling.stable {
-        return Some("its final reads kept changing".to_owned());
-    }
-    // Even where replicas may differ, the next resynchronization drops what the leader lacks.
-    let leader = settling.leaders.first().filter(|_| differ)?;
-    let ledger = checkers::loss::ledger(calls);
-    let present = ledger
-        .rows()
-        .filter(|row| row.fate.is_acknowledged() && !row.fate.is_anomaly());
-    let lacked = present
-        .filter(|row| row.lacking().contains(&leader.as_str()))
-        .count();
-    (lacked > 0).then(|| {
-        format!("the leader {leader} lacks {lacked} acknowledged writes that other nodes hold")
-    })
-}
-
 /// Why `no-crash` or `recovers` has no verdict.
 fn unchecked_survival(calls: &Calls) -> Option<String> {
     let mut claims = Claim::OF_EVERY_RUN.into_iter();
@@ -302,15 +299,27 @@ impl Scenario {
         // Where no operator steps in, replicas that stay apart are the system's fault.
         let heals_itself =
             self.system.is(|system| system.steps.promote.is_none()) && !self.has_failover();
-        let is_at_rest = (observed.as_ref())
-            .and_then(|observed| observed.settling.as_ref())
-            .is_some_and(|end| end.stable && end.leadership().is_ok());
+        let end = observed
+            .as_ref()
+            .and_then(|observed| observed.settling.as_ref());
+        let is_at_rest = end.is_some_and(|end| end.stable && end.leadership().is_ok());
+        // Reads that another node may have served agree whatever the replicas hold.
+        let if_compared = |report: Report| match end.and_then(|end| end.uncompared.as_deref()) {
+            Some(why)
+                if report.checker == Claim::CONVERGENCE.reported_as()
+                    && report.verdict != Verdict::Violated =>
+            {
+                Report::undecided(&report.checker, why)
+            }
+            _ => report,
+        };
         let expects_convergence = self.expect.contains_key(&Claim::CONVERGENCE);
         // It comes first, since a search can spend the whole budget.
         let convergence = (expects_convergence || heals_itself && is_at_rest && !self.may_differ())
-            .then(|| Claim::CONVERGENCE.judge().judge(calls, budget))
+            .then(|| if_compared(Claim::CONVERGENCE.judge().judge(calls, budget)))
             .filter(|report| expects_convergence || report.verdict != Verdict::Undecided);
-        let mut reports = self.load.build().checker.judge(calls, budget).flatten();
+        let reports = self.load.build().checker.judge(calls, budget).flatten();
+        let mut reports = Vec::from_iter(reports.into_iter().map(if_compared));
         let is_checked = |reports: &[Report], claim: Claim| {
             reports
                 .iter()

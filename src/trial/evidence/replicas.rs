@@ -13,6 +13,15 @@ pub(crate) struct Replicas(BTreeMap<(F, Option<Value>), Responses>);
 /// By node: the value, or the error if no attempt succeeded.
 type Responses = BTreeMap<Arc<str>, Result<Value, String>>;
 
+/// The nodes at which a final read failed.
+pub(crate) struct Unread<'r> {
+    pub nodes: Vec<&'r str>,
+    /// The first error.
+    pub error: &'r str,
+    /// How many other nodes served all their reads.
+    pub served: usize,
+}
+
 impl Replicas {
     pub(super) fn of(calls: &Calls) -> Self {
         let is_phase = |op: &&Op| op.f == "phase" && op.value.as_str() == Some("final");
@@ -55,16 +64,18 @@ impl Replicas {
     }
 
     /// Which nodes could not be read, and why.
-    pub(crate) fn unread(&self) -> Option<String> {
+    pub(crate) fn unread(&self) -> Option<Unread<'_>> {
         let responses = self.0.values().flatten();
+        let all: BTreeSet<&str> = responses.clone().map(|(node, _)| &**node).collect();
         let mut failed =
             responses.filter_map(|(node, response)| Some((&**node, response.as_ref().err()?)));
         let nodes: BTreeSet<&str> = failed.clone().map(|(node, _)| node).collect();
         let (_, error) = failed.next()?;
-        Some(format!(
-            "final reads failed on {} ({error})",
-            Vec::from_iter(nodes).join(", ")
-        ))
+        Some(Unread {
+            served: all.len() - nodes.len(),
+            nodes: Vec::from_iter(nodes),
+            error,
+        })
     }
 
     /// Which nodes differ, if any do: `n1 differs from n2, n3`.

@@ -1,0 +1,191 @@
+//! How each node ended a run, and what would help if the cluster did not settle.
+
+use std::collections::BTreeSet;
+
+use checkers::calls::Calls;
+use checkers::history::Kind;
+
+use super::replicas::{Replicas, Unread};
+use super::{Observed, Settling};
+use crate::systems::description::READ_THE_LEADER;
+
+const MORE_TIME: &str = "raise load.recovery if it needs more time";
+/// So begin the errors of requests that no server answered.
+const SILENCES: [&str; 5] = [
+    "could not connect",
+    "connection lost",
+    "no answer",
+    "timed out",
+    "the client program ended",
+];
+/// Replicas that were unchanged for so long are not catching up.
+const STUCK_MS: u64 = 10_000;
+
+/// The end of a run.
+pub(super) struct Ending<'a> {
+    pub calls: &'a Calls,
+    pub replicas: &'a Replicas,
+    /// None if the run observed nothing.
+    pub observed: Option<&'a Observed>,
+}
+
+impl Unread<'_> {
+    /// Whether the server says that the request is wrong, or is at the wrong node.
+    fn is_refused(&self) -> bool {
+        let words = [
+            "not the leader",
+            "status 3",
+            "status 4",
+            "[client] describes no",
+        ];
+        words.iter().any(|word| self.error.starts_with(word))
+    }
+
+    /// Whether one node serves reads, and the others turn them down.
+    fn is_by_followers(&self) -> bool {
+        let is_answer = !SILENCES.iter().any(|word| self.error.starts_with(word));
+        self.served == 1 && (self.is_refused() || is_answer && self.nodes.len() > 1)
+    }
+
+    fn is_by_all(&self) -> bool {
+        self.served == 0 && self.is_refused()
+    }
+}
+
+impl Ending<'_> {
+    fn settling(&self) -> Option<&Settling> {
+        self.observed?.settling.as_ref()
+    }
+
+    fn has_crashed(&self, node: &str) -> bool {
+        let mut crashes = self
+            .observed
+            .iter()
+            .flat_map(|observed| &observed.seen.crashes);
+        crashes.any(|crash| crash.node == node)
+    }
+
+    /// What may help these nodes, which do not work.
+    fn remedy<'n>(&self, mut nodes: impl Iterator<Item = &'n str>) -> String {
+        match nodes.all(|node| self.has_crashed(node)) {
+            true => "a crash came before".to_owned(),
+            false => format!("see the logs, and {MORE_TIME}"),
+        }
+    }
+
+    /// Why the cluster did not settle, and the remedy.
+    pub(super) fn unsettled(&self, differ: bool) -> Option<String> {
+        let why = self.unread().or_else(|| self.restless(differ))?;
+        Some(format!("the cluster did not settle: {why}"))
+    }
+
+    fn unread(&self) -> Option<String> {
+        let unread = self.replicas.unread()?;
+        let remedy = if unread.is_by_followers() {
+            READ_THE_LEADER.to_owned()
+        } else if unread.is_by_all() && unread.error != "not the leader" {
+            "correct the client's read".to_owned()
+        } else {
+            self.remedy(unread.nodes.iter().copied())
+        };
+        let (nodes, error) = (unread.nodes.join(", "), unread.error);
+        Some(format!("final reads failed on {nodes} ({error}); {remedy}"))
+    }
+
+    fn restless(&self, differ: bool) -> Option<String> {
+        let Some(settling) = &self.observed?.settling else {
+            return Some("the run did not wait for that".to_owned());
+        };
+        if let Some(why) = settling.unready.values().next() {
+            let nodes = Vec::from_iter(settling.unready.keys().map(String::as_str));
+            let remedy = self.remedy(nodes.iter().copied());
+            return Some(format!(
+                "{} did not get ready ({why}); {remedy}",
+                nodes.join(", ")
+            ));
+        }
+        if let Err(why) = settling.leadership() {
+            let remedy = match &settling.silent[..] {
+                [] if settling.leaders_before.len() > 1 => {
+                    "several did before any fault, so correct the step leads, or set equals = true".to_owned()
+                }
+                [] => "raise load.recovery if an old leader needs more time to step down".to_owned(),
+                silent if silent.iter().all(|node| settling.silent_before.contains(node)) => {
+                    "it was before any fault, too, so make the step leads exit with status 1 at a follower"
+                        .to_owned()
+                }
+                silent => self.remedy(silent.iter().map(String::as_str)),
+            };
+            return Some(format!("{why}; {remedy}"));
+        }
+        if !settling.stable {
+            return Some(format!("its final reads kept changing; {MORE_TIME}"));
+        }
+        // Even where replicas may differ, the next resynchronization drops what the leader lacks.
+        let leader = settling.leaders.first().filter(|_| differ)?;
+        let ledger = checkers::loss::ledger(self.calls);
+        let present = ledger
+            .rows()
+            .filter(|row| row.fate.is_acknowledged() && !row.fate.is_anomaly());
+        let lacked = present
+            .filter(|row| row.lacking().contains(&leader.as_str()))
+            .count();
+        (lacked > 0).then(|| {
+            format!(
+                "the leader {leader} lacks {lacked} acknowledged writes that other nodes hold; {}",
+                self.stuck().unwrap_or_else(|| MORE_TIME.to_owned())
+            )
+        })
+    }
+
+    fn stuck(&self) -> Option<String> {
+        let ms = self.settling()?.unchanged_ms.filter(|ms| *ms >= STUCK_MS)?;
+        Some(format!("no final read changed in the last {} s", ms / 1000))
+    }
+
+    /// That replicas differ although they must not, and the remedy.
+    pub(super) fn unequal(&self, has_operator: bool) -> String {
+        let remedy = match self.stuck() {
+            Some(stuck) if has_operator => format!("{stuck}; check the step rejoin"),
+            Some(stuck) => stuck,
+            None if self
+                .settling()
+                .is_some_and(|end| end.unchanged_ms.is_some()) =>
+            {
+                "raise load.recovery if they need more time".to_owned()
+            }
+            None => {
+                "raise load.recovery, or set options.may-differ = true if they need not".to_owned()
+            }
+        };
+        format!("the replicas did not become equal; {remedy}")
+    }
+
+    /// The nodes that did not recover, and a second leader, in words.
+    pub(super) fn unrecovered(&self) -> Option<String> {
+        // If nothing ever worked, there was nothing to recover.
+        let settling = self
+            .settling()
+            .filter(|_| self.calls.outcome.contains(&Kind::Ok))?;
+        let silent = settling
+            .silent
+            .iter()
+            .filter(|node| !settling.silent_before.contains(node));
+        let mut down: BTreeSet<&str> = settling
+            .unready
+            .keys()
+            .chain(silent)
+            .map(String::as_str)
+            .collect();
+        let unread = self.replicas.unread();
+        let unread = unread.filter(|unread| !unread.is_by_followers() && !unread.is_by_all());
+        down.extend(unread.into_iter().flat_map(|unread| unread.nodes));
+        down.retain(|node| !self.has_crashed(node) && *node != crate::systems::clients::ANY_NODE);
+        let down = (!down.is_empty())
+            .then(|| format!("{} did not recover", Vec::from_iter(down).join(", ")));
+        let leaders = (settling.leaders.len() > 1)
+            .then(|| format!("{} each say that they lead", settling.leaders.join(" and ")));
+        let all = Vec::from_iter(down.into_iter().chain(leaders));
+        (!all.is_empty()).then(|| all.join(", and "))
+    }
+}
