@@ -123,17 +123,31 @@ fn a_cluster_that_never_forms_proves_nothing() {
 
 /// The quickest finding of a system. The run builds its image if that is missing.
 fn assert_found(system: &str, finding: &str) {
+    assert_found_by(system, finding, &[&[]]);
+}
+
+/// One of the attempts finds it. Each has its own arguments.
+fn assert_found_by(system: &str, finding: &str, attempts: &[&[&str]]) {
     let place = Place::new(finding);
     let file = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("trials/findings")
         .join(finding);
-    let output = Command::new(SCHISM)
-        .arg("run")
-        .arg(file)
-        .args(["--format", "json", "--runs"])
-        .arg(place.0.join("runs"))
-        .output()
-        .unwrap();
+    let run = |arguments: &[&str]| {
+        Command::new(SCHISM)
+            .arg("run")
+            .arg(&file)
+            .args(arguments)
+            .args(["--format", "json", "--runs"])
+            .arg(place.0.join("runs"))
+            .output()
+            .unwrap()
+    };
+    let (last, earlier) = attempts.split_last().unwrap();
+    let found = earlier
+        .iter()
+        .map(|arguments| run(arguments))
+        .find(|output| output.status.success());
+    let output = found.unwrap_or_else(|| run(last));
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     let verdict: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let environment = &verdict["environment"];
@@ -193,7 +207,9 @@ fn members_of_etcd_are_replaced_and_nothing_is_lost() {
 
 #[test]
 fn redis_starts_with_damaged_files_and_has_lost_writes() {
-    assert_found("redis", "redis-damaged-files.toml");
+    // With some flipped bits, Redis refuses the file and loses nothing.
+    let seeds: [&[&str]; 4] = [&[], &["--seed", "2"], &["--seed", "3"], &["--seed", "4"]];
+    assert_found_by("redis", "redis-damaged-files.toml", &seeds);
 }
 
 #[test]
