@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use checkers::Level;
 
+use crate::systems::description::{FinalReads, SystemFile};
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
@@ -52,9 +53,8 @@ impl Promises {
                 .collect::<Result<_, _>>()
                 .map_err(|why| format!("explore.claims: {why}"))?;
         }
-        // Final reads compare the replicas only if each node answers for every key.
         let is_comparable =
-            !base.is_sharded() && !base.system.is(|system| !system.client.reads_followers());
+            !base.is_sharded() && base.system.described().is_none_or(compares_replicas);
         claims.extend(
             Claim::OF_EVERY_RUN
                 .into_iter()
@@ -147,6 +147,21 @@ impl Promises {
         }
         (workloads, unchecked)
     }
+}
+
+/// Whether the file shows that the end of a run compares the replicas. Otherwise `convergence` could be undecided in
+/// every run. Replicas that are seen to differ are no pass even then.
+fn compares_replicas(system: &SystemFile) -> bool {
+    let client = &system.client;
+    let has_local_read = client.http.iter().any(|http| http.final_read.is_some())
+        || client.sql.iter().any(|sql| sql.final_read.is_some());
+    // That read is only for registers.
+    let has_sets = client.described().is_some_and(|all| all.contains(&"add"));
+    let is_local = client.final_reads == Some(FinalReads::EachNode)
+        || client.chooses
+        || has_local_read && !has_sets;
+    client.final_reads != Some(FinalReads::Leader)
+        && (system.steps.state.is_some() || is_local && !client.forwards)
 }
 
 /// What the option `isolation` promises in every database. "Repeatable read" means too many things.

@@ -71,6 +71,31 @@ fn deliberate_bugs_are_found_without_their_trials() {
 }
 
 #[test]
+fn convergence_is_promised_only_where_the_replicas_are_compared() {
+    let file = std::env::temp_dir().join(format!("schism-{}-promises.toml", std::process::id()));
+    for (more, is_promised) in [
+        ("", false),
+        ("client.final-reads = 'leader'", false),
+        ("client.final-reads = 'each-node'", true),
+        ("steps.state = 'cat data'", true),
+    ] {
+        let text = format!(
+            "name = 'mine'\nport = 7000\nprocess.run = 'server'\n{more}\n\
+             [client.http]\nbase = 'http://{{address}}:{{port}}'\nread = {{ path = '/{{key}}', value = '|int', absent.status = 404 }}\n\
+             write = {{ method = 'PUT', path = '/{{key}}', body = '{{value}}' }}"
+        );
+        std::fs::write(&file, text).unwrap();
+        let trials = set_of(&system(&file).unwrap().unwrap());
+        assert_eq!(
+            trials[0].expect.contains_key(&Claim::CONVERGENCE),
+            is_promised,
+            "{more}"
+        );
+    }
+    std::fs::remove_file(file).unwrap();
+}
+
+#[test]
 fn a_name_selects_one_trial_and_a_typing_mistake_gets_the_right_one() {
     let base = system(Path::new("raft")).unwrap().unwrap();
     let of = |name: &str| Standard::of(&base, &["read", "write"], &[name.to_owned()]);
