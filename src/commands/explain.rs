@@ -59,16 +59,12 @@ fn finding(
         finding: Some(id.to_owned()),
         runs: args.runs.clone(),
     };
-    let console = Console {
-        width,
-        ..console.clone()
-    };
-    let shown = show::run(&shown, &console)?;
+    let shown = show::run(&shown, console)?;
     let recorded = Recorded::read(&run);
     let anomaly = recorded.verdict.finding(id).map(|finding| &finding.anomaly);
     let meaning = anomaly.and_then(|anomaly| glossary::explain(anomaly, width).ok());
     Ok(match meaning {
-        Some(meaning) => format!("{shown}\n\n{meaning}"),
+        Some(meaning) => format!("{}\n\n{meaning}", shown.trim_end()),
         None => shown,
     })
 }
