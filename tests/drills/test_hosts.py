@@ -90,7 +90,7 @@ class Hosts(lab.Case):
             write = {{ method = 'PUT', path = '/{{key}}', body = '{{value}}' }}
             delete = {{ method = 'DELETE', path = '/{{key}}' }}
             {hosts}""")
-        time = "10m" if faults else "2s"
+        time = "10m" if faults else "6s"
         Path("t.toml").write_text(f"name = 't'\nsystem = 'own.toml'\nfault = [{faults}]\nload = {{ workload = 'register', clients = 2, timeout = '3s', time = '{time}' }}")
 
     def test_https_secrets_and_names_of_options(self):
