@@ -153,7 +153,9 @@ fn final_reads_that_disagree_in_a_file_are_no_pass() {
         ("final-read", 2, 2),
     ];
     let lines = (1..).zip(calls).map(|(at, (f, node, value))| {
-        format!(r#"{{"client":"a","node":"n{node}","f":"{f}","key":"x","value":{value},"start":{at}0,"end":{at}5,"type":"ok"}}"#)
+        // A final read of the writer itself would be an ordinary read.
+        let client = if f == "final-read" { "operator" } else { "a" };
+        format!(r#"{{"client":"{client}","node":"n{node}","f":"{f}","key":"x","value":{value},"start":{at}0,"end":{at}5,"type":"ok"}}"#)
     });
     place.file("h.jsonl", &lines.collect::<Vec<_>>().join("\n"));
     has(&place.run(1, "check h.jsonl"), &["n1 differs from n2"]);
