@@ -15,7 +15,7 @@ fn a_fault_that_cannot_work_gets_one_sentence() {
         (
             "",
             &["KILL, when.log = 'term ('"][..],
-            "the log pattern /term (/ does not parse",
+            "the pattern /term (/ does not parse",
         ),
         (mute, &["KILL, when.log = 'x'"], "a log trigger needs logs"),
         (mute, &["KILL, when = 'new-leader'"], "no step leads"),
