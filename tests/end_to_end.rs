@@ -818,7 +818,9 @@ fn no_partition_locks_schism_out(stage: &Stage<'_>) {
 }
 
 fn a_partition_that_others_healed(stage: &Stage<'_>) {
-    let trial = stage.trial(&format!("{SEMI_SYNC}[load]\ntime = \"5s\"\n{CUT_OFF}"));
+    // The partition must outlast a login at every host.
+    let cut_off = CUT_OFF.replace("1500ms", "7s");
+    let trial = stage.trial(&format!("{SEMI_SYNC}[load]\ntime = \"8s\"\n{cut_off}"));
     let child = stage.start_until(&trial, "partition");
     for node in stage.nodes() {
         // Some hosts have no rules: a partition of one side needs none on them.
