@@ -181,6 +181,8 @@ impl Ended {
 impl<'a> Stage<'a> {
     fn new(lab: &'a Lab, name: &str) -> Self {
         let place = std::env::temp_dir().join(format!("schism-e2e-{}-{name}", std::process::id()));
+        // In a lab the id of the process repeats, and a test that failed has left its runs.
+        drop(fs::remove_dir_all(&place));
         fs::create_dir_all(&place).expect("a directory can be made");
         Self { lab, place }
     }

@@ -52,7 +52,7 @@ fn a_fault_that_cannot_work_gets_one_sentence() {
         (
             "",
             &["kind = 'stop', target = 'all', at = '1s', for = '1s', percent = 3"],
-            "`percent`",
+            "percent is for loss",
         ),
         (
             "",

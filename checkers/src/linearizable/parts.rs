@@ -415,6 +415,14 @@ mod tests {
                 assert_eq!(found.fine, expected.fine, "seed {seed}, {size}, {workers}");
                 let sorted = |mut others: Vec<(u32, Finding)>| {
                     others.sort_by_key(|(key, _)| *key);
+                    // Only `judge_parts` names the call before the reason.
+                    for (_, finding) in &mut others {
+                        if let Finding::Unreadable(why) = finding
+                            && let Some((_, reason)) = why.split_once(" cannot be read: ")
+                        {
+                            *why = reason.to_owned();
+                        }
+                    }
                     others
                 };
                 let (one, other) = (sorted(found.others), sorted(expected.others.clone()));
