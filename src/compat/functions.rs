@@ -15,7 +15,7 @@ use crate::suites::explore::Sampler;
 use crate::suites::selection;
 use crate::trial::Scenario;
 
-/// Carries out a plan in memory. It must be valid.
+/// Simulates a plan, which must be valid.
 #[must_use]
 pub fn simulate(plan: &Plan) -> Recorded {
     in_memory(&plan.valid())

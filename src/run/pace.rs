@@ -7,11 +7,11 @@ use crate::report::verdict::{RunVerdict, Status};
 use crate::trial::Scenario;
 use crate::trial::situation::Situations;
 
-/// A trial that misses a situation is repeated so often, each time with twice the time.
+/// How often a trial that misses a situation is repeated, each time with twice the time.
 pub(crate) const REPEATS: u32 = 2;
 /// The fixed times of a trial suit systems that fail over within this time.
 const QUICK_MS: u64 = 3_000;
-/// Where nothing fails over, a fault that waits for a failover lasts so long.
+/// The duration of a fault that waits for a failover, where nothing fails over.
 const WITHOUT_FAILOVER: Duration = Duration::from_secs(4);
 
 /// The trial for its system, as earlier runs have seen it.

@@ -35,7 +35,7 @@ const WORKLOADS: [&str; 7] = [
 ];
 /// These look for races, and so run under contention and without faults.
 const CONTENDED: [&str; 3] = ["append", "bank", "lock"];
-/// An operator waits so long before a promotion. Leases have run out by then.
+/// The delay before a promotion. Leases have run out by then.
 const PROMOTE_AFTER: Duration = Duration::from_secs(1);
 
 /// The trials of a system.

@@ -74,7 +74,7 @@ impl<'s> Finals<'s> {
         if over.iter().any(|change| change.ends >= self.began) {
             return Outcome::Open("it was changed while the nodes were finally read");
         }
-        // No change came in between reads that returned the same again and again.
+        // Repeated reads returned the same, so no write came between them.
         if unchanged_ms(state.history).is_some() {
             return Outcome::Differ(one, other);
         }

@@ -46,7 +46,7 @@ impl Warning {
         false
     }
 
-    /// Of a file that is cut off after so many events, the last of them at that line.
+    /// For a truncated file with `events` whole events, the last at `line`.
     pub(crate) fn truncated(line: Option<usize>, events: usize) -> Self {
         let text = format!("the file is truncated: the {events} events above stand");
         Self::new(line.map(|line| line + 1), text)

@@ -11,9 +11,9 @@ use crate::nemesis::board::{Stage, State};
 use crate::nemesis::effects::Outage;
 use crate::nemesis::fault::{Fault, Trigger};
 
-/// So many acknowledged writes show that a cluster works.
+/// The number of acknowledged writes that shows that a cluster works.
 const WRITES: usize = 10;
-/// A load that ends after its faults waits so long for a trigger of the last one.
+/// How long a load that ends after its faults waits for the trigger of the last one.
 const IDLE: Duration = Duration::from_secs(1);
 
 impl Scheduler {

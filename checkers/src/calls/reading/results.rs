@@ -226,7 +226,7 @@ fn refuse(reading: &mut Reading, refusals: &Refusals) {
     reading.survey();
 }
 
-/// A dequeue that returns a list of elements is a drain of at most so many.
+/// A dequeue that returns a list of elements is a bounded drain.
 fn batches(reading: &mut Reading) {
     let Some((f, profile)) = reading.profile("dequeue") else {
         return;
