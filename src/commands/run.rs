@@ -619,6 +619,9 @@ fn tested(runs: &[RunVerdict], code: u8, width: usize) -> Option<String> {
             runs.len(),
             headline(first)
         ),
+        None if code == Status::NotValid.exit_code() => {
+            "NOT VALID  No violation was found, but some trials prove nothing.".to_owned()
+        }
         None if code != 0 => {
             "UNDECIDED  No violation was found, but not every trial is a pass.".to_owned()
         }

@@ -20,8 +20,14 @@ pub(crate) fn trial_name(system: &str, level: &str) -> String {
 pub(crate) fn is_campaign(runs: &[RunVerdict]) -> bool {
     // The page finds the directory of a run by its name and seed.
     let mut seen = BTreeSet::new();
-    let mut claims = runs.iter().flat_map(|run| &run.claims);
-    claims.any(|claim| super::is_level(&claim.claim))
+    let has_level = |run: &RunVerdict| run.claims.iter().any(|claim| super::is_level(&claim.claim));
+    // The standard trials are named alike, but have other workloads, and faults.
+    let is_like_levels = |run: &RunVerdict| {
+        (has_level(run) || run.claims.is_empty())
+            && run.faults.iter().all(|fault| fault.fault == "heal")
+    };
+    runs.iter().any(has_level)
+        && runs.iter().all(is_like_levels)
         && runs.iter().all(|run| {
             let level = run.label.as_ref().map_or("", |label| &label.fault);
             run.name == trial_name(&runs[0].environment.system, level)

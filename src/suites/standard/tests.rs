@@ -1,6 +1,9 @@
 //! The standard trials on the reference nodes, in simulation.
 
 use super::*;
+use crate::report::isolation::levels;
+use crate::report::table::Charset;
+use crate::report::terminal;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::run::simulate::{in_memory, verdict};
 use crate::suites::selftest;
@@ -93,6 +96,26 @@ fn convergence_is_promised_only_where_the_replicas_are_compared() {
         );
     }
     std::fs::remove_file(file).unwrap();
+}
+
+#[test]
+fn their_table_is_not_that_of_levels_and_keeps_names_whole() {
+    let only = [
+        "old-leader-returns",
+        "deposed-leader-append",
+        "deposed-leader-convergence",
+    ]
+    .map(String::from);
+    let base = system(Path::new("raft")).unwrap().unwrap();
+    let set = Standard::of(&base, &base.system.operations(), &only).unwrap();
+    let runs = Vec::from_iter(set.trials.iter().map(judged));
+    assert!(!levels::is_campaign(&runs));
+    let table = terminal::campaign(&runs, 80, Charset::Unicode);
+    assert!(only.iter().all(|name| table.contains(name)), "{table}");
+    assert!(
+        table.lines().all(|line| line.chars().count() <= 80),
+        "{table}"
+    );
 }
 
 #[test]
