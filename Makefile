@@ -1,5 +1,5 @@
 # The two commands are `make demo` and `make test`; the rest is longer.
-.PHONY: demo test test-on-hosts test-the-rest test-databases findings bugs setup bench soak soak-harness fuzz dist cross compat lint clean
+.PHONY: demo test test-on-hosts test-the-rest test-databases findings power bugs setup bench soak soak-harness fuzz dist cross compat lint clean
 
 # Where the tools of `lint`, `cross` and `compat` are installed.
 export SCHISM_TOOLS ?= $(HOME)/.cache/schism-tools
@@ -15,7 +15,7 @@ demo: setup
 # Everything that CI checks. The databases are tested on hosts made of their Debian packages.
 test: lint
 	cargo test --workspace --no-run
-	target/debug/schism image build etcd redis postgresql mariadb pglogical
+	target/debug/schism image build etcd redis redis-cluster postgresql mariadb pglogical
 	$(MAKE) --jobs=2 --output-sync=target test-on-hosts test-the-rest
 
 lint:
@@ -51,6 +51,11 @@ test-databases:
 findings: setup
 	cargo build --release --workspace
 	scripts/measure-databases
+
+# The tables of docs/standard-trials.md: which known bugs they find. It takes hours, and continues as `findings` does.
+power: setup
+	cargo build --release --workspace
+	scripts/bench-power
 
 # The table of docs/explore.md: published bugs, searched without a hint. It takes hours, and continues as `findings` does.
 bugs: setup

@@ -37,6 +37,24 @@ pub(crate) struct Span(
     pub Duration,
 );
 
+// A list of texts. One text stands for a list of it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(try_from = "Data")]
+#[schemars(inline, !try_from, extend("type" = ["string", "array"]))]
+pub(crate) struct Words(pub Vec<String>);
+
+impl TryFrom<Data> for Words {
+    type Error = String;
+
+    fn try_from(written: Data) -> Result<Self, String> {
+        let words = written.as_str().map(|word| vec![word.to_owned()]);
+        let words = words.or_else(|| Vec::deserialize(&written).ok());
+        words
+            .map(Self)
+            .ok_or_else(|| format!("{written} is neither a name nor a list of names"))
+    }
+}
+
 // A regular expression.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "String", into = "String")]

@@ -186,6 +186,39 @@ fn redis_loses_what_a_cut_off_primary_acknowledged() {
 }
 
 #[test]
+fn redis_cluster_loses_what_a_cut_off_primary_acknowledged() {
+    assert_found("redis-cluster", "redis-cluster-primary-cut-off.toml");
+}
+
+#[test]
+fn flushed_replicas_of_redis_cluster_differ_from_their_own_primaries() {
+    let place = Place::new("flushed");
+    let trial = r#"
+        name = "flushed"
+        system = "redis-cluster"
+        load = { workload = "set", rate = 100, time = "4s", recovery = "8s" }
+        expect.convergence = "violated"
+        [[fault]]
+        kind = "action"
+        target = ["n4", "n5", "n6"]
+        at = "3s"
+        run = "redis-cli -h $ADDRESS config set replica-read-only no && redis-cli -e -h $ADDRESS flushall"
+    "#;
+    fs::write(place.0.join("t.toml"), trial).unwrap();
+    let output = Command::new(SCHISM)
+        .args(["run", "t.toml"])
+        .current_dir(&place.0)
+        .output()
+        .unwrap();
+    let said = text(&output);
+    assert_eq!(output.status.code(), Some(0), "{said}");
+    assert!(
+        said.contains(" differs from n") && !said.contains(" and from "),
+        "{said}"
+    );
+}
+
+#[test]
 fn postgresql_loses_what_a_cut_off_primary_acknowledged() {
     assert_found("postgresql", "postgresql-async-primary-cut-off.toml");
 }

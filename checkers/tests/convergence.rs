@@ -342,6 +342,45 @@ fn list(items: &[i64]) -> Value {
 }
 
 #[test]
+fn where_replicas_may_lag_a_remove_takes_only_what_its_node_added() {
+    let is_resurrected = |remover: usize| {
+        let mut recorder = Recorder {
+            ops: Vec::new(),
+            time: 0,
+            processes: 0,
+        };
+        let one = Value::Int(1);
+        recorder.call("add", "k", &one, 0, (Kind::Ok, one.clone()));
+        recorder.call("remove", "k", &one, remover, (Kind::Ok, one.clone()));
+        for node in 0..2 {
+            recorder.call(
+                "final-read-set",
+                "k",
+                &Value::Nil,
+                node,
+                (Kind::Ok, list(&[1])),
+            );
+        }
+        recorder.ops.push(Op {
+            index: recorder.ops.len(),
+            time: recorder.time,
+            process: Process::Nemesis,
+            kind: Kind::Info,
+            f: F::new("evidence"),
+            key: None,
+            value: Value::map([("settling", Value::map([("may-lag", Value::Bool(true))]))]),
+            node: None,
+            error: None,
+        });
+        has(
+            &judge(&History::new(recorder.ops).expect("lawful")),
+            "resurrected-delete",
+        )
+    };
+    assert!(is_resurrected(0) && !is_resurrected(1));
+}
+
+#[test]
 fn a_delete_that_is_undone_is_found_where_it_is_certain() {
     let of = |entries: &[(&'static str, Value, Value, usize)]| {
         let report = judge(&recorded("k", entries));

@@ -114,21 +114,29 @@ pub(super) fn equip_client(
 
 /// A node that the kernel ends for want of memory would look like a fault of the system.
 fn enough_memory(plan: &Scenario) -> Result<(), Refused> {
-    let each = plan
+    let Some(system) = plan
         .system
         .described()
-        .and_then(|system| system.memory_mb)
         .filter(|_| plan.uses_lab() && lab::IS_POSSIBLE)
-        .unwrap_or(0);
-    let (nodes, free) = (plan.node_count() as u64, memory_available_kb() / 1024);
-    if nodes * each <= free {
+    else {
+        return Ok(());
+    };
+    let roles = plan
+        .nodes
+        .iter()
+        .flat_map(|node| system.roles_of(&node.name));
+    let (needed, free) = (
+        roles.filter_map(|role| role.memory_mb).sum::<u64>(),
+        memory_available_kb() / 1024,
+    );
+    if needed <= free {
         return Ok(());
     }
     Err(Refused::failed(format!(
-        "find enough memory: {nodes} nodes of {} need {} MB, and {free} MB are free; end other \
+        "find enough memory: {} nodes of {} need {needed} MB, and {free} MB are free; end other \
          programs, or give fewer nodes under [lab]",
+        plan.node_count(),
         plan.system.name(),
-        nodes * each
     )))
 }
 
@@ -142,7 +150,7 @@ pub(crate) fn lab_layers(
     let of_lab = plans
         .iter()
         .filter(|plan| plan.uses_lab() && lab::IS_POSSIBLE);
-    for recipe in of_lab.flat_map(|plan| plan.image().parts()) {
+    for recipe in of_lab.flat_map(|plan| plan.images().into_iter().flat_map(Recipe::parts)) {
         if !recipe.is_empty() && !recipes.contains(&recipe) {
             recipes.push(recipe);
         }

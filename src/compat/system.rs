@@ -258,6 +258,7 @@ impl Options {
             .client
             .environment
             .clone_from(&self.client.environment);
+        described.imply()?;
         Ok(described)
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::hosts::footprint::{CHILDREN, IS_GONE, SERVER_PID, as_user};
+use crate::hosts::footprint::{CHILDREN, IS_GONE, SERVER, as_user};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 
@@ -89,7 +89,7 @@ impl Daemon {
                 unit = quote(unit)
             ),
             Found::PidFile(file) => format!(
-                "pid=$(cat {file}) && grep -qs '^State:[[:space:]]*[^ZX[:space:]]' /proc/$pid/status \
+                "pid=$(head -n 1 {file}) && grep -qs '^State:[[:space:]]*[^ZX[:space:]]' /proc/$pid/status \
                  || {{ echo \"the process of \"{file}\" is not running\" >&2; exit 8; }}\n",
                 file = quote(file)
             ),
@@ -162,7 +162,7 @@ impl Daemon {
     /// Sends SIGTERM to the main process; returns it and its descendants, for [`Self::await_exit`].
     pub(crate) async fn terminate(&self, node: &Node) -> Result<String, DbError> {
         // The shell of `process.run` passes no signal on.
-        let term = match self.found == Found::PidFile(SERVER_PID.to_owned()) {
+        let term = match matches!(&self.found, Found::PidFile(file) if file.starts_with(SERVER)) {
             true => "kill -TERM $(session) 2>/dev/null",
             false => "kill -TERM $pid || exit 1",
         };

@@ -32,10 +32,10 @@ pub const MARK: &str = "SCHISM_DEPLOYED";
 
 /// The working directory of the command of `process.run`.
 pub(crate) const DATA: &str = "/var/lib/schism-data";
-/// What is known of that command's process. It is in memory, so a reboot forgets it.
+/// What is known of the process of each such command, by its name. It is in memory, so a reboot forgets it.
 pub(crate) const SERVER: &str = "/run/schism-server";
-/// The id of the shell that runs that command.
-pub(crate) const SERVER_PID: &str = "/run/schism-server/pid";
+/// On a node with several processes: a script that prints the id of each.
+pub(crate) const PROCESSES: &str = "/var/lib/schism/processes";
 
 /// How long after its planned end a fault ends by itself.
 pub const MARGIN: Duration = Duration::from_secs(10);
@@ -67,20 +67,31 @@ pub const IS_GONE: &str = "is_gone() {\n\
 
 /// Shell text: `children` prints all descendants of process `$pid`. A server can run behind
 /// wrappers, and can have a process for each connection. Of `process.run` it also prints the orphans,
-/// which are known by their `session` or their environment.
+/// which are known by their `session` or their environment. It leaves out the node's other [`PROCESSES`] with their
+/// descendants, unless `$whole` is set.
 pub(crate) const CHILDREN: &str = r#"
 session() {
   grep -lE "^[0-9]+ \(.*\) [^Z] [0-9]+ [0-9]+ $pid " /proc/[0-9]*/stat 2>/dev/null | cut -d/ -f3
 }
-children() {
-  parents=$pid
-  if [ -e /run/schism-server/pid ] && grep -qsx "$pid" /run/schism-server/pid; then
-    known=$({ session; grep -lsxz SCHISM_SERVER=1 /proc/[0-9]*/environ | cut -d/ -f3; } | sort -u | grep -vx $pid)
-    [ -z "$known" ] || echo "$known"
-    parents="$pid $known"
-  fi
+descendants() {
+  parents=$*
   while parents=$(grep -lE "^PPid:[[:space:]]*($(echo $parents | tr ' ' '|'))\$" /proc/[0-9]*/status 2>/dev/null |
     cut -d/ -f3) && [ -n "$parents" ]; do echo "$parents"; done
+}
+family() {
+  known=
+  if [ -d /run/schism-server ] && label=$(grep -lsx "$pid" /run/schism-server/*/pid | cut -d/ -f4) && [ -n "$label" ]; then
+    known=$({ session; grep -lsxz "SCHISM_SERVER=$label" /proc/[0-9]*/environ | cut -d/ -f3; } | sort -u | grep -vx $pid)
+    [ -z "$known" ] || echo "$known"
+  fi
+  descendants $pid $known
+}
+children() {
+  [ -z "${whole-}" ] && [ -e /var/lib/schism/processes ] || { family; return 0; }
+  kin=$(family)
+  named=$(sh /var/lib/schism/processes | grep -xF "${kin:-none}")
+  echo "$kin" | grep -vxF "$(echo; [ -z "$named" ] || { echo "$named"; descendants $named; })"
+  return 0
 }
 "#;
 

@@ -17,6 +17,8 @@ pub(crate) mod local;
 #[cfg(target_os = "linux")]
 mod procfs;
 pub mod remote;
+pub(crate) mod roles;
+pub(crate) mod sockets;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -200,6 +202,11 @@ pub trait Db: Send + Sync {
 
     #[doc(hidden)]
     fn attached(&self) -> Option<&dyn attached::Attached> {
+        None
+    }
+
+    #[doc(hidden)]
+    fn roles(&self) -> Option<&dyn roles::Roles> {
         None
     }
 

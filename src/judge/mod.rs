@@ -216,7 +216,7 @@ impl Check {
                 unequal.clone(),
             )
         };
-        let mut result = self.judge(&plan, what, readings, seen.recovery, &evidence);
+        let mut result = self.judge(&plan, what, readings, seen.recovery.clone(), &evidence);
         if !seen.environment.system.is_empty() {
             result.verdict.environment = seen.environment;
         }

@@ -62,6 +62,8 @@ pub(crate) struct Partition {
     pub slot: usize,
     /// The nodes on the operator's side.
     pub near: Vec<usize>,
+    /// Those that are meant to reach nothing outside their side, but for the clients' proxy.
+    pub isolated: Vec<usize>,
 }
 
 /// Changes nodes and their network. Any number of calls may be under way.
@@ -73,6 +75,11 @@ pub(crate) trait Backend {
 
     /// Which of these nodes leads now.
     async fn leader(&self, among: &[usize]) -> Result<Option<usize>, String>;
+
+    /// The same for another role than that of the data.
+    async fn leader_of(&self, role: &str, _among: &[usize]) -> Result<Option<usize>, String> {
+        Err(format!("there is no role {role}"))
+    }
 
     /// The role of each node that answers.
     async fn statuses(&self) -> Result<Value, String>;

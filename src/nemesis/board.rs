@@ -38,8 +38,8 @@ pub(super) struct State {
     pub reboots: Vec<usize>,
     /// How many are under way.
     pub rebooting: usize,
-    /// When the last acknowledged writes of each node were invoked. `None` is a node that clients do not name.
-    pub writes: BTreeMap<Option<usize>, VecDeque<Duration>>,
+    /// When the last acknowledged writes of each shard and node were invoked. `None` is a node that is not known.
+    pub writes: BTreeMap<(usize, Option<usize>), VecDeque<Duration>>,
     /// When the last occurrence was removed.
     pub last_removal: Option<Duration>,
 }

@@ -20,6 +20,10 @@ pub(crate) const THAT_NODE: &str = "that-node";
 pub(crate) struct Fault {
     /// None for [`THAT_NODE`].
     pub target: Option<Target>,
+    /// The role among whose nodes the target is chosen; none for that of the data.
+    pub role: Option<String>,
+    /// The shard likewise, from 1.
+    pub shard: Option<usize>,
     pub at: Duration,
     /// Zero for an action.
     pub lasts: Duration,
@@ -109,13 +113,25 @@ impl Fault {
         matches!(&self.reaction.heal_when, Some(Trigger::WritesDuring(name)) if Some(name) == self.reaction.name.as_ref())
     }
 
+    /// Whether other faults of its trial refer to it, or it to them. All those concern one shard.
+    pub(super) fn is_linked(&self) -> bool {
+        let Reaction {
+            name,
+            when,
+            heal_when,
+            except,
+            ..
+        } = &self.reaction;
+        name.is_some() || when.is_some() || heal_when.is_some() || except.is_some()
+    }
+
     pub(crate) fn watches_logs(&self) -> bool {
         matches!(self.trigger(), Some(Trigger::Log(_)))
     }
 
-    /// "leader", "n1 n2", or "n1 n2 or n3".
+    /// "leader", "all of etcd", "n1 n2", or "n1 n2 or n3".
     pub(crate) fn whom(&self) -> String {
-        match &self.target {
+        let nodes = match &self.target {
             None => THAT_NODE.to_owned(),
             Some(Target::Nodes(names)) => names.join(" "),
             Some(Target::Zones(zones)) => zones
@@ -124,7 +140,14 @@ impl Fault {
                 .collect::<Vec<_>>()
                 .join(" or "),
             Some(word) => word.as_str().to_owned(),
-        }
+        };
+        let group = self
+            .shard
+            .map(|shard| format!("shard {shard}"))
+            .or(self.role.clone());
+        group
+            .into_iter()
+            .fold(nodes, |nodes, group| format!("{nodes} of {group}"))
     }
 
     /// Whether it may come at that time, as far as `until` goes.

@@ -28,6 +28,8 @@ pub(crate) struct Site<'a> {
     pub cluster: &'a Cluster,
     pub witness: &'a Witness,
     pub spot: Spot<'a>,
+    /// The processes that the fault concerns, as the witness numbers them.
+    pub parts: Vec<usize>,
 }
 
 impl<'a> Site<'a> {
@@ -46,15 +48,51 @@ impl<'a> Site<'a> {
             .into_iter()
     }
 
-    pub(super) fn processes(&self) -> Result<&'a dyn Processes, String> {
-        offered(self.cluster.db.processes(), "processes that can be killed")
+    /// The first of its processes.
+    pub(super) fn part(&self) -> usize {
+        self.parts[0]
     }
 
-    /// The fault may end the node from now on. Returns whether it had crashed before.
+    /// The same for one process.
+    pub(super) fn of(&self, part: usize) -> Self {
+        Self {
+            parts: vec![part],
+            ..*self
+        }
+    }
+
+    pub(super) fn processes(&self) -> Result<&'a dyn Processes, String> {
+        offered(
+            self.witness.control(self.part()),
+            "processes that can be killed",
+        )
+    }
+
+    pub(super) async fn has_crashed(&self) -> bool {
+        ask_all(&self.parts, |part| self.witness.has_crashed(*part))
+            .await
+            .contains(&true)
+    }
+
+    /// The fault may end its processes from now on. Returns whether one had crashed before.
     pub(super) async fn excuse(&self) -> bool {
-        let had_crashed = self.witness.has_crashed(self.spot.node).await;
-        self.witness.excuse(self.spot.node);
+        let had_crashed = self.has_crashed().await;
+        self.parts
+            .iter()
+            .for_each(|part| self.witness.excuse_part(*part));
         had_crashed
+    }
+
+    /// The same for the rest of the run.
+    pub(super) fn excuse_for_good(&self) {
+        self.parts
+            .iter()
+            .for_each(|part| self.witness.excuse_for_good(*part));
+    }
+
+    /// Its processes have just started.
+    pub(super) async fn watch(&self) {
+        ask_all(&self.parts, |part| self.witness.watch(*part)).await;
     }
 
     /// Runs a script as root; returns what it printed.
@@ -92,8 +130,21 @@ impl OnHosts {
         }
     }
 
-    fn site<'a>(&'a self, spot: Spot<'a>) -> Site<'a> {
+    fn nodes(&self, among: &[usize]) -> Vec<Node> {
+        Vec::from_iter(among.iter().map(|node| self.cluster.nodes[*node].clone()))
+    }
+
+    /// Without an effect it is about the node's first process.
+    fn site<'a>(&'a self, effect: Option<&Effect>, spot: Spot<'a>) -> Site<'a> {
+        let mut parts = self.witness.parts(spot.node);
+        if !effect.is_some_and(Effect::hits_all_processes) {
+            let named = parts.iter().find(|part| {
+                Some(&*self.witness.service(**part).process) == effect.and_then(Effect::process)
+            });
+            parts = vec![*named.unwrap_or(&parts[0])];
+        }
         Site {
+            parts,
             cluster: &self.cluster,
             witness: &self.witness,
             spot,
@@ -109,14 +160,27 @@ impl Backend for OnHosts {
     }
 
     async fn leader(&self, among: &[usize]) -> Result<Option<usize>, String> {
-        let nodes: Vec<Node> = among
-            .iter()
-            .map(|node| self.cluster.nodes[*node].clone())
-            .collect();
-        let leader = offered(self.cluster.db.leaders(), "leader")?
+        let (leaders, nodes) = (
+            offered(self.cluster.db.leaders(), "leader")?,
+            self.nodes(among),
+        );
+        Ok(leaders
             .leader(&nodes)
-            .await;
-        Ok(leader.map_err(in_words)?.map(|at| among[at]))
+            .await
+            .map_err(in_words)?
+            .map(|at| among[at]))
+    }
+
+    async fn leader_of(&self, role: &str, among: &[usize]) -> Result<Option<usize>, String> {
+        let (roles, nodes) = (
+            offered(self.cluster.db.roles(), "roles")?,
+            self.nodes(among),
+        );
+        Ok(roles
+            .leader_of(role, &nodes)
+            .await
+            .map_err(in_words)?
+            .map(|at| among[at]))
     }
 
     async fn statuses(&self) -> Result<Value, String> {
@@ -127,11 +191,11 @@ impl Backend for OnHosts {
     }
 
     async fn inject(&self, effect: &Effect, spot: Spot<'_>) -> Proof {
-        effect.inject(&self.site(spot)).await
+        effect.inject(&self.site(Some(effect), spot)).await
     }
 
     async fn heal(&self, effect: &Effect, spot: Spot<'_>) -> Proof {
-        effect.heal(&self.site(spot)).await
+        effect.heal(&self.site(Some(effect), spot)).await
     }
 
     async fn partition(&self, partition: &Partition, spot: Spot<'_>) -> Proof {
@@ -139,7 +203,10 @@ impl Backend for OnHosts {
         let cut = Cut::new(&self.cluster, &partition.grudge, partition.slot, &is_alone);
         cut.start(spot.lease()).await?;
         spot.applied();
-        Ok(cut.prove().await?)
+        let strangers = ask_all(&partition.isolated, |node| {
+            self.witness.note_strangers(*node)
+        });
+        Ok(tokio::join!(cut.prove(), strangers).0?)
     }
 
     async fn is_unfelt(&self, partition: &Partition) -> bool {
@@ -169,7 +236,8 @@ impl Backend for OnHosts {
             &self.witness,
             offered(self.cluster.db.steps(), "steps at which it can fail")?,
         );
-        ask_all(nodes, |node| witness.has_crashed(*node)).await;
+        // A reference node has one process.
+        ask_all(nodes, |node| witness.has_crashed(witness.parts(*node)[0])).await;
         let action = if kills {
             hosts::Failure::Kill
         } else {
@@ -183,7 +251,10 @@ impl Backend for OnHosts {
             hit.iter().for_each(|node| witness.excuse(*node));
         }
         let (hit, proof) = done.map_err(in_words)?;
-        on_all(&hit, |node| witness.prove_silent(*node, kills)).await?;
+        on_all(&hit, |node| {
+            witness.prove_silent(witness.parts(*node)[0], kills)
+        })
+        .await?;
         Ok((hit, proof))
     }
 
@@ -203,7 +274,7 @@ impl Backend for OnHosts {
         found: impl FnOnce(String),
         ends: impl Future<Output = ()>,
     ) -> Result<(), Failure> {
-        let (site, name) = (self.site(spot), format!("watch.{}", spot.id));
+        let (site, name) = (self.site(None, spot), format!("watch.{}", spot.id));
         let node = site.node();
         let freeze = freeze.zip(site.processes().ok()).map(|(delay, processes)| {
             let daemon = processes.daemon(node);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::effects::network::Direction;
 use super::target::Target;
 
 /// A grudge: for each node, by position, the nodes whose packets it drops.
@@ -41,6 +42,16 @@ impl Grudge {
         }
         drops.retain(|_, dropped| !dropped.is_empty());
         Self { drops }
+    }
+
+    /// Only the packets that go to the target's nodes, or that come from them, are dropped.
+    pub(super) fn directed(mut self, direction: Direction, target: &[usize]) -> Self {
+        self.drops.retain(|node, _| match direction {
+            Direction::Both => true,
+            Direction::In => target.contains(node),
+            Direction::Out => !target.contains(node),
+        });
+        self
     }
 
     /// Each node receives its neighbours on a ring, as few as make a majority with itself.

@@ -1,15 +1,17 @@
 //! A `[[fault]]` table as it is written, and its way to a typed [`Fault`] and back.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value as Data, json};
 
 use super::effects::Kind;
+use super::effects::network::Direction;
 use super::fault::{Fault, Reaction, THAT_NODE, Trigger};
 use super::target::{self, Target};
-use crate::settings::{self, Span};
+use crate::settings::{self, Span, Words};
 use crate::systems::description::Word;
 
 /// A fault in a trial file.
@@ -19,8 +21,16 @@ use crate::systems::description::Word;
 pub(crate) struct FaultTable {
     /// The fault.
     kind: Kind,
-    /// The nodes that it hits.
+    /// The nodes that it hits. The name of a role stands for all its nodes.
     target: Aim,
+    /// The role among whose nodes the target is chosen. Default: that of `process`, or else the one that holds the
+    /// data. Without a role, `all` is every node.
+    role: Option<String>,
+    /// The shard among whose nodes the target is chosen, from 1. Default: one that has load; `majority` and `minority`
+    /// hit each shard.
+    shard: Option<NonZeroUsize>,
+    /// With `kind = "kill"`, `"stop"` and `"pause"`: the name of a process, or `all`. Default: the role's first.
+    process: Option<String>,
     /// When, since the load began. Required without `when`.
     at: Option<Span>,
     /// With kill and pause: not at once, but when the node next comes to this step of its
@@ -56,9 +66,12 @@ pub(crate) struct FaultTable {
     strobe_ms: Option<u32>,
     /// With `kind = "slow"`: the maximum of the random delay, in milliseconds.
     up_to_ms: Option<u64>,
-    /// With `kind = "slow"` and `"loss"`: only packets that come from these nodes.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    from: Vec<String>,
+    /// Nodes or roles. With `kind = "partition"`: the target is cut off only from these. With `"slow"` and `"loss"`: only
+    /// packets that come from these.
+    #[serde(default, skip_serializing_if = "settings::is_default")]
+    from: Words,
+    /// With `kind = "partition"`: the packets that are dropped. Default: `both`.
+    direction: Option<Direction>,
     /// With `kind = "slow"`: the percentage of packets that are duplicated.
     again_percent: Option<u8>,
     /// With `up-to-ms`: the percentage of packets that skip the delay, and so are reordered.
@@ -129,30 +142,42 @@ fn required() -> Data {
     ])
 }
 
-// A target, or none for the node of the trigger.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Data", into = "Data")]
 #[schemars(inline, transform = targets)]
-struct Aim(Option<Target>);
+enum Aim {
+    // None for the node of the trigger.
+    Target(Option<Target>),
+    // Any other word. Only the system knows whether it is a role.
+    Role(String),
+}
+
+/// The targets that are words.
+pub(crate) fn target_words() -> impl Iterator<Item = &'static str> {
+    target::words().chain([THAT_NODE])
+}
 
 fn targets(schema: &mut Schema) {
-    let words = Vec::from_iter(target::words().chain([THAT_NODE]));
     *schema = target::schema(&mut SchemaGenerator::default());
-    *schema
-        .pointer_mut("/anyOf/0/enum")
-        .expect("the words come first") = words.into();
+    let forms = schema
+        .get_mut("anyOf")
+        .and_then(Data::as_array_mut)
+        .expect("it has several forms");
+    forms[0]["enum"] = target_words().collect();
+    forms.push(json!({"type": "string", "description": "The name of a role."}));
 }
 
 impl TryFrom<Data> for Aim {
     type Error = String;
 
     fn try_from(written: Data) -> Result<Self, String> {
-        let words = Vec::from_iter(target::words().chain([THAT_NODE]));
         match written.as_str() {
-            Some(word) if words.contains(&word) => Ok(Self(Target::named(word))),
-            Some(word) => Err(crate::suggest::unknown("target", word, words)),
+            Some(word) if target_words().any(|known| known == word) => {
+                Ok(Self::Target(Target::named(word)))
+            }
+            Some(word) => Ok(Self::Role(word.to_owned())),
             None => Target::deserialize(&written)
-                .map(|target| Self(Some(target)))
+                .map(|target| Self::Target(Some(target)))
                 .map_err(|_| {
                     format!("{written} is not a target; write, for example, \"leader\" or [\"n1\"]")
                 }),
@@ -162,7 +187,10 @@ impl TryFrom<Data> for Aim {
 
 impl From<Aim> for Data {
     fn from(aim: Aim) -> Self {
-        aim.0.map_or(THAT_NODE.into(), |target| json!(target))
+        match aim {
+            Aim::Target(target) => target.map_or(THAT_NODE.into(), |target| json!(target)),
+            Aim::Role(name) => name.into(),
+        }
     }
 }
 
@@ -217,8 +245,21 @@ impl TryFrom<FaultTable> for Fault {
             None if !is_optional => Err(format!("missing field `{key}`")),
             span => Ok(time(span).unwrap_or_default()),
         };
+        let (target, role) = match (table.target, table.role) {
+            (Aim::Target(target), role) => (target, role),
+            (Aim::Role(role), None) => (Some(Target::All), Some(role)),
+            (Aim::Role(word), Some(_)) => {
+                return Err(crate::suggest::unknown(
+                    "target",
+                    &word,
+                    Vec::from_iter(target_words()),
+                ));
+            }
+        };
         Ok(Self {
-            target: table.target.0,
+            target,
+            role,
+            shard: table.shard.map(Into::into),
             at: needed("at", table.at, table.when.is_some())?,
             lasts: needed("for", table.lasts, row.undone_by.is_empty())?,
             every: time(table.every),
@@ -252,7 +293,9 @@ impl From<Fault> for FaultTable {
             keys[row.parameters[0]] = 0.into();
         }
         Self {
-            target: Aim(fault.target),
+            target: Aim::Target(fault.target),
+            role: fault.role,
+            shard: fault.shard.and_then(NonZeroUsize::new),
             at: Some(Span(fault.at)),
             lasts: (!row.undone_by.is_empty()).then_some(Span(fault.lasts)),
             every: fault.every.map(Span),

@@ -52,6 +52,11 @@ impl Fault {
             ("target".into(), target),
             ("for-ms".into(), Value::Int(lasts)),
         ]);
+        order.extend(
+            self.role
+                .iter()
+                .map(|role| ("role".into(), Value::str(role))),
+        );
         order
     }
 }

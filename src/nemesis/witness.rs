@@ -1,8 +1,11 @@
 //! Observes the nodes from outside: whether they felt a fault, and whether they crashed.
 //!
-//! A node is its main process and the process that listens on its service port. They differ behind
-//! a wrapper, or if the system file names the wrong one. Both are known by id and start time, so
+//! Each process that a node has is a *part*: its main process, and the process that listens on its port. They differ
+//! behind a wrapper, or if the system file names the wrong one. Both are known by id and start time, so
 //! that a restart by a supervisor shows.
+
+mod strangers;
+mod supervisors;
 
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,9 +16,10 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::hosts::Cluster;
+pub(crate) use self::supervisors::Undone;
 use crate::hosts::footprint::CHILDREN;
 use crate::hosts::remote::{Command, ask_all, quote};
+use crate::hosts::{Cluster, Node, Processes};
 
 /// The shortest and the longest wait for a node to react on its port.
 const SILENCE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
@@ -40,6 +44,10 @@ grep -h ":$port [0-9A-F]*:0000 0A " /proc/net/tcp /proc/net/tcp6 2>/dev/null |
     for one in $(find /proc/[0-9]*/fd -lname "socket:?$inode?" 2>/dev/null | cut -d/ -f3); do state $one; done
   done | grep -v ' 1 ' | sort -n -k1,1 -k2,2 | head -n 1
 "#;
+
+/// Prints the state in `$@` if it is that of `$pid` or one of its children.
+const IF_OWN: &str =
+    r#"for one in $pid $(children); do [ $one != "$2" ] || { echo "$@"; break; }; done"#;
 
 /// Fails unless the processes `$pid` have a file open on the lab's disk, or one has just changed
 /// there. Their standard output does not count.
@@ -67,6 +75,27 @@ pub(crate) struct Seen {
     pub durability: Option<serde_json::Value>,
     /// The id of each partition, and how many of the system's own packets it dropped.
     pub dropped_by_fault: Vec<(usize, u64)>,
+    /// The faults that a supervisor ended early.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub undone: Vec<Undone>,
+    /// Each isolated node that was still connected to a host outside the cluster, and that address.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub strangers: Vec<(String, String)>,
+}
+
+impl Seen {
+    /// What made faults weaker than their plan.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let undone = self
+            .undone
+            .iter()
+            .take(3)
+            .map(|undone| format!("{undone}, so that fault ended early"));
+        let strangers = self.strangers.iter().take(3).map(|(node, peer)| {
+            format!("{node} was not isolated: it stayed connected to {peer}, which is no node; if that is part of the system, give it a role")
+        });
+        undone.chain(strangers).collect()
+    }
 }
 
 /// A node ended, and no fault explains that.
@@ -79,17 +108,33 @@ pub(crate) struct Crash {
     pub log: Vec<String>,
 }
 
-/// How the system under test can be observed.
+/// How one process of a node can be observed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Service {
-    /// Where nodes take clients, unless their host says otherwise.
+    pub node: usize,
+    /// Its name; empty if the system has only one.
+    pub process: String,
+    /// Where its role listens; 0 if nowhere.
     pub port: u16,
-    /// The logs of a node, the main one first.
+    /// Its logs, the main one first.
     pub logs: Vec<String>,
+    /// Whether it is restarted by design, so that its end is no crash.
+    pub may_restart: bool,
+    /// Whether the system file says that of this very process.
+    pub is_supervised: bool,
+    /// Whether its role has other processes, of which one may be the one that listens.
+    pub has_siblings: bool,
+    /// Whether something else than schism may start it.
+    pub is_foreign: bool,
+}
+
+/// How the system under test can be observed.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Services {
+    /// By node; first the process that faults hit by default. A node without an entry has one process.
+    pub all: Vec<Service>,
     /// Log lines that count as a crash, as extended regular expressions.
     pub fatal: Vec<String>,
-    /// Whether the system restarts its own processes by design.
-    pub may_restart: bool,
     /// Whether an operator's steps change the leader, which may restart nodes.
     pub is_promoted_by_steps: bool,
 }
@@ -113,6 +158,13 @@ struct Watched {
     is_harmed: bool,
     /// How many fatal lines its logs had before the run.
     earlier_fatal: usize,
+    /// Whether it listens on the port of its role.
+    serves: bool,
+    /// Since when a fault has kept it down, or paused.
+    down_since: Option<Instant>,
+    paused_since: Option<Instant>,
+    /// Whether a supervisor has started it meanwhile.
+    is_undone: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -138,8 +190,9 @@ enum Port {
 /// Observes the nodes of a cluster.
 pub(crate) struct Witness {
     cluster: Arc<Cluster>,
-    service: Service,
-    nodes: Vec<Mutex<Watched>>,
+    services: Services,
+    /// For each of the services.
+    parts: Vec<Mutex<Watched>>,
     seen: Mutex<Seen>,
     /// How many steps that may restart any node are under way.
     steps: AtomicUsize,
@@ -150,11 +203,19 @@ fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Witness {
-    pub(crate) fn new(cluster: Arc<Cluster>, service: Service) -> Self {
+    pub(crate) fn new(cluster: Arc<Cluster>, mut services: Services) -> Self {
+        for node in 0..cluster.nodes.len() {
+            if services.all.iter().all(|service| service.node != node) {
+                services.all.push(Service {
+                    node,
+                    ..Service::default()
+                });
+            }
+        }
         Self {
-            nodes: cluster.nodes.iter().map(|_| Mutex::default()).collect(),
+            parts: services.all.iter().map(|_| Mutex::default()).collect(),
             cluster,
-            service,
+            services,
             seen: Mutex::default(),
             steps: AtomicUsize::default(),
         }
@@ -162,34 +223,37 @@ impl Witness {
 
     /// Begins to observe all nodes, which are ready.
     pub(crate) async fn begin(&self) {
-        ask_all(&self.all(), async |node| {
-            let healthy = self.knock(*node, SILENCE.1).await;
-            held(&self.nodes[*node]).healthy = Some(healthy);
-            let fatal = self.fatal_lines(*node).await.len();
-            held(&self.nodes[*node]).earlier_fatal = fatal;
-            self.watch(*node).await;
+        ask_all(&self.all(), async |part| {
+            let healthy = self.knock(*part, SILENCE.1).await;
+            held(&self.parts[*part]).healthy = Some(healthy);
+            let fatal = self.fatal_lines(*part).await.len();
+            held(&self.parts[*part]).earlier_fatal = fatal;
+            self.watch(*part).await;
         })
         .await;
-        held(&self.seen).nodes = self.nodes.len();
+        held(&self.seen).nodes = self.cluster.nodes.len();
     }
 
     /// Looks at all nodes once more; returns all that was seen.
     pub(crate) async fn conclude(&self) -> Seen {
-        ask_all(&self.all(), async |node| {
-            self.has_crashed(*node).await;
-            self.note_fatal_line(*node).await;
-            let watched = held(&self.nodes[*node]).clone();
-            let is_known = !watched.processes.is_empty() && !self.service.may_restart;
-            if watched.life != Life::Running || watched.is_harmed || is_known {
+        ask_all(&self.all(), async |part| {
+            self.has_crashed(*part).await;
+            self.note_fatal_line(*part).await;
+            let watched = held(&self.parts[*part]).clone();
+            let service = self.service(*part);
+            let is_known = !watched.processes.is_empty() && !service.may_restart;
+            // Its supervisor decides when it runs, and the settling shows whether it came back.
+            let is_managed = service.is_supervised && service.has_siblings;
+            if watched.life != Life::Running || watched.is_harmed || is_known || is_managed {
                 return;
             }
-            let (name, port) = (self.name(*node), self.port(*node));
-            match self.knock(*node, SILENCE.1).await {
+            let (name, port) = (self.name(*part), self.listening_port(*part));
+            match self.knock_after_restart(*part).await {
                 Port::Silent | Port::Reacts(_) => {
                     held(&self.seen).without_process.push(name.to_owned())
                 }
                 Port::Refuses if watched.has_listened() => {
-                    self.note_crash(*node, format!("nothing listens on port {port} any more"))
+                    self.note_crash(*part, format!("nothing listens on port {port} any more"))
                         .await;
                 }
                 // Only its client knows where a hosted service is. The final reads and `recovers`
@@ -219,23 +283,23 @@ impl Witness {
 
     /// Runs a step of the operator that may restart any node.
     pub(crate) async fn around<T>(&self, step: impl Future<Output = T>) -> T {
-        if !self.service.is_promoted_by_steps {
+        if !self.services.is_promoted_by_steps {
             return step.await;
         }
         let mut nodes = self.all();
-        ask_all(&nodes, |node| self.has_crashed(*node)).await;
+        ask_all(&nodes, |part| self.has_crashed(*part)).await;
         self.steps.fetch_add(1, Ordering::Relaxed);
         let done = step.await;
-        nodes.retain(|node| held(&self.nodes[*node]).life == Life::Running);
-        ask_all(&nodes, async |node| {
-            let before = held(&self.nodes[*node]).processes.len();
-            self.watch(*node).await;
+        nodes.retain(|part| held(&self.parts[*part]).life == Life::Running);
+        ask_all(&nodes, async |part| {
+            let before = held(&self.parts[*part]).processes.len();
+            self.watch(*part).await;
             // If none is left, its port shows the crash in the end.
-            if (1..before).contains(&held(&self.nodes[*node]).processes.len()) {
+            if (1..before).contains(&held(&self.parts[*part]).processes.len()) {
                 held(&self.seen).unobserved = Some(format!(
                     "{} was down after the step promote or rejoin, and may have crashed; a step \
                      that restarts a node must wait until it listens",
-                    self.name(*node)
+                    self.name(*part)
                 ));
             }
         })
@@ -244,51 +308,64 @@ impl Witness {
         done
     }
 
-    /// Finds the processes of a node that has just started.
-    pub(super) async fn watch(&self, node: usize) {
-        let (db, host) = (&self.cluster.db, &self.cluster.nodes[node]);
-        let (mut script, excuses) = (String::new(), held(&self.nodes[node]).excuses);
-        if let Some(processes) = db.processes().filter(|_| host.docker.is_none()) {
-            script += &format!(
-                "({}state $pid) 2>/dev/null\n",
-                processes.daemon(host).find()
-            );
+    /// Finds the processes of a part that has just started.
+    pub(super) async fn watch(&self, part: usize) {
+        let (db, host, service) = (&self.cluster.db, self.host(part), self.service(part));
+        let (mut script, excuses) = (String::new(), held(&self.parts[part]).excuses);
+        let main = self.control(part).filter(|_| host.docker.is_none());
+        let find = main.map(|processes| processes.daemon(host).find());
+        if let Some(find) = &find {
+            script += &format!("({find}state $pid) 2>/dev/null\n");
         }
-        if host.is_taken {
-            script += &format!("port={:04X}{LISTENER}", self.port(node));
+        let listener = format!("port={:04X}{LISTENER}", self.listening_port(part));
+        match find.filter(|_| service.has_siblings) {
+            _ if !host.is_taken => {}
+            Some(find) => {
+                script += &format!("({find}set -- $({listener})\n{IF_OWN}) 2>/dev/null\n")
+            }
+            None => script += &listener,
         }
         // A cluster that allows no fault and names no process may have no login.
         let has_shell = db.takes_hosts() || db.processes().is_some();
         let processes = match has_shell && !script.is_empty() {
-            true => self.states(node, &script).await.unwrap_or_default(),
+            true => self.states(part, &script).await.unwrap_or_default(),
             false => Vec::new(),
         };
-        let mut watched = held(&self.nodes[node]);
+        let mut watched = held(&self.parts[part]);
         if watched.excuses == excuses {
-            (watched.life, watched.processes) = (Life::Running, processes);
+            watched.serves |= service.port != 0 && (!service.has_siblings || processes.len() > 1);
+            (watched.life, watched.processes, watched.down_since) =
+                (Life::Running, processes, None);
         }
     }
 
-    /// A fault explains the end of this node, until it is [watched](Self::watch) again.
+    /// A fault explains the end of all processes of this node.
     pub(super) fn excuse(&self, node: usize) {
-        let mut watched = held(&self.nodes[node]);
+        self.parts(node)
+            .into_iter()
+            .for_each(|part| self.excuse_part(part));
+    }
+
+    /// A fault explains the end of this part, until it is [watched](Self::watch) again.
+    pub(super) fn excuse_part(&self, part: usize) {
+        let mut watched = held(&self.parts[part]);
         watched.life = Life::Excused;
         watched.excuses += 1;
     }
 
-    /// A fault explains the end of this node for the rest of the run.
-    pub(super) fn excuse_for_good(&self, node: usize) {
-        held(&self.nodes[node]).is_harmed = true;
+    /// A fault explains the end of this part for the rest of the run.
+    pub(super) fn excuse_for_good(&self, part: usize) {
+        held(&self.parts[part]).is_harmed = true;
     }
 
-    /// Whether a process of the node has ended without a fault; records that once.
-    pub(super) async fn has_crashed(&self, node: usize) -> bool {
-        let watched = held(&self.nodes[node]).clone();
-        if watched.life != Life::Running || watched.is_harmed || self.service.may_restart {
+    /// Whether a process of the part has ended without a fault; records that once.
+    pub(super) async fn has_crashed(&self, part: usize) -> bool {
+        let watched = held(&self.parts[part]).clone();
+        if watched.life != Life::Running || watched.is_harmed || self.service(part).may_restart {
             return watched.life == Life::Crashed;
         }
-        let alive = self.alive(node).await;
-        let now = held(&self.nodes[node]).clone();
+        let alive = self.alive(part).await;
+        let now = held(&self.parts[part]).clone();
         if (now.life, now.excuses) != (Life::Running, watched.excuses)
             || self.steps.load(Ordering::Relaxed) > 0
         {
@@ -304,7 +381,14 @@ impl Witness {
         let mut processes = watched.processes.iter();
         let ended = processes.find(|process| alive.iter().all(|other| other.id != process.id));
         if let Some(Process { id, .. }) = ended {
-            self.note_crash(node, format!("process {id} is gone")).await;
+            let name = &self.service(part).process;
+            let name = if name.is_empty() {
+                String::new()
+            } else {
+                format!(" ({name})")
+            };
+            self.note_crash(part, format!("process {id}{name} is gone"))
+                .await;
         }
         ended.is_some()
     }
@@ -312,12 +396,13 @@ impl Witness {
     /// Proves that a node which was killed, or else paused, no longer serves.
     pub(super) async fn prove_silent(
         &self,
-        node: usize,
+        part: usize,
         is_killed: bool,
     ) -> Result<String, String> {
-        let (name, port) = (self.name(node), self.port(node));
-        let watched = held(&self.nodes[node]).clone();
-        if watched.healthy.is_none() {
+        let (name, port) = (self.name(part), self.listening_port(part));
+        let watched = held(&self.parts[part]).clone();
+        // The signal has proven itself by the process.
+        if watched.healthy.is_none() || !watched.serves {
             return Ok("its port is not observed".to_owned());
         }
         if !watched.has_listened() {
@@ -332,14 +417,15 @@ impl Witness {
         };
         let begun = Instant::now();
         loop {
-            let (knocked, alive) = tokio::join!(self.knock(node, wait), self.alive(node));
+            let (knocked, alive) = tokio::join!(self.knock(part, wait), self.alive(part));
             let answers =
                 matches!(knocked, Port::Reacts(_)) || is_killed && knocked == Port::Silent;
-            if !answers
-                && alive?
-                    .iter()
-                    .all(|process| !is_killed && process.is_stopped)
+            let alive = alive?;
+            if is_killed && answers && alive.is_empty() && self.successor_age(part).await.is_some()
             {
+                return Ok("another process has taken its place".to_owned());
+            }
+            if !answers && alive.iter().all(|process| !is_killed && process.is_stopped) {
                 return Ok(format!("port {port} does not answer"));
             }
             if begun.elapsed() > SIGNAL_LIMIT {
@@ -354,20 +440,22 @@ impl Witness {
 
     /// Proves that no connection from here reaches a node.
     pub(super) async fn prove_unreachable(&self, node: usize) -> Result<String, String> {
-        match self.knock(node, SILENCE.0).await {
-            Port::Unreachable => Ok(format!("no connection reaches {}", self.name(node))),
-            _ => Err(format!("clients still reach {}", self.name(node))),
+        let part = self.parts(node)[0];
+        match self.knock(part, SILENCE.0).await {
+            Port::Unreachable => Ok(format!("no connection reaches {}", self.name(part))),
+            _ => Err(format!("clients still reach {}", self.name(part))),
         }
     }
 
     /// Proves that a node keeps data on the disk that a fault is about to hit.
     pub(super) async fn prove_disk_use(&self, node: usize) -> Result<(), String> {
-        let script = format!("pid='{}'{CHILDREN}{USES_DISK}", self.ids(node));
-        let used = self.run(node, script).await;
+        let part = self.parts(node)[0];
+        let script = format!("pid='{}'{CHILDREN}{USES_DISK}", self.ids(part));
+        let used = self.run(part, script).await;
         used.map(drop).map_err(|_| {
             format!(
                 "{} has no file on that disk; keep its data below /var/lib",
-                self.name(node)
+                self.name(part)
             )
         })
     }
@@ -377,16 +465,16 @@ impl Witness {
         held(&self.seen).dropped_by_fault.push((fault, packets));
     }
 
-    async fn fatal_lines(&self, node: usize) -> Vec<String> {
-        if self.service.fatal.is_empty() {
+    async fn fatal_lines(&self, part: usize) -> Vec<String> {
+        if self.services.fatal.is_empty() {
             return Vec::new();
         }
-        let logs = Vec::from_iter(self.logs(node).iter().map(|log| quote(log))).join(" ");
+        let logs = Vec::from_iter(self.logs_of(part).iter().map(|log| quote(log))).join(" ");
         let script = format!(
             "grep -ahE -e {} /dev/null {logs} | cut -c 1-300",
-            quote(&self.service.fatal.join("|"))
+            quote(&self.services.fatal.join("|"))
         );
-        let lines = self.run(node, script).await.unwrap_or_else(|why| {
+        let lines = self.run(part, script).await.unwrap_or_else(|why| {
             held(&self.seen).unobserved = Some(why);
             String::new()
         });
@@ -394,14 +482,14 @@ impl Witness {
     }
 
     /// It says more than the end of a stack trace, and shows a crash that a kill has covered.
-    async fn note_fatal_line(&self, node: usize) {
+    async fn note_fatal_line(&self, part: usize) {
         let Watched {
             earlier_fatal,
             is_harmed,
             ..
-        } = held(&self.nodes[node]).clone();
+        } = held(&self.parts[part]).clone();
         let Some(line) = self
-            .fatal_lines(node)
+            .fatal_lines(part)
             .await
             .into_iter()
             .nth(earlier_fatal)
@@ -409,7 +497,7 @@ impl Witness {
         else {
             return;
         };
-        let (mut seen, node) = (held(&self.seen), self.name(node).to_owned());
+        let (mut seen, node) = (held(&self.seen), self.name(part).to_owned());
         seen.crashes.retain(|crash| crash.node != node);
         seen.crashes.push(Crash {
             node,
@@ -418,30 +506,30 @@ impl Witness {
         });
     }
 
-    async fn note_crash(&self, node: usize, how: String) {
-        held(&self.nodes[node]).life = Life::Crashed;
-        let log = match self.logs(node).first() {
+    async fn note_crash(&self, part: usize, how: String) {
+        held(&self.parts[part]).life = Life::Crashed;
+        let log = match self.logs_of(part).first() {
             Some(log) => {
                 let tail = format!("tail -n {LOG_LINES} {} | cut -c 1-300", quote(log));
-                self.run(node, tail).await.unwrap_or_default()
+                self.run(part, tail).await.unwrap_or_default()
             }
             None => String::new(),
         };
         held(&self.seen).crashes.push(Crash {
-            node: self.name(node).to_owned(),
+            node: self.name(part).to_owned(),
             how,
             log: log.lines().map(crate::secrets::scrub).collect(),
         });
     }
 
     /// Those of a node's processes that have not ended.
-    async fn alive(&self, node: usize) -> Result<Vec<Process>, String> {
-        let known = held(&self.nodes[node]).processes.clone();
+    async fn alive(&self, part: usize) -> Result<Vec<Process>, String> {
+        let known = held(&self.parts[part]).processes.clone();
         if known.is_empty() {
             return Ok(known);
         }
-        let script = format!("for one in {}; do state $one; done", self.ids(node));
-        let mut alive = self.states(node, &script).await?;
+        let script = format!("for one in {}; do state $one; done", self.ids(part));
+        let mut alive = self.states(part, &script).await?;
         alive.retain(|one| {
             known
                 .iter()
@@ -450,8 +538,8 @@ impl Witness {
         Ok(alive)
     }
 
-    async fn states(&self, node: usize, script: &str) -> Result<Vec<Process>, String> {
-        let printed = self.run(node, format!("{STATE}{script}\ntrue")).await?;
+    async fn states(&self, part: usize, script: &str) -> Result<Vec<Process>, String> {
+        let printed = self.run(part, format!("{STATE}{script}\ntrue")).await?;
         let process = |line: &str| {
             let mut words = line.split(' ');
             Some(Process {
@@ -464,18 +552,18 @@ impl Witness {
         Ok(printed.lines().filter_map(process).collect())
     }
 
-    async fn run(&self, node: usize, script: String) -> Result<String, String> {
+    async fn run(&self, part: usize, script: String) -> Result<String, String> {
         let command = match self.cluster.db.takes_hosts() {
             true => Command::shell(script).as_root(),
             false => Command::shell(script),
         };
-        let done = self.cluster.nodes[node].remote.run(&command).await;
+        let done = self.host(part).remote.run(&command).await;
         done.map(|output| output.stdout)
             .map_err(|error| format!("failed to {error}"))
     }
 
-    async fn knock(&self, node: usize, wait: Duration) -> Port {
-        let address = (self.cluster.nodes[node].address, self.port(node));
+    async fn knock(&self, part: usize, wait: Duration) -> Port {
+        let address = (self.host(part).address, self.listening_port(part));
         let begun = Instant::now();
         let mut stream = match tokio::time::timeout(wait, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => stream,
@@ -492,20 +580,61 @@ impl Witness {
         }
     }
 
+    /// The logs of all processes of a node.
     pub(super) fn logs(&self, node: usize) -> Vec<String> {
+        let mut logs = Vec::new();
+        for log in self
+            .parts(node)
+            .into_iter()
+            .flat_map(|part| self.logs_of(part))
+        {
+            if !logs.contains(&log) {
+                logs.push(log);
+            }
+        }
+        logs
+    }
+
+    fn logs_of(&self, part: usize) -> Vec<String> {
         [
-            self.service.logs.clone(),
-            self.cluster.db.log_files(&self.cluster.nodes[node]),
+            self.service(part).logs.clone(),
+            self.cluster.db.log_files(self.host(part)),
         ]
         .concat()
     }
 
-    fn all(&self) -> Vec<usize> {
-        (0..self.nodes.len()).collect()
+    /// The processes of a node; first the one that faults hit by default.
+    pub(super) fn parts(&self, node: usize) -> Vec<usize> {
+        Vec::from_iter(
+            self.all()
+                .into_iter()
+                .filter(|part| self.service(*part).node == node),
+        )
     }
 
-    fn ids(&self, node: usize) -> String {
-        let watched = held(&self.nodes[node]);
+    pub(super) fn service(&self, part: usize) -> &Service {
+        &self.services.all[part]
+    }
+
+    /// What signals and starts a part.
+    pub(super) fn control(&self, part: usize) -> Option<&dyn Processes> {
+        let (db, name) = (&self.cluster.db, &self.service(part).process);
+        match db.roles().filter(|_| !name.is_empty()) {
+            Some(roles) => roles.process(name),
+            None => db.processes(),
+        }
+    }
+
+    fn host(&self, part: usize) -> &Node {
+        &self.cluster.nodes[self.service(part).node]
+    }
+
+    fn all(&self) -> Vec<usize> {
+        (0..self.parts.len()).collect()
+    }
+
+    fn ids(&self, part: usize) -> String {
+        let watched = held(&self.parts[part]);
         let ids = watched
             .processes
             .iter()
@@ -513,14 +642,23 @@ impl Witness {
         ids.collect::<Vec<_>>().join(" ")
     }
 
-    fn name(&self, node: usize) -> &str {
-        &self.cluster.nodes[node].name
+    fn name(&self, part: usize) -> &str {
+        &self.host(part).name
     }
 
+    /// That of the node's first role.
     pub(super) fn port(&self, node: usize) -> u16 {
-        self.cluster.nodes[node]
+        self.listening_port(self.parts(node)[0])
+    }
+
+    /// A host can name another port for its first role.
+    fn listening_port(&self, part: usize) -> u16 {
+        let Service { node, port, .. } = *self.service(part);
+        let is_first = self.service(self.parts(node)[0]).port == port;
+        self.host(part)
             .service_port
-            .unwrap_or(self.service.port)
+            .filter(|_| is_first)
+            .unwrap_or(port)
     }
 }
 

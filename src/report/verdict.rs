@@ -23,13 +23,17 @@ use crate::nemesis::scheduler::record::Record;
 use crate::report::situations::SITUATIONS;
 use crate::settings;
 use crate::systems::Promise;
+use crate::systems::layout::Layout;
 use crate::trial::claim::{Claim, Expected};
-use crate::trial::evidence::{Doubt, EVIDENCE, Evidence, replicas};
+use crate::trial::evidence::{Doubt, EVIDENCE, Evidence};
 use crate::trial::scenario::Purpose;
 use crate::trial::{Label, Scenario};
 
 /// The version of the schema; it changes when a reader of the old one would go wrong.
 pub const SCHEMA: &str = "schism.verdict/1";
+
+/// The name of the roles and shards among the figures.
+const LAYOUT: &str = "layout";
 
 /// What a run found out.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -341,16 +345,13 @@ pub struct Recovery {
 
 impl Recovery {
     /// The nodes that did not become equal, in words.
-    pub(crate) fn unequal(&self) -> Option<String> {
+    pub(crate) fn unequal(&self) -> Option<Vec<(&str, &Value)>> {
         // The status of a reference node has its role, too.
         let states = self
             .nodes
             .iter()
             .map(|(node, state)| (node.as_str(), state.get("state").unwrap_or(state)));
-        (self.equal == Some(false)).then(|| {
-            replicas::difference(states)
-                .unwrap_or_else(|| "the nodes have not caught up with each other".to_owned())
-        })
+        (self.equal == Some(false)).then(|| states.collect())
     }
 }
 
@@ -484,6 +485,13 @@ impl RunVerdict {
             verdict.figures.insert(EVIDENCE.to_owned(), figures);
         }
         verdict.notes.extend(evidence.notes);
+        let layout = evidence.layout.map(|layout| Layout {
+            keys: BTreeMap::new(),
+            ..layout
+        });
+        verdict
+            .figures
+            .extend(layout.map(|layout| (LAYOUT.to_owned(), json!(layout))));
         verdict.figures.extend(
             evidence
                 .situations
@@ -491,6 +499,15 @@ impl RunVerdict {
         );
         verdict.exit_code = verdict.outcome();
         verdict
+    }
+
+    /// The nodes by role and shard, each group with its title; nothing for one replication group.
+    pub(crate) fn groups(&self) -> Vec<(String, Vec<String>)> {
+        let layout = self
+            .figures
+            .get(LAYOUT)
+            .and_then(|layout| settings::of_data::<Layout>(layout.clone()).ok());
+        layout.map(|layout| layout.titled()).unwrap_or_default()
     }
 
     /// The verdict on a run on which no claim can be judged.

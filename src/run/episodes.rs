@@ -85,7 +85,7 @@ impl Episodes {
             None => Tenure::First,
         };
         *earlier += 1;
-        let nodes = self.nodes[..plan.node_count()].to_vec();
+        let nodes = self.nodes_of(plan);
         let record = block_on(record(
             plan,
             nodes,
@@ -131,13 +131,22 @@ impl Episodes {
         Ok(verdict)
     }
 
+    /// An episode can have fewer nodes than the lab.
+    fn nodes_of(&self, plan: &Scenario) -> Vec<Node> {
+        let named = self.nodes.iter().zip(&plan.nodes);
+        Vec::from_iter(named.map(|(node, member)| Node {
+            name: member.name.as_str().into(),
+            ..node.clone()
+        }))
+    }
+
     /// The next episode starts a new cluster.
     pub(crate) fn wipe(&mut self) {
         self.runs.clear();
         let Some(plan) = self.started_by.take() else {
             return;
         };
-        let nodes = &self.nodes[..plan.node_count()];
+        let nodes = &self.nodes_of(&plan);
         let wiped: Result<(), DbError> = block_on(async {
             let db = plan
                 .build(

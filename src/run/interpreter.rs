@@ -430,10 +430,7 @@ impl<W: World> Turn<'_, W> {
             && faults.counts_writes()
             && Access::of(operation.f.as_str(), &operation.value) == Access::Writes
         {
-            faults.acknowledged(
-                operation.node.as_deref(),
-                Duration::from_nanos(client.invoked),
-            );
+            faults.acknowledged(&operation, Duration::from_nanos(client.invoked));
         }
         // An operation without a result is recorded with its argument.
         let (kind, error, count) = match reply.outcome {

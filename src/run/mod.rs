@@ -132,7 +132,7 @@ async fn record(
         Ok(System { db, clients }) => {
             let cluster = Arc::new(Cluster { nodes, db });
 
-            let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.service()));
+            let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.services()));
             let roles = Roles(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
             let mut testbed = HostTestbed {
                 directory: routes,

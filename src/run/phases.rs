@@ -29,6 +29,7 @@ use crate::run::interpreter::{
 use crate::run::json;
 use crate::run::progress::Display;
 use crate::settings;
+use crate::systems::layout::Layout;
 use crate::systems::routing::Directory;
 use crate::trial::Scenario;
 use crate::trial::evidence::{DONE, EVIDENCE, Evidence, INTERRUPTED, Observed, Source};
@@ -193,8 +194,17 @@ impl<T: Observable> Phases<'_, T> {
 
         self.begin("load");
         let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
+        let layout = self.layout();
+        let shards = layout.shards.len();
         let schedule = Schedule {
-            faults: self.plan.faults.clone(),
+            faults: self
+                .plan
+                .faults_on(&layout)
+                .map_err(|cause| NemesisError::Host {
+                    fault: "plan the faults".to_owned(),
+                    cause,
+                })?,
+            layout,
             seed: self.plan.seed,
             rng: Seeds::new(self.plan.seed).source("targets"),
             origin,
@@ -210,8 +220,10 @@ impl<T: Observable> Phases<'_, T> {
             self.recorder.watch();
         }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
-        let mut workload =
-            revisit::sometimes(self.plan.load.build().generator, load.revisit_percent);
+        let mut workload = revisit::sometimes(
+            self.plan.load.build_for(shards).generator,
+            load.revisit_percent,
+        );
         let awaited = self
             .faults
             .as_ref()
@@ -373,8 +385,14 @@ impl<T: Observable> Phases<'_, T> {
 
     async fn note_evidence(&mut self, mut observed: Observed) {
         observed.seen = self.testbed.seen().await;
+        observed.layout = Some(self.layout()).filter(|layout| !layout.is_plain());
         let value = serde_json::from_value(settings::to_data(&observed));
         self.note(EVIDENCE, value.expect("evidence has no fractions"));
+    }
+
+    /// With the shards, once the cluster has formed.
+    fn layout(&self) -> Layout {
+        self.plan.layout().with(&self.testbed.directory().shards)
     }
 
     fn begin(&mut self, phase: &'static str) {

@@ -159,6 +159,7 @@ fn compares_replicas(system: &SystemFile) -> bool {
     let has_sets = client.described().is_some_and(|all| all.contains(&"add"));
     let is_local = client.final_reads == Some(FinalReads::EachNode)
         || client.chooses
+        || system.steps.shard.is_some() && client.redis.is_some()
         || has_local_read && !has_sets;
     client.final_reads != Some(FinalReads::Leader)
         && (system.steps.state.is_some() || is_local && !client.forwards)

@@ -3,6 +3,8 @@
 //! Each file of `trials/standard` takes one class of replication bugs. Here it gets the system, a workload that the
 //! client has, and the claims that the system promises.
 
+mod parts;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -124,7 +126,8 @@ impl Standard {
             [form, "standard/any/"]
                 .into_iter()
                 .flat_map(built_in)
-                .map(|trial| trial.plan),
+                .map(|trial| trial.plan)
+                .chain(parts::files(base)),
         );
         let fit = |file: &Scenario, workload: &str| fitted(file, base, workload, speaks, &promises);
         let speaks_all = |workload: &&str| {
@@ -195,7 +198,7 @@ impl Standard {
             .into_iter()
             .filter(|(name, _)| only.is_empty() || only.contains(name))
         {
-            trial.name = format!("{}-{name}", base.name);
+            trial.name = format!("{}-{}", base.name, name.replace('_', "-"));
             trial.label = Some(Label {
                 mode: base.name.clone(),
                 fault: name.clone(),
@@ -254,9 +257,10 @@ fn fitted(
             .filter(|(claim, _)| *claim == Claim::CONVERGENCE),
     );
     promises.expect(&mut trial);
+    parts::hit_whole_nodes(&mut trial);
     // Faults that take each node in turn do so for any number of nodes.
     while trial.reach.contains(&Situation::EachNodeCutOff)
-        && trial.faults.len() < trial.node_count()
+        && trial.faults.len() < trial.data_count()
     {
         let mut next = trial.faults.last().expect("it has faults").clone();
         let name = format!("turn-{}", trial.faults.len() + 1);
@@ -272,6 +276,7 @@ fn fitted(
     if base.system.is_promoted() {
         let of_leader = |fault: &&mut crate::nemesis::fault::Fault| {
             fault.reaction.heal_when.is_some()
+                && fault.effect.senders().is_empty()
                 && matches!(fault.target, None | Some(Target::Leader | Target::OneWay))
         };
         trial
@@ -313,7 +318,7 @@ fn possible(trial: &Scenario) -> Result<(), String> {
         "the system file does not say explore.survives = [\"power-loss\"]"
     } else if trial.has_fault(Kind::PowerLoss) && !doctor::is_root() {
         "only root can cut the power of a lab's hosts"
-    } else if trial.node_count() < 3
+    } else if trial.data_count() < 3
         && trial.reach.contains(&Situation::LaggingNode)
             | trial.reach.contains(&Situation::RepeatedElections)
     {

@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 use super::attach::{self, access::Access};
 use super::clients::left::UNFINISHED;
 use super::clients::program::{self, Programs, Surroundings};
+use super::clients::redis::READ_AT_REPLICAS;
 use super::clients::request::{Names, OPERATIONS};
 use super::clients::template::{Places, Target};
 use super::clients::{Clients, Shared, sql};
@@ -20,6 +21,7 @@ use super::description::{Client, SystemFile, shipped};
 use super::host::wrong;
 use super::operator::Operator;
 use super::routing::{Directory, Routing};
+use super::shards::Shards;
 use super::tls::Tls;
 use super::{About, System, table};
 use crate::hosts::attached::Attached;
@@ -95,8 +97,10 @@ impl SystemFile {
                 &String::from_iter(hash[..4].iter().map(|byte| format!("{byte:02x}"))),
             );
         }
-        let shared = self.share(targets, clientele, &run)?;
-        let names = nodes.iter().map(|node| Arc::clone(&node.name));
+        let shared = self.share(targets, clientele, &run, Arc::clone(&directory.shards))?;
+        let names = nodes[..shared.data]
+            .iter()
+            .map(|node| Arc::clone(&node.name));
         let routing = Routing::new(names, clientele, Arc::clone(&directory));
         let clients = Clients {
             shared: Arc::clone(&shared),
@@ -108,7 +112,8 @@ impl SystemFile {
             directory: Arc::clone(&directory),
         };
         let mut operator = Operator::new(shared, directory, nodes);
-        (operator.tenure, operator.moves_clocks) = (tenure, moves_clocks);
+        (operator.tenure, operator.moves_clocks, operator.seed) =
+            (tenure, moves_clocks, clientele.seed);
         Ok(System {
             db: Arc::new(operator),
             clients: AnyConnect::new(clients),
@@ -117,7 +122,9 @@ impl SystemFile {
 
     /// Whether the client needs nothing but what is on this machine.
     pub(crate) fn is_equipped(&self) -> bool {
-        !self.directory.as_os_str().is_empty() && self.client.drivers.is_empty()
+        !self.directory.as_os_str().is_empty()
+            && self.client.drivers.is_empty()
+            && self.shipped_program().is_none()
     }
 
     /// Whether its directory is where some machine unpacked a shipped database.
@@ -138,6 +145,9 @@ impl SystemFile {
         if self.directory.as_os_str().is_empty() {
             self.directory = shipped::unpack(&self.name, images)?;
         }
+        if let Some(like) = self.shipped_program() {
+            self.client.directory = Some(shipped::unpack(like, images)?);
+        }
         let drivers = self.fill_in(&self.client.drivers);
         if !drivers.is_empty() {
             let layer = images.provide(&drivers, progress)?;
@@ -152,19 +162,32 @@ impl SystemFile {
         targets: Vec<Target>,
         clientele: Clientele,
         run: &str,
+        shards: Arc<Shards>,
     ) -> Result<Arc<Shared>, DbError> {
         let shared = self
             .revealed()
-            .and_then(|system| system.share_revealed(targets, clientele, run));
+            .and_then(|system| system.share_revealed(targets, clientele, run, shards));
         shared.map_err(|why| wrong("set up the client", "this machine", secrets::scrub(&why)))
     }
 
     pub(super) fn share_revealed(
         &self,
-        mut targets: Vec<Target>,
+        nodes: Vec<Target>,
         clientele: Clientele,
         run: &str,
+        shards: Arc<Shards>,
     ) -> Result<Arc<Shared>, String> {
+        let mut targets = Vec::from_iter(
+            nodes
+                .iter()
+                .filter(|node| self.carries(&node.name, self.data_role()))
+                .cloned(),
+        );
+        let data = targets.len();
+        targets.extend(self.proxies(&nodes).into_iter().map(|target| Target {
+            proxy: true,
+            ..target
+        }));
         let mut written = settings::to_data(self);
         // The usual variables can stand in for the password of a URL.
         written["options"][attach::URL] = targets
@@ -188,7 +211,14 @@ impl SystemFile {
         } else {
             format!("schism_{}_", &run[..8])
         };
-        let (client, of_url) = (self.filled_client(&tables), self.access()?);
+        let (mut client, of_url) = (self.filled_client(&tables), self.access()?);
+        if let Some(redis) = client
+            .redis
+            .as_mut()
+            .filter(|_| self.steps.shard.is_some() && data == targets.len())
+        {
+            redis.hello.push(vec![READ_AT_REPLICAS.to_owned()]);
+        }
         for target in &mut targets {
             target.access = of_url
                 .clone()
@@ -200,6 +230,7 @@ impl SystemFile {
         let names = Names {
             prefix: format!("schism-{}-", &run[..8]).into(),
             workload: clientele.workload,
+            shards,
         };
         let trouble = Arc::<OnceLock<String>>::default();
         let programs = (!self.client.program.is_empty()).then(|| {
@@ -213,7 +244,12 @@ impl SystemFile {
             };
             let slots = clientele.slots as usize;
             let surroundings = Surroundings {
-                directory: self.directory.clone(),
+                directory: self
+                    .client
+                    .directory
+                    .as_ref()
+                    .unwrap_or(&self.directory)
+                    .clone(),
                 environment: self.client.environment.clone(),
             };
             Arc::new(Programs::new(
@@ -229,7 +265,10 @@ impl SystemFile {
                 client,
                 ..self.clone()
             },
+            roles: self.roles(),
+            nodes,
             targets,
+            data,
             names,
             changed: Default::default(),
 
@@ -248,6 +287,7 @@ impl SystemFile {
                 ..ONE_CLIENT
             },
             &nonce(),
+            Arc::default(),
         )?;
         let Some(programs) = &shared.programs else {
             return Ok(self.client.described().unwrap_or_default());
@@ -285,6 +325,38 @@ impl SystemFile {
         })
     }
 
+    /// Where the proxies listen. One that shares its host with another role gets a name of its own.
+    fn proxies(&self, nodes: &[Target]) -> Vec<Target> {
+        let Some(role) = self
+            .client
+            .through
+            .as_deref()
+            .and_then(|name| self.role(name))
+        else {
+            return Vec::new();
+        };
+        let proxies = nodes
+            .iter()
+            .filter(|node| self.carries(&node.name, &role.name));
+        Vec::from_iter(proxies.map(
+            |node| match self.roles_of(&node.name)[0].name == role.name {
+                true => node.clone(),
+                false => Target {
+                    name: format!("{}-{}", role.name, node.name),
+                    port: role.port,
+                    ..node.clone()
+                },
+            },
+        ))
+    }
+
+    /// The port of a node's first role.
+    pub(crate) fn port_of(&self, node: &str) -> u16 {
+        self.roles_of(node)
+            .first()
+            .map_or(self.port, |role| role.port)
+    }
+
     pub(super) fn target(&self, node: &Node) -> Target {
         let ip = node.address.to_string();
         Target {
@@ -297,7 +369,10 @@ impl SystemFile {
                 .clone(),
             ip,
             access: Access::default(),
-            port: node.service_port.unwrap_or(self.port),
+            proxy: false,
+            port: node
+                .service_port
+                .unwrap_or_else(|| self.port_of(&node.name)),
             vars: node
                 .vars
                 .iter()
@@ -319,12 +394,14 @@ pub(crate) async fn clean(
         .nth(1)
         .filter(|run| run.len() == 8 && run.bytes().all(|byte| byte.is_ascii_hexdigit()));
     let targets = nodes.iter().map(|node| options.target(node)).collect();
-    let shared = options.share(targets, ONE_CLIENT, run.unwrap_or(&nonce()))?;
+    let shared = options.share(targets, ONE_CLIENT, run.unwrap_or(&nonce()), Arc::default())?;
     let operator = Operator::new(Arc::clone(&shared), Arc::default(), nodes);
     operator.record_in(directory)?;
     let keys = shared.left.keys().len();
     operator.begin().await?;
-    let cleaned = operator.clean_up(nodes, run.is_some()).await;
+    let cleaned = operator
+        .clean_up(&nodes[..shared.data], run.is_some())
+        .await;
     if let Some(programs) = &shared.programs {
         programs.end().await;
     }

@@ -11,10 +11,12 @@ pub(crate) mod described;
 pub(crate) mod description;
 mod host;
 mod http;
+pub(crate) mod layout;
 mod operator;
 pub(crate) mod probe;
 pub mod reference;
 pub mod routing;
+pub(crate) mod shards;
 mod tls;
 
 pub use crate::compat::moved::of_systems::*;

@@ -1,18 +1,22 @@
 //! Chooses the node for each request of a client, for all systems.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
 use crate::systems::client::{Clientele, Route};
+use crate::systems::shards::{self, Shards};
 
 /// Who leads, as the operator announces it to the clients that listen.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// Zero: nothing announced yet; otherwise `announcement << 8 | position`.
-    cell: AtomicU64,
+    /// For each shard. Zero: nothing announced yet; otherwise `announcement << 8 | position`.
+    cells: [AtomicU64; shards::MOST],
+    pub(crate) shards: Arc<Shards>,
+    /// Whether the nodes are asked who leads.
+    pub(super) is_watched: AtomicBool,
     /// A bit for each node that is partitioned or paused.
     cut_off: AtomicU64,
     /// So many percent of the clients stay with such a node.
@@ -22,9 +26,9 @@ pub struct Directory {
 impl Directory {
     /// Announces that the node at that position leads.
     pub fn announce(&self, position: usize) {
-        let count = (self.cell.load(Ordering::Relaxed) >> 8) + 1;
-        self.cell
-            .store(count << 8 | (position as u64 & 0xff), Ordering::Relaxed);
+        let cell = &self.cells[self.shards.of_node(position).unwrap_or_default()];
+        let count = (cell.load(Ordering::Relaxed) >> 8) + 1;
+        cell.store(count << 8 | (position as u64 & 0xff), Ordering::Relaxed);
     }
 
     pub(crate) fn let_stay(&self, percent: u8) {
@@ -49,7 +53,20 @@ impl Directory {
 
     /// The number of the last announcement, and the node that it named.
     pub(super) fn last(&self) -> Option<(u64, usize)> {
-        let cell = self.cell.load(Ordering::Relaxed);
+        self.last_of(0)
+    }
+
+    /// The leader of a shard, if a step finds it.
+    pub(crate) fn reported_leader(&self, shard: usize) -> Option<usize> {
+        let (_, leader) = self
+            .last_of(shard)
+            .filter(|_| self.is_watched.load(Ordering::Relaxed))?;
+        Some(leader)
+    }
+
+    /// The same as [`Self::last`] of a shard.
+    pub(crate) fn last_of(&self, shard: usize) -> Option<(u64, usize)> {
+        let cell = self.cells[shard].load(Ordering::Relaxed);
         (cell != 0).then(|| (cell >> 8, usize::from(cell.to_le_bytes()[0])))
     }
 }
@@ -63,8 +80,8 @@ pub(super) struct Routing {
     names: Arc<[Arc<str>]>,
     clientele: Clientele,
     directory: Arc<Directory>,
-    /// The node that the client in each slot believes to lead; kept when a process is replaced.
-    beliefs: Vec<Arc<AtomicUsize>>,
+    /// The member of each shard that the client in each slot believes to lead; kept when a process is replaced.
+    beliefs: Vec<Arc<[AtomicUsize; shards::MOST]>>,
     /// For each node a token, of which every client that waits there holds a clone.
     waiting: Arc<[Arc<()>]>,
 }
@@ -108,12 +125,13 @@ impl Routing {
             route: self.clientele.route,
             slot,
             rng,
-            belief: Arc::clone(&self.beliefs[slot]),
+            beliefs: Arc::clone(&self.beliefs[slot]),
+            shard: 0,
             // Half of the clients follow announcements of a new leader at once; the others
             // find out when the old one fails them, as clients with an old address do.
             listens: slot.is_multiple_of(2),
             directory: Arc::clone(&self.directory),
-            announcement: 0,
+            announcements: [0; shards::MOST],
             waiting: Arc::clone(&self.waiting),
             share: (self.beliefs.len() / self.names.len()).max(1),
         }
@@ -137,16 +155,53 @@ pub(super) struct Router {
     route: Route,
     slot: usize,
     rng: ChaCha8Rng,
-    belief: Arc<AtomicUsize>,
+    /// The shard of the present request.
+    shard: usize,
+    beliefs: Arc<[AtomicUsize; shards::MOST]>,
     listens: bool,
     directory: Arc<Directory>,
-    announcement: u64,
+    announcements: [u64; shards::MOST],
     waiting: Arc<[Arc<()>]>,
     /// So many clients may wait at one node, if they choose at random.
     share: usize,
 }
 
 impl Router {
+    /// The next request is for that shard.
+    pub(super) fn enter(&mut self, shard: usize) {
+        self.shard = shard;
+    }
+
+    fn members(&self) -> Option<&[usize]> {
+        self.directory
+            .shards
+            .members()
+            .get(self.shard)
+            .map(Vec::as_slice)
+    }
+
+    fn member_count(&self) -> usize {
+        self.members().map_or(self.names.len(), <[usize]>::len)
+    }
+
+    /// The position of a member. The numbers go round.
+    fn member(&self, number: usize) -> usize {
+        let number = number % self.member_count();
+        self.members().map_or(number, |members| members[number])
+    }
+
+    fn belief(&self) -> usize {
+        self.member(self.beliefs[self.shard].load(Ordering::Relaxed))
+    }
+
+    /// Returns whether the node is a member.
+    fn believe(&self, position: usize) -> bool {
+        let number = (0..self.member_count()).find(|number| self.member(*number) == position);
+        number
+            .inspect(|number| self.beliefs[self.shard].store(*number, Ordering::Relaxed))
+            .is_some()
+    }
+
     /// Counts this client as waiting at the node, until the result is dropped.
     pub(super) fn waits_at(&self, position: usize) -> Arc<()> {
         Arc::clone(&self.waiting[position])
@@ -154,9 +209,9 @@ impl Router {
 
     /// A silent node must not collect all clients, or nobody would ask the others.
     fn at_random(&mut self) -> usize {
-        let count = self.names.len();
+        let count = self.member_count();
         let drawn = self.rng.random_range(0..count);
-        let from_there = (drawn..count).chain(0..drawn);
+        let from_there = (drawn..drawn + count).map(|number| self.member(number));
         from_there
             .min_by_key(|at| Arc::strong_count(&self.waiting[*at]).max(self.share))
             .unwrap_or(drawn)
@@ -164,9 +219,7 @@ impl Router {
 
     /// Only clients that stay with a deposed leader can see what it does wrong.
     fn stays(&self) -> bool {
-        self.directory
-            .keeps(self.slot, self.belief.load(Ordering::Relaxed))
-            == Some(true)
+        self.directory.keeps(self.slot, self.belief()) == Some(true)
     }
 
     /// Whether other clients stay with that node, so that this one should look for another.
@@ -189,19 +242,19 @@ impl Router {
         }
         if let Some((count, leader)) = self
             .directory
-            .last()
+            .last_of(self.shard)
             .filter(|_| self.listens && !self.stays())
-            && count > self.announcement
+            && count > self.announcements[self.shard]
         {
-            self.announcement = count;
-            self.belief.store(leader, Ordering::Relaxed);
+            self.announcements[self.shard] = count;
+            self.believe(leader);
         }
         let anywhere = anywhere || !self.has_leader;
         match self.route {
-            Route::Leader if !self.has_leader => self.slot % self.names.len(),
-            Route::Pinned if anywhere => self.slot % self.names.len(),
+            Route::Leader if !self.has_leader => self.member(self.slot),
+            Route::Pinned if anywhere => self.member(self.slot),
             Route::Random if anywhere => self.at_random(),
-            Route::Leader | Route::Pinned | Route::Random => self.belief.load(Ordering::Relaxed),
+            Route::Leader | Route::Pinned | Route::Random => self.belief(),
         }
     }
 
@@ -218,15 +271,16 @@ impl Router {
         let RouteFeedback::NotLeader(named) = feedback else {
             return;
         };
-        if position != self.belief.load(Ordering::Relaxed) || self.stays() {
+        if position != self.belief() || self.stays() {
             return;
         }
         let named = named.and_then(|leader| {
             let found = self.names.iter().position(|name| **name == *leader);
             found.filter(|n| *n != position)
         });
-        let next = (position + 1) % self.names.len();
-        self.belief.store(named.unwrap_or(next), Ordering::Relaxed);
+        if !named.is_some_and(|named| self.believe(named)) {
+            self.beliefs[self.shard].fetch_add(1, Ordering::Relaxed);
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::target::Target;
 use crate::nemesis::timetable::occurrences;
+use crate::systems::description::process::ALL;
 use crate::systems::description::{Permission, SystemFile};
 
 impl Scenario {
@@ -110,6 +111,20 @@ impl Scenario {
                 );
             }
         }
+        for role in own.roles.iter().filter(|_| self.has_fault(Kind::Kill)) {
+            if let Some(step) = &role.steps.start {
+                lines.push(format!(
+                    "  step     start runs on each killed node of {}:",
+                    role.name
+                ));
+                lines.extend(
+                    step.run
+                        .trim()
+                        .lines()
+                        .map(|line| format!("             {line}")),
+                );
+            }
+        }
         let unless = if lines.iter().any(|line| line.starts_with("  step")) {
             ", unless your steps do"
         } else {
@@ -142,7 +157,13 @@ impl Scenario {
 
     /// Faults that overlap count together. Those with a trigger or at irregular times may overlap any.
     fn spares_majority(&self, faults: &[Fault]) -> Result<(), String> {
-        let nodes = self.node_count();
+        // The smallest group that they may hit. A shard can have as few as two nodes.
+        let sizes = faults.iter().map(|fault| self.group_of(fault).len());
+        let of_shard = self
+            .system
+            .is(|system| system.steps.shard.is_some())
+            .then_some(2);
+        let nodes = sizes.chain(of_shard).min().unwrap_or(1);
         let is_unpredictable =
             |fault: &Fault| fault.trigger().is_some() || fault.irregular || fault.group.is_some();
         let mut all = occurrences(faults, self.load.time, self.seed);
@@ -196,6 +217,27 @@ impl Scenario {
         Ok(())
     }
 
+    /// Whether named nodes can be more than half of a role, or of a shard whose nodes are not known yet.
+    fn names_majority(&self, own: &SystemFile, target: &Target) -> bool {
+        let layout = self.layout();
+        let zones = match target {
+            Target::Nodes(names) => std::slice::from_ref(names),
+            Target::Zones(zones) => zones,
+            _ => &[],
+        };
+        zones.iter().any(|names| {
+            let most = |(_, nodes): &(String, Vec<usize>)| {
+                layout
+                    .names(nodes)
+                    .iter()
+                    .filter(|node| names.contains(node))
+                    .count()
+                    > nodes.len() / 2
+            };
+            layout.roles.iter().any(most) || own.steps.shard.is_some() && names.len() > 1
+        })
+    }
+
     fn in_docker(&self) -> bool {
         self.hosts(&[]).iter().any(|host| host.via == Via::Docker)
     }
@@ -210,7 +252,13 @@ impl Scenario {
                 "{name} is attached: schism cannot change its options"
             ));
         }
-        if target.needs_leader() && own.steps.leads.is_none() {
+        let role = self.role_of(fault).unwrap_or_default();
+        let name = &if role.name.is_empty() {
+            name.clone()
+        } else {
+            format!("role.{} of {name}", role.name)
+        };
+        if target.needs_leader() && role.steps.leads.is_none() {
             return Err(format!(
                 "the {kind} hits the {}, and {name} has no step leads, which says who leads",
                 target.as_str()
@@ -247,7 +295,7 @@ impl Scenario {
                 ));
             }
             _ if fault.effect.nature().needs_process
-                && own.process.is_none()
+                && role.processes.is_empty()
                 && !self.in_docker() =>
             {
                 return Err(format!(
@@ -273,7 +321,8 @@ impl Scenario {
         if !self.is_attached() {
             return Ok(());
         }
-        let hits_most = target.hits_most(self.node_count());
+        let hits_most =
+            target.hits_most(self.group_of(fault).len()) || self.names_majority(own, target);
         let needed = [
             fault.effect.kind().permission(),
             fault.promote_after.map(|_| Permission::Promote),
@@ -296,17 +345,26 @@ impl Scenario {
 fn described(fault: &Fault, times: usize, has_others: bool) -> Vec<String> {
     let (target, lasts) = (fault.whom(), fault.lasts);
     let lease = format!("if schism is killed, the host ends that {MARGIN:?} later by itself");
+    let process = match fault.effect.process() {
+        None => "its process".to_owned(),
+        Some(ALL) => "each of its processes".to_owned(),
+        Some(name) => format!("its process {name}"),
+    };
+    let others = match fault.effect.senders() {
+        [] => "the others".to_owned(),
+        from => from.join(", "),
+    };
     let mut lines = match &fault.effect {
         Effect::Partition(_) => vec![
-            format!("{target}: partitioned from the others for {lasts:?}"),
+            format!("{target}: partitioned from {others} for {lasts:?}"),
             lease,
         ],
         Effect::Pause(_) => vec![
-            format!("{target}: its process is stopped for {lasts:?}"),
+            format!("{target}: {process} is stopped for {lasts:?}"),
             lease,
         ],
         Effect::Kill(_) => vec![
-            format!("{target}: its process is killed, and started after {lasts:?}"),
+            format!("{target}: {process} is killed, and started after {lasts:?}"),
             "if schism itself is killed meanwhile, start it yourself".into(),
         ],
         Effect::Failover(failover) => vec![

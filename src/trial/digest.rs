@@ -70,8 +70,10 @@ fn entries(directory: &Path) -> BTreeSet<PathBuf> {
 impl Scenario {
     /// The files and directories of the control node that a run uses.
     fn files(&self, node: &Path) -> Vec<PathBuf> {
-        let image = self.image();
-        let of_image = image.directory.into_iter().chain(image.program);
+        let of_image = self
+            .images()
+            .into_iter()
+            .flat_map(|image| image.directory.into_iter().chain(image.program));
         match self.system.described() {
             Some(system) => of_image.chain(files_of(system)).collect(),
             None => of_image.chain([node.to_owned()]).collect(),
@@ -87,8 +89,15 @@ pub(crate) fn files_of(own: &SystemFile) -> BTreeSet<PathBuf> {
         file.extension()
             .is_some_and(|extension| SOURCES.iter().any(|source| extension == *source))
     };
-    let mut files: BTreeSet<PathBuf> = own.upload.keys().map(|from| directory.join(from)).collect();
-    for named in own.client.program.iter().map(|word| directory.join(word)) {
+    let roles = own.roles();
+    let uploads = roles.iter().flat_map(|role| role.upload.keys());
+    let mut files: BTreeSet<PathBuf> = uploads.map(|from| directory.join(from)).collect();
+    let program = own
+        .client
+        .program
+        .iter()
+        .filter(|_| own.shipped_program().is_none());
+    for named in program.map(|word| directory.join(word)) {
         let beside = if named.is_dir() {
             Some(&*named)
         } else {
@@ -97,10 +106,10 @@ pub(crate) fn files_of(own: &SystemFile) -> BTreeSet<PathBuf> {
         files.extend(beside.into_iter().flat_map(entries).filter(is_source));
         files.extend(named.is_file().then_some(named));
     }
-    let steps = settings::to_data(&own.steps);
+    let steps = Vec::from_iter(roles.iter().map(|role| settings::to_data(&role.steps)));
     let steps = steps
-        .as_object()
-        .into_iter()
+        .iter()
+        .filter_map(|steps| steps.as_object())
         .flat_map(|steps| steps.values());
     let texts = steps
         .filter(|step| step["here"] == true)

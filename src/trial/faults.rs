@@ -108,16 +108,26 @@ impl Scenario {
         validate_triggers(&self.faults)
     }
 
+    /// The nodes of a fault's role.
+    pub(super) fn group_of(&self, fault: &Fault) -> Vec<String> {
+        let mut nodes = self.node_names();
+        if let Some((system, role)) = self.system.described().zip(self.role_of(fault)) {
+            nodes.retain(|node| system.carries(node, &role.name));
+        }
+        nodes
+    }
+
     fn validate_fault(&self, fault: &Fault) -> Result<(), String> {
+        self.validate_names(fault)?;
         fault.validate(self.load.time)?;
-        let nodes = self.node_names();
+        let nodes = match &fault.target {
+            Some(Target::Nodes(_) | Target::Zones(_)) => self.node_names(),
+            _ => self.group_of(fault),
+        };
         fault
             .target
             .iter()
             .try_for_each(|target| target.is_in(&nodes))?;
-        if let senders @ [_, ..] = fault.effect.senders() {
-            Target::Nodes(senders.iter().map(ToString::to_string).collect()).is_in(&nodes)?;
-        }
         let every = fault.every.unwrap_or(Duration::MAX);
         let times = self.load.time.as_nanos() / every.as_nanos().max(1);
         if times > MOST_TIMES {
@@ -142,14 +152,15 @@ impl Scenario {
 
     fn validate_needs(&self, fault: &Fault) -> Result<(), String> {
         let system = self.system.name();
-        let needs_peers = fault.effect.nature().needs_peers
-            || fault.promote_after.is_some()
+        let needs_followers = fault.promote_after.is_some()
             || matches!(
                 fault.target,
                 Some(Target::Follower | Target::Followers | Target::Ahead)
             );
         // Behind the address of an attached system can be any number of nodes.
-        if needs_peers && self.node_count() < 2 && !self.is_attached() {
+        let is_alone = fault.effect.nature().needs_peers && self.node_count() < 2
+            || needs_followers && self.group_of(fault).len() < 2;
+        if is_alone && !self.is_attached() {
             return Err(format!(
                 "this {} needs at least two nodes; give more under [lab]",
                 fault.kind()
@@ -172,7 +183,11 @@ impl Scenario {
             );
         }
         match fault.trigger() {
-            Some(Trigger::Log(_)) if self.system.is(|system| system.logs.is_empty()) => {
+            Some(Trigger::Log(_))
+                if self
+                    .system
+                    .is(|system| system.roles().iter().all(|role| role.logs.is_empty())) =>
+            {
                 Err(format!(
                     "a log trigger needs logs, and {system} has none; write logs = [\"FILE\"] in its file"
                 ))

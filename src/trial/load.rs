@@ -100,6 +100,11 @@ impl Load {
 
     /// The generator and the checkers.
     pub(crate) fn build(&self) -> Workload {
+        self.build_for(0)
+    }
+
+    /// The same, with enough keys in use for so many shards.
+    pub(crate) fn build_for(&self, shards: usize) -> Workload {
         let default = Options::default();
         let read_percent = self.read_percent.map(u32::from);
         // Where there are registers too, the share is theirs.
@@ -109,7 +114,8 @@ impl Load {
             read_set_percent: of_sets.unwrap_or(default.read_set_percent),
             cas_percent: self.cas_percent.into(),
             decrement_percent: self.decrement_percent.into(),
-            active_keys: self.keys,
+            active_keys: self.keys.max(2 * shards),
+            active_sets: default.active_sets.max(2 * shards),
             writes_per_key: self.writes_per_key,
             ..default
         };

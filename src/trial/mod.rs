@@ -14,6 +14,7 @@ pub(crate) mod file;
 pub(crate) mod load;
 pub(crate) mod read;
 mod resolve;
+mod roles;
 pub(crate) mod scenario;
 pub(crate) mod situation;
 mod validate;

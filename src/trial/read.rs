@@ -23,6 +23,9 @@ impl Scenario {
     pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, PlanError> {
         let migrated = older::migrate(text).map_err(|reason| PlanError::meaning(path, reason))?;
         let mut file: TrialFile = typed(migrated.as_deref().unwrap_or(text), path)?;
+        if let Some((own, written)) = file.own.as_mut().zip(document(text).get("own")) {
+            own.order_as_in(written);
+        }
         let purpose = file.purpose.take();
         let mut scenario = Self::resolve(file, path)?;
         scenario.purpose = purpose.unwrap_or_else(|| older::purpose(&scenario));
@@ -68,7 +71,7 @@ impl Scenario {
 }
 
 pub(super) fn system(path: &Path) -> Result<SystemFile, PlanError> {
-    let mut system: SystemFile = typed(&text(path)?, path)?;
+    let mut system = ordered(&text(path)?, path)?;
     system.group.iter_mut().for_each(older::separate);
     Ok(system)
 }
@@ -77,10 +80,21 @@ pub(super) fn shipped_system(name: &str) -> Result<SystemFile, PlanError> {
     let text = shipped()
         .find(|(other, _)| *other == name)
         .map_or("", |(_, text)| text);
-    typed(
+    ordered(
         text,
         &PathBuf::from(format!("fixtures/databases/{name}/system.toml")),
     )
+}
+
+fn ordered(text: &str, path: &Path) -> Result<SystemFile, PlanError> {
+    let mut system: SystemFile = typed(text, path)?;
+    system.order_as_in(&document(text));
+    Ok(system)
+}
+
+/// A text with its keys in their order.
+fn document(text: &str) -> toml::Value {
+    toml::Value::Table(text.parse().unwrap_or_default())
 }
 
 /// Whether a file describes a system, and not a trial. A file with a mistake is told by its keys, too.
@@ -90,7 +104,7 @@ pub(crate) fn is_system_file(path: &Path) -> bool {
         return false;
     };
     !file.contains_key("system")
-        && ["client", "port", "process", "steps"]
+        && ["client", "port", "process", "role", "steps"]
             .iter()
             .any(|key| file.contains_key(*key))
 }

@@ -61,8 +61,11 @@ impl Scenario {
         };
         system
             .described_mut()
-            .into_iter()
-            .for_each(SystemFile::imply);
+            .map_or(Ok(()), SystemFile::imply)
+            .map_err(|why| match &file.system {
+                SystemWord::File(name) => PlanError::meaning(beside(name), why),
+                _ => wrong(why),
+            })?;
         let lab = file.lab.nodes.or(system.nodes()).unwrap_or(LAB_NODES);
         if let Some(name) = &file.inventory {
             let hosts = inventory::load(&beside(name));
@@ -123,7 +126,7 @@ impl Scenario {
         Ok(())
     }
 
-    /// A lab gets so many hosts. Other hosts stay as they are.
+    /// A lab gets so many hosts for the data. Other hosts stay as they are.
     pub(crate) fn resize(&mut self, nodes: u8) {
         if self.uses_lab() {
             self.nodes = members(Vec::new(), nodes, &self.system);
@@ -234,14 +237,23 @@ fn refuse_stray_tables(file: &TrialFile) -> Result<(), String> {
     }
 }
 
-fn members(hosts: Vec<Host>, lab: u8, system: &Subject) -> Vec<Member> {
+fn members(mut hosts: Vec<Host>, lab: u8, system: &Subject) -> Vec<Member> {
     if hosts.is_empty() {
-        return (1..=lab)
-            .map(|number| Member {
-                name: format!("n{number}"),
+        let plain = SystemFile::default();
+        let names = system
+            .described()
+            .unwrap_or(&plain)
+            .lab_nodes(lab)
+            .into_iter();
+        return names
+            .map(|name| Member {
+                name,
                 control: Control::Lab,
             })
             .collect();
+    }
+    if let Some(system) = system.described() {
+        hosts.sort_by_key(|host| !system.carries(&host.name, system.data_role()));
     }
     let is_by_url = system.described().is_some_and(SystemFile::is_by_url);
     let member = |host: Host| Member {
@@ -268,9 +280,10 @@ fn locate(system: &mut SystemFile, file: &Path) -> Result<Vec<Host>, String> {
     if let Some(group) = system.group.take() {
         hosts.extend(group.hosts(&system.directory)?);
     }
+    system.imply()?;
     for host in hosts.iter_mut().filter(|host| host.via != Via::Ssh) {
         // Probes of a container's network connect to the system.
-        host.service_port = host.service_port.or(Some(system.port));
+        host.service_port = host.service_port.or(Some(system.port_of(&host.name)));
     }
     let failed = |error| format!("failed to {error}");
     if let Some(inventory) = system.inventory.take() {

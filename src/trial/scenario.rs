@@ -24,6 +24,7 @@ use crate::nemesis::fault::Fault;
 use crate::systems::client::Clientele;
 use crate::systems::described::Tenure;
 use crate::systems::description::SystemFile;
+use crate::systems::layout::Layout;
 use crate::systems::routing::Directory;
 use crate::systems::{System, reference};
 
@@ -67,7 +68,7 @@ pub(crate) enum Subject {
     Described(Box<SystemFile>),
 }
 
-/// A node of the cluster. What tells one node from another belongs here, such as a role, a shard or its processes.
+/// A node of the cluster. Its name decides its roles, and [`Scenario::layout`] has them. Those with the data come first.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Member {
     pub name: String,
@@ -220,6 +221,20 @@ impl Scenario {
             .unwrap_or_default()
     }
 
+    /// The same, and what single roles need.
+    pub(crate) fn images(&self) -> Vec<Recipe> {
+        let system = self.system.described().filter(|_| self.lab_image.is_none());
+        let of_roles = system
+            .into_iter()
+            .flat_map(|system| system.roles.iter().map(|role| system.fill_in(&role.image)));
+        [self.image()].into_iter().chain(of_roles).collect()
+    }
+
+    /// Its roles. Shards are known only when it runs.
+    pub(crate) fn layout(&self) -> Layout {
+        Layout::of(self.system.described(), self.node_names())
+    }
+
     /// How many percent of the clients stay with a leader that is cut off.
     pub(crate) fn stay_percent(&self) -> u8 {
         let stays = self.system.described().is_some() && self.purpose != Purpose::Drill;
@@ -253,6 +268,11 @@ impl Scenario {
         self.nodes.len()
     }
 
+    /// How many nodes hold the data.
+    pub(crate) fn data_count(&self) -> usize {
+        self.layout().data
+    }
+
     pub(crate) fn node_names(&self) -> Vec<String> {
         self.nodes.iter().map(|node| node.name.clone()).collect()
     }
@@ -261,10 +281,13 @@ impl Scenario {
     pub(crate) fn hosts(&self, lab: &[Host]) -> Vec<Host> {
         let mut lab = lab.iter();
         let hosts = self.nodes.iter().filter_map(|node| match &node.control {
-            Control::Lab => lab.next(),
-            Control::Shell(host) | Control::Endpoint(host) => Some(&**host),
+            Control::Lab => lab.next().map(|host| Host {
+                name: node.name.clone(),
+                ..host.clone()
+            }),
+            Control::Shell(host) | Control::Endpoint(host) => Some((**host).clone()),
         });
-        hosts.cloned().collect()
+        hosts.collect()
     }
 
     /// Whether the run brings its own hosts.
@@ -272,9 +295,9 @@ impl Scenario {
         self.nodes.iter().all(|node| node.control == Control::Lab)
     }
 
-    /// How many hosts it brings.
+    /// How many hosts it brings for the data.
     pub(crate) fn lab_size(&self) -> Option<u8> {
-        u8::try_from(self.nodes.len())
+        u8::try_from(self.data_count())
             .ok()
             .filter(|_| self.uses_lab())
     }

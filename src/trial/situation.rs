@@ -39,10 +39,16 @@ pub(crate) enum Situation {
     OldWritesRead,
     /// Writes to one object overlap.
     Contention,
+    /// The leader is cut off from the nodes of one other role, and from no others.
+    CutFromRole,
+    /// The nodes of a role without data are killed or paused.
+    RoleDown,
+    /// One of several processes of a node is killed or paused.
+    ProcessDown,
 }
 
 impl Situation {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 17] = [
         Self::DeposedLeader,
         Self::BothSides,
         Self::EachNodeCutOff,
@@ -57,6 +63,9 @@ impl Situation {
         Self::PowerLoss,
         Self::OldWritesRead,
         Self::Contention,
+        Self::CutFromRole,
+        Self::RoleDown,
+        Self::ProcessDown,
     ];
 
     /// Whether another node must take over for it to occur.
@@ -100,6 +109,9 @@ impl Situation {
                 "set load.writes-per-key = 1, and add a fault that makes writes fail"
             }
             Self::Contention => "use more clients on fewer keys",
+            Self::CutFromRole => "partition the leader with from = \"ROLE\"",
+            Self::RoleDown => "kill or pause with the name of a role as the target",
+            Self::ProcessDown => "kill or pause with process = \"NAME\"",
         }
     }
 }

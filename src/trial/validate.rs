@@ -8,6 +8,7 @@ use super::{Scenario, SystemName, check_name};
 use crate::hosts::inventory::Via;
 use crate::suggest;
 use crate::systems::clients::request::enough_for;
+use crate::systems::description::roles::Role;
 
 impl Scenario {
     /// Refuses a trial that would never end. A stored one still opens.
@@ -21,7 +22,7 @@ impl Scenario {
     /// Checks what the form of a trial file alone does not say.
     pub(crate) fn validate(&self) -> Result<(), String> {
         check_name(&self.name)?;
-        if self.nodes.is_empty() {
+        if self.nodes.is_empty() || self.lab_size() == Some(0) {
             return Err("lab.nodes is 0; give at least 1".into());
         }
         let Some(workload) = workloads::find(&self.load.workload) else {
@@ -80,6 +81,7 @@ impl Scenario {
             ));
         }
         self.load.validate()?;
+        self.validate_roles()?;
         self.validate_faults()?;
         if self.needs_disks() && !self.uses_lab() {
             let why = "faults of power and disks are for a lab on this machine, not for hosts of your own";
@@ -105,7 +107,9 @@ impl Scenario {
                 }
                 system.check().map_err(|reason| format!("own: {reason}"))?;
                 let hosts = self.hosts(&[]);
-                if system.command().is_some() && hosts.iter().any(|host| host.via == Via::Local) {
+                if system.roles().iter().any(Role::runs)
+                    && hosts.iter().any(|host| host.via == Via::Local)
+                {
                     return Err(
                         "process.run needs a host for each node, and via = \"local\" is this machine; remove \
                          the hosts to get a lab"

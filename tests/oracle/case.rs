@@ -4,7 +4,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
-const DEFECTS: [&str; 8] = [
+pub(crate) const DEFECTS: [&str; 8] = [
     "loses",
     "loses-later",
     "diverges",

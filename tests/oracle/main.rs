@@ -7,6 +7,7 @@
 )]
 
 mod case;
+mod deployed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,16 +15,19 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use case::{Case, Mistake};
+use deployed::Deployed;
 use serde_json::Value;
 
 const SCHISM: &str = env!("CARGO_BIN_EXE_schism");
 
-/// Runs the trial in a lab, and fetches the ledgers without schism's help.
+/// Runs the trial on the first `$1` hosts of a lab, and fetches the ledgers without schism's help.
 const IN_LAB: &str = r#"
-{ echo "inventory = '$SCHISM_LAB_INVENTORY'"; cat trial; } >trial.toml
+inventory=${SCHISM_LAB_INVENTORY%/*}/nodes.toml
+awk -v most=$1 '/^\[\[host/ { hosts++ } hosts <= most' "$SCHISM_LAB_INVENTORY" >"$inventory"
+{ echo "inventory = '$inventory'"; cat trial; } >trial.toml
 "$0" run trial.toml --progress none >said 2>&1
 code=$?
-for node in n1 n2 n3; do
+for node in $(seq -f n%g $1); do
   ssh -F "${SCHISM_LAB_INVENTORY%/*}/ssh_config" $node 'touch /var/log/ledger; cat /var/log/ledger' || exit 99
 done >ledger
 exit $code
@@ -43,6 +47,7 @@ fn run(system: &str, trial: &str) -> Outcome {
     let place = tempfile::tempdir().unwrap();
     let files = [
         ("store.py", include_str!("store.py")),
+        ("parts.py", include_str!("parts.py")),
         ("system.toml", system),
         ("trial", trial),
     ];
@@ -56,8 +61,11 @@ fn run(system: &str, trial: &str) -> Outcome {
             .output()
             .unwrap()
     };
+    let nodes = if system.contains("[role.") { 7 } else { 3 };
+    let [hosts, nodes] =
+        [nodes + u8::from(system.contains("10.77.0.4")), nodes].map(|count| count.to_string());
     let output = schism(&[
-        "lab", "exec", "--nodes", "3", "--", "sh", "-c", IN_LAB, SCHISM,
+        "lab", "exec", "--nodes", &hosts, "--", "sh", "-c", IN_LAB, SCHISM, &nodes,
     ]);
     let read = |name| fs::read_to_string(place.path().join(name)).unwrap_or_default();
     let (code, said, ledger) = (output.status.code().unwrap(), read("said"), read("ledger"));
@@ -100,7 +108,23 @@ fn verdicts_agree_with_the_ledger() {
             scope.spawn(|| {
                 for case in std::iter::from_fn(next).map(Case::draw) {
                     let outcome = run(&case.system(), &case.trial());
-                    runs.lock().unwrap().push((case, outcome));
+                    runs.lock().unwrap().push((
+                        format!("{case:?}"),
+                        case.defect,
+                        case.mistake,
+                        outcome,
+                    ));
+                    // Seven hosts take longer, so there are fewer of these.
+                    if case.seed % 3 == 0 {
+                        let case = Deployed::draw(case.seed);
+                        let outcome = run(&case.system(), &case.trial());
+                        runs.lock().unwrap().push((
+                            format!("{case:?}"),
+                            case.defect,
+                            Mistake::None,
+                            outcome,
+                        ));
+                    }
                 }
             });
         }
@@ -108,8 +132,8 @@ fn verdicts_agree_with_the_ledger() {
     const CORRECT: &str = "correct store and set-up";
     let (mut counts, mut wrong) = (BTreeMap::<_, [usize; 5]>::new(), 0);
     let (mut defective, mut found) = (0_usize, 0);
-    for (case, outcome) in runs.into_inner().unwrap() {
-        let truth = match (outcome.is_defective, case.defect, case.mistake) {
+    for (case, defect, mistake, outcome) in runs.into_inner().unwrap() {
+        let truth = match (outcome.is_defective, defect, mistake) {
             (true, defect, _) => defect,
             (false, "none", Mistake::None) => CORRECT,
             (false, "none", _) => "correct store, wrong set-up",
@@ -122,12 +146,12 @@ fn verdicts_agree_with_the_ledger() {
         };
         // These two make a run undecided, since a wrong step looks the same.
         let is_provable =
-            outcome.is_defective && !["stays-down", "second-leader"].contains(&case.defect);
+            outcome.is_defective && !["stays-down", "second-leader"].contains(&defect);
         defective += usize::from(is_provable);
         found += usize::from(is_provable && outcome.code == 1);
         wrong += usize::from(is_wrong);
         if is_wrong || truth == CORRECT && outcome.code != 0 {
-            println!("{case:?}: {truth}\n{}", outcome.said);
+            println!("{case}: {truth}\n{}", outcome.said);
         }
     }
     println!("{:30}runs with exit code 0 to 4", "ledger");

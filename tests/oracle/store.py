@@ -7,6 +7,7 @@ Without a defect it is linearizable whoever leads: every read and write goes to 
 and all hosts of a lab share a clock.
 """
 
+import contextlib
 import itertools
 import json
 import os
@@ -182,7 +183,7 @@ class Store:
         entry = [time.monotonic(), value]
         if self.defect == "never-recovers" and self.term[0] > 1:
             raise TimeoutError
-        if self.defect.startswith("loses") and not key.endswith("-r0"):
+        if self.defect.startswith("loses") and "r0" not in key:
             with self.lock:
                 ledger("acknowledged", key)
                 self.pending[key] = entry
@@ -238,13 +239,24 @@ def proxy(address, port, backend):
     listen(address, port, respond)
 
 
+def report(address, port):
+    """Sends heartbeats to a coordinator."""
+    while True:
+        with contextlib.suppress(OSError):
+            exchange(address, int(port), b"alive\n\n", 0.5)
+        time.sleep(0.3)
+
+
 def main(role, address, port, *rest):
     if role == "proxy":
         proxy(address, int(port), int(rest[0]))
     store = Store(rest[0], int(rest[1]), rest[2] == "true", rest[3:])
     spawn(listen, store.address, PEER_PORT, store.from_peer)
     spawn(store.gossip)
+    if "COORDINATOR_ENDPOINTS" in os.environ:
+        spawn(report, *os.environ["COORDINATOR_ENDPOINTS"].split(":"))
     listen(address, int(port), store.from_client)
 
 
-main(*sys.argv[1:])
+if __name__ == "__main__":
+    main(*sys.argv[1:])

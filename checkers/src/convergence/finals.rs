@@ -167,12 +167,7 @@ pub(super) struct Settled {
 
 /// For how long a run repeated the final reads with the same results, when its time for recovery was over.
 pub(super) fn unchanged_ms(calls: &Calls) -> Option<i64> {
-    let evidence = calls.nemesis().iter().rfind(|op| op.f == "evidence")?;
-    evidence
-        .value
-        .get("settling")?
-        .get("unchanged-ms")?
-        .as_int()
+    calls.settling("unchanged-ms")?.as_int()
 }
 
 /// Two nodes that differ, if any do.

@@ -168,7 +168,7 @@ fn end_state(state: &State<'_>, healed: Nanos, summary: &mut Summary, findings: 
     findings.count("acknowledged", acknowledged.count());
     findings.count("keys_changed", 1);
     let finals = Finals::of(state);
-    let nodes = history.objects().nodes();
+    let nodes = state.object.holders();
     let unread = nodes
         .iter()
         .find(|node| !finals.by_node.iter().any(|(of, ..)| of == *node));

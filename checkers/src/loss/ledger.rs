@@ -428,17 +428,13 @@ impl<'c> Ledger<'c> {
     pub(super) fn is_settled(&mut self, object: &Object<'_>, finals: &[Final], call: u32) -> bool {
         let key = || self.calls.value(object.key);
         let read = |node: &&u16| finals.binary_search_by_key(*node, |of| of.node).is_err();
-        let unread = self.calls.objects().nodes().iter().filter(read);
+        let holders = object.holders();
+        let unread = holders.iter().filter(read);
         // After a failover only what the primary has counts. The run says which nodes that leaves out.
-        let evidence = self
+        let retired = self
             .calls
-            .nemesis()
-            .iter()
-            .rev()
-            .take(3)
-            .find(|op| op.f == *"evidence");
-        let retired = evidence
-            .and_then(|op| op.value.get("settling")?.get("retired")?.as_list())
+            .settling("retired")
+            .and_then(Value::as_list)
             .unwrap_or_default();
         let unread = unread.filter(|node| {
             retired

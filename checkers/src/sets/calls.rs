@@ -59,8 +59,10 @@ impl<'c> SetCalls<'c> {
         sort_by_number(&mut finals, |(node, _)| *node);
         finals.dedup_by_key(|(node, _)| *node);
         if !finals.is_empty() {
-            let mut nodes = set.history.objects().nodes().iter();
-            let is_partial = !nodes.all(|node| finals.iter().any(|(of, _)| of == node));
+            let is_partial = !set
+                .holders()
+                .iter()
+                .all(|node| finals.iter().any(|(of, _)| of == node));
             let finals: Vec<Read<'_>> = finals.into_iter().map(|(_, read)| read).collect();
             calls.finals = finals.iter().map(|read| read.call).collect();
             let read = union(&finals, is_partial);

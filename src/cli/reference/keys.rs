@@ -24,8 +24,9 @@ const TABLES: &[(&str, &str, &str)] = &[
     (SYSTEM, "Steps", "`[steps]`"),
     (SYSTEM, "Step", "Step"),
     (SYSTEM, "Process", "`[process]`"),
+    (SYSTEM, "Role", "`[role.NAME]`"),
     (SYSTEM, "Workload", "`[hosts]`"),
-    (SYSTEM, "Recipe", "Image"),
+    (SYSTEM, "Image", "Image"),
     (SYSTEM, "Quote", "`[[promise]]`"),
     (SYSTEM, "ImageFor", "`[[image-for]]`"),
     (SYSTEM, "Refusal", "`[[refusal]]`"),
@@ -90,6 +91,11 @@ fn link(definition: &str) -> Option<String> {
     if definition == "Bug" {
         return Some("[bug](#bugs)".into());
     }
+    let definition = if definition == "Recipe" {
+        "Image"
+    } else {
+        definition
+    };
     let (page, _, heading) = TABLES.iter().find(|table| table.1 == definition)?;
     let anchor = heading
         .to_lowercase()

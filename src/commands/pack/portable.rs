@@ -61,10 +61,17 @@ impl Portable {
             {
                 take(file);
             }
-            let uploads = system.upload.iter();
-            own.upload = uploads
-                .map(|(from, to)| (take(&home.join(from)), to.clone()))
-                .collect();
+            for upload in own
+                .roles
+                .iter_mut()
+                .map(|role| &mut role.upload)
+                .chain([&mut own.upload])
+            {
+                *upload = upload
+                    .iter()
+                    .map(|(from, to)| (take(&home.join(from)), to.clone()))
+                    .collect();
+            }
             for word in &mut own.client.program {
                 let file = home.join(&*word);
                 if word.contains('/') && file.is_file() && !is_installed(&file) {
@@ -76,6 +83,7 @@ impl Portable {
             .lab_image
             .iter_mut()
             .chain([&mut own.image, &mut own.client.drivers])
+            .chain(own.roles.iter_mut().map(|role| &mut role.image))
         {
             for path in image.directory.iter_mut().chain(&mut image.program) {
                 *path = Path::new(SYSTEM).join(take(path));

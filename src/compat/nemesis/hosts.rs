@@ -18,7 +18,7 @@ use crate::nemesis::board::{Board, Role, Spot};
 use crate::nemesis::effects::{Effect, clock, disk, network, process};
 use crate::nemesis::on_hosts::OnHosts;
 use crate::nemesis::partition::Grudge;
-use crate::nemesis::witness::{Service, Witness};
+use crate::nemesis::witness::{Services, Witness};
 use crate::nemesis::{NemesisError, net};
 use crate::systems::description::Word;
 
@@ -40,7 +40,7 @@ impl Hosts {
     /// The hosts of this cluster.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>) -> Self {
-        let witness = Witness::new(Arc::clone(&cluster), Service::default());
+        let witness = Witness::new(Arc::clone(&cluster), Services::default());
         Self {
             hosts: OnHosts::new(cluster, Arc::new(witness)),
             commands: Mutex::default(),
@@ -106,7 +106,7 @@ impl Injector for Hosts {
                 (
                     Effect::Kill(process::Kill {
                         options: options.collect(),
-                        step: None,
+                        ..Default::default()
                     }),
                     injects,
                 )

@@ -225,6 +225,9 @@ impl Builder<'_> {
                 how: "run: apt-get install python3-pip",
             });
         }
+        if item.name.ends_with(']') {
+            return self.wheel_with_dependencies(wanted, &item);
+        }
         (self.progress)(&format!("downloading the wheel {wanted}"));
         let place = self.cache.join("wheels").join(wanted);
         let mut download = Command::new("python3");
@@ -251,6 +254,32 @@ impl Builder<'_> {
         drop(self.run(&mut compile, &format!("compile {wanted}")));
         // A wheel's archive says nothing of who may run what.
         make_programs_executable(&target).map_err(failed)
+    }
+
+    fn wheel_with_dependencies(&mut self, wanted: &str, item: &Item<'_>) -> Result<(), ImageError> {
+        (self.progress)(&format!(
+            "downloading {} and what it depends on",
+            wanted.replace("[]", "")
+        ));
+        let mut install = Command::new("python3");
+        // Hosts have only the machine's own Python, whatever comes first on the path here.
+        install
+            .args([
+                "-m",
+                "pip",
+                "--python",
+                "/usr/bin/python3",
+                "install",
+                "--quiet",
+                "--ignore-installed",
+            ])
+            .args(["--disable-pip-version-check", "--no-input", "--target"])
+            .arg(self.place(item)?)
+            .arg(wanted);
+        match self.run(&mut install, "download a Python package") {
+            Err(ImageError::Step { cause, .. }) => Err(ImageError::Unknown(cause)),
+            done => done.map(drop),
+        }
     }
 
     /// The directory of a package, which is made.

@@ -40,7 +40,7 @@ pub struct Recipe {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
     /// Python packages, as `name==version`, unpacked into `/usr/lib/schism/name-version`. One without a
-    /// wheel is built from its source.
+    /// wheel is built from its source. With brackets after its name, what it depends on comes along.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub wheels: Vec<String>,
     /// Packages of conda-forge with what they depend on, as `name=version`, in
@@ -195,6 +195,7 @@ impl<'a> Item<'a> {
         // The last part says enough: `nats-server` of `github.com/nats-io/nats-server/v2`.
         let mut parts = self.name.rsplit(['/', ':']).filter(|part| !is_major(part));
         let name = parts.next().unwrap_or(self.name);
+        let name = name.split('[').next().unwrap_or(name);
         format!(
             "/usr/lib/schism/{name}-{}",
             self.version.trim_start_matches('v')

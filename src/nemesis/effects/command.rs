@@ -54,7 +54,7 @@ impl Injection for Command {
             .await;
         let healed = script.heal(&self.proof).await?;
         if !site.spot.is_down() {
-            site.witness.watch(site.spot.node).await;
+            site.watch().await;
         }
         lasted.map(|()| healed)
     }

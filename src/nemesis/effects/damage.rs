@@ -63,13 +63,13 @@ impl Injection for Damage {
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         let done = take_down(site, Box::pin(self.inflict(site.processes()?, site.node()))).await;
-        site.witness.excuse_for_good(site.spot.node);
+        site.excuse_for_good();
         done
     }
 
     async fn heal(&self, site: &Site<'_>) -> Proof {
         let started = start(site.processes()?, site.node()).await?;
-        site.witness.watch(site.spot.node).await;
+        site.watch().await;
         Ok(started)
     }
 }

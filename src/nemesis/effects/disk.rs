@@ -1,7 +1,6 @@
 //! Faults of power and disks. All but the slow disk need a lab whose hosts have disks of their own.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use checkers::faults::FaultKind;
@@ -10,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::process::restart;
 use super::script::Script;
 use super::{Injection, Nature, Outage, Overlap, Row, released, row};
+use crate::hosts::agent;
 use crate::hosts::lab::{self, LabError};
-use crate::hosts::{Node, agent};
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::Site;
 
@@ -93,7 +92,7 @@ impl Injection for Old {
     };
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
-        in_lab(site.node(), lab::copy_disk).await?;
+        in_lab(site, lab::copy_disk).await?;
         site.run(&format!(": >{NEWER} && sync {NEWER}")).await?;
         Ok("its disk was copied".into())
     }
@@ -125,7 +124,7 @@ impl Injection for Full {
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
         prove_use(site).await?;
-        site.witness.excuse_for_good(site.spot.node);
+        site.excuse_for_good();
         Script::new(site, Self::ROW.name)
             .inject(Self::RUN, "rm -rf /var/lib/schism-full", Self::PROOF)
             .await
@@ -197,7 +196,7 @@ impl Injection for Slow {
 }
 
 async fn prove_use(site: &Site<'_>) -> Result<(), String> {
-    match site.witness.has_crashed(site.spot.node).await {
+    match site.has_crashed().await {
         true => Ok(()),
         false => site.witness.prove_disk_use(site.spot.node).await,
     }
@@ -207,9 +206,7 @@ async fn prove_use(site: &Site<'_>) -> Result<(), String> {
 async fn cut_power(site: &Site<'_>) -> Proof {
     site.excuse().await;
     site.run(&format!(": >{IN_MEMORY}")).await?;
-    site.spot
-        .reboot(in_lab(site.node(), lab::cut_power))
-        .await?;
+    site.spot.reboot(in_lab(site, lab::cut_power)).await?;
     site.run(&format!("[ ! -e {IN_MEMORY} ]")).await?;
     Ok("its disk took no more writes, and it began anew".into())
 }
@@ -219,7 +216,7 @@ async fn break_disk(site: &Site<'_>, how: Ask) -> Proof {
     site.witness.excuse(site.spot.node);
     site.run(&format!("echo 1 >{PROBE} && sync {PROBE}"))
         .await?;
-    in_lab(site.node(), how).await?;
+    in_lab(site, how).await?;
     site.spot.applied();
     site.run(&format!("! {{ echo 2 >{PROBE} && sync {PROBE}; }}"))
         .await?;
@@ -237,11 +234,21 @@ async fn renew(site: &Site<'_>) -> Proof {
 type Ask = fn(&Path, &str) -> Result<(), LabError>;
 
 /// Asks the lab of a host for something.
-async fn in_lab(node: &Node, ask: Ask) -> Result<(), String> {
+async fn in_lab(site: &Site<'_>, ask: Ask) -> Result<(), String> {
+    let node = site.node();
     let Some(keeper) = node.keeper.clone() else {
         return Err(format!("{} is no host of a lab with disks", node.name));
     };
-    let name = Arc::clone(&node.name);
+    // The lab knows the nodes of other roles by their position.
+    let is_numbered = node
+        .name
+        .strip_prefix('n')
+        .is_some_and(|number| number.parse::<u8>().is_ok());
+    let name = if is_numbered {
+        node.name.to_string()
+    } else {
+        format!("n{}", site.spot.node + 1)
+    };
     let done = tokio::task::spawn_blocking(move || ask(&keeper, &name)).await;
     let done = done.map_err(|error| error.to_string())?;
     done.map_err(|error| format!("failed to {error}"))

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use checkers::faults::FaultKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::script::Script;
@@ -34,6 +35,21 @@ pub(crate) struct Partition {
     /// One other node still reaches both sides.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
+    /// The nodes that it is cut off from; none for all but the clients' proxy.
+    pub from: Senders,
+    pub direction: Option<Direction>,
+}
+
+/// Which packets a partition drops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Direction {
+    /// Those to the target and from it.
+    Both,
+    /// Those to the target.
+    In,
+    /// Those from the target.
+    Out,
 }
 
 impl Injection for Partition {
@@ -381,8 +397,19 @@ impl Effect {
     /// The nodes whose packets it concerns; none for all.
     pub(crate) fn senders(&self) -> &[Arc<str>] {
         match self {
-            Self::Loss(Loss { from, .. }) | Self::Slow(Delay { from, .. }) => from,
+            Self::Loss(Loss { from, .. })
+            | Self::Slow(Delay { from, .. })
+            | Self::Partition(Partition { from, .. }) => from,
             _ => &[],
+        }
+    }
+
+    pub(crate) fn set_senders(&mut self, senders: Senders) {
+        if let Self::Loss(Loss { from, .. })
+        | Self::Slow(Delay { from, .. })
+        | Self::Partition(Partition { from, .. }) = self
+        {
+            *from = senders;
         }
     }
 }

@@ -11,6 +11,7 @@ use crate::nemesis::NemesisError;
 use crate::nemesis::backend::AtStep;
 use crate::nemesis::backend::{Backend, Failure, Partition, Proof};
 use crate::nemesis::board::{Layer, PROCESS, Role, Spot, Stage};
+use crate::nemesis::effects::network::{self, Direction};
 use crate::nemesis::effects::{Effect, Outage, Overlap};
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::partition::{Grudge, sides};
@@ -31,7 +32,7 @@ impl<B: Backend> Life<'_, B> {
         });
         self.nodes.replace(chosen.clone());
         let (proof, details) = match (effect, effect.step()) {
-            (Effect::Partition(_), _) => return self.partition(&target, chosen).await,
+            (Effect::Partition(cut), _) => return self.partition(cut, &target, chosen).await,
             (_, Some(step)) => (
                 self.fail_at_step(&chosen, step).await?,
                 vec![("step", Value::str(step))],
@@ -139,7 +140,9 @@ impl<B: Backend> Life<'_, B> {
         self.board
             .change(|state| state.nodes[spot.node].begin(self.layer()));
         match (below, effect.nature().overlap) {
-            (Some(_), Overlap::Holds) => {
+            (Some(below), Overlap::Holds)
+                if self.shared.faults[below.entry].effect.process() == effect.process() =>
+            {
                 return Ok(format!("{name} has this fault already, and keeps it"));
             }
             (Some(below), Overlap::Replaces) => {
@@ -250,30 +253,95 @@ impl<B: Backend> Life<'_, B> {
         }
     }
 
-    async fn partition(&self, target: &Target, chosen: Vec<usize>) -> Result<Record, Failure> {
-        let nodes = self.backend.names().len();
-        let (mut grudge, mut sides) = (
-            Grudge::of(target, nodes, &chosen),
-            sides(target, nodes, chosen),
-        );
-        if let (Effect::Partition(cut), [one, others]) = (&self.fault.effect, &mut sides[..])
-            && cut.partial
-            && !others.is_empty()
-        {
-            let bridge = others.remove(self.shared.rng.borrow_mut().random_range(0..others.len()));
-            grudge = Grudge::apart(one, others);
-            sides.push(vec![bridge]);
+    /// Which packets a partition drops, and its sides.
+    fn grudge(
+        &self,
+        cut: &network::Partition,
+        target: &Target,
+        chosen: Vec<usize>,
+    ) -> (Grudge, Vec<Vec<usize>>) {
+        let (layout, names) = (&self.shared.layout, self.backend.names());
+        if matches!(target, Target::Ring | Target::Bridge) {
+            return (
+                Grudge::of(target, names.len(), &chosen),
+                sides(target, names.len(), chosen),
+            );
         }
+        let mut others = Vec::from_iter((0..names.len()).filter(|node| !chosen.contains(node)));
+        others.retain(|node| match cut.from.is_empty() {
+            true => !layout.proxies.contains(node),
+            false => cut.from.contains(&names[*node]),
+        });
+        let mut bridge = None;
+        if cut.partial && !others.is_empty() {
+            // Only a peer can pass on what the target says.
+            let peers = layout
+                .groups()
+                .into_iter()
+                .find(|group| group.contains(&chosen[0]) && group.len() > 2);
+            let bridges = Vec::from_iter(
+                others
+                    .iter()
+                    .copied()
+                    .filter(|node| peers.as_ref().is_none_or(|peers| peers.contains(node))),
+            );
+            bridge = bridges
+                .get(
+                    self.shared
+                        .rng
+                        .borrow_mut()
+                        .random_range(0..bridges.len().max(1)),
+                )
+                .copied();
+            others.retain(|node| Some(*node) != bridge);
+        }
+        let usual = if *target == Target::OneWay {
+            Direction::In
+        } else {
+            Direction::Both
+        };
+        let grudge =
+            Grudge::apart(&chosen, &others).directed(cut.direction.unwrap_or(usual), &chosen);
+        (
+            grudge,
+            [chosen, others]
+                .into_iter()
+                .chain(bridge.map(|node| vec![node]))
+                .collect(),
+        )
+    }
+
+    async fn partition(
+        &self,
+        cut: &network::Partition,
+        target: &Target,
+        chosen: Vec<usize>,
+    ) -> Result<Record, Failure> {
+        let nodes = self.backend.names().len();
+        let (grudge, sides) = self.grudge(cut, target, chosen);
         if grudge.drops.is_empty() {
             self.nodes.take();
             return Err(Failure::Missed("all nodes are on one side".to_owned()));
         }
         // Of a ring and a bridge the operator reaches every node.
-        let near = if let [_, near] = &sides[..] {
-            near.clone()
+        let far = if let [far, _] = &sides[..] {
+            &far[..]
         } else {
-            (0..nodes).collect()
+            &[]
         };
+        let near = Vec::from_iter((0..nodes).filter(|node| !far.contains(node)));
+        let isolated = Vec::from_iter(far.iter().copied().filter(|_| cut.from.is_empty()));
+        let is_one_way = cut
+            .direction
+            .map_or(*target == Target::OneWay, |direction| {
+                direction != Direction::Both
+            });
+        let from = (!cut.from.is_empty()).then(|| {
+            (
+                "from",
+                Value::List(cut.from.iter().map(|name| Value::str(name)).collect()),
+            )
+        });
         let taken: Vec<usize> = self
             .board
             .state()
@@ -284,7 +352,12 @@ impl<B: Backend> Life<'_, B> {
         let slot = (0..taken.len())
             .find(|slot| !taken.contains(slot))
             .unwrap_or(taken.len());
-        let partition = Partition { grudge, slot, near };
+        let partition = Partition {
+            grudge,
+            slot,
+            near,
+            isolated,
+        };
         self.board
             .update(self.id, |live| live.partition = Some(partition.clone()));
         let cut = async |spot| {
@@ -299,7 +372,9 @@ impl<B: Backend> Life<'_, B> {
             groups: Some(sides.iter().map(|side| self.names(side)).collect()),
             ..Record::proven(Some(proof))
         };
-        Ok(record.with([("one-way", Value::Bool(*target == Target::OneWay))]))
+        Ok(record
+            .with([("one-way", Value::Bool(is_one_way))])
+            .with(from))
     }
 
     async fn fail_at_step(&self, chosen: &[usize], step: &str) -> Proof {
@@ -356,6 +431,12 @@ impl<B: Backend> Life<'_, B> {
             .iter()
             .filter(|name| **name != "proof")
             .filter_map(value)
+            .chain(
+                self.fault
+                    .effect
+                    .process()
+                    .map(|name| ("process", Value::str(name))),
+            )
             .collect()
     }
 

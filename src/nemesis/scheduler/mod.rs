@@ -71,6 +71,7 @@ use super::board::Board;
 use super::effects::Effect;
 use super::fault::Fault;
 use super::timetable::{self, Occurrence};
+use crate::systems::layout::Layout;
 use crate::systems::routing::Directory;
 
 /// How much longer than planned a load may take for the sake of late faults.
@@ -93,6 +94,7 @@ pub(crate) struct Schedule {
     pub recovery: Duration,
     /// Tells the clients which nodes are cut off.
     pub directory: Arc<Directory>,
+    pub layout: Layout,
 }
 
 /// What a step of the scheduler did.
@@ -109,6 +111,7 @@ pub(crate) struct Stepped {
 /// What the tasks know.
 struct Shared {
     board: Board,
+    layout: Layout,
     faults: Vec<Fault>,
     occurrences: Vec<Occurrence>,
     origin: Duration,
@@ -204,6 +207,7 @@ impl Scheduler {
             ends_after_faults,
             recovery,
             directory,
+            layout,
         } = schedule;
         let occurrences = timetable::occurrences(&faults, load, seed);
         let triggered: Vec<usize> = (0..faults.len())
@@ -211,6 +215,7 @@ impl Scheduler {
             .collect();
         let shared = Rc::new(Shared {
             board: Board::new(backend.names().len()),
+            layout,
             origin,
             load,
             may_overrun: B::IS_REAL_TIME && !is_attached,

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::task::Wake;
 use std::time::Duration;
 
+use workloads::generator::Invocation;
+
 use super::life::Life;
 use super::{Scheduler, Shared};
 use crate::nemesis::backend::Backend;
@@ -30,11 +32,24 @@ impl Scheduler {
         self.shared.ends_after_faults || self.shared.faults.iter().any(waits)
     }
 
-    /// A node has acknowledged a write that was invoked at that time of the run.
-    pub(crate) fn acknowledged(&self, node: Option<&str>, invoked: Duration) {
-        let node = self.names.iter().position(|name| Some(&**name) == node);
+    /// A write that was invoked at that time of the run is acknowledged. Behind a proxy, the leader is taken to have
+    /// done that.
+    pub(crate) fn acknowledged(&self, write: &Invocation, invoked: Duration) {
+        let (shards, named) = (
+            &self.directory.shards,
+            self.names
+                .iter()
+                .position(|name| Some(name) == write.node.as_ref()),
+        );
+        let shard = named
+            .and_then(|node| shards.of_node(node))
+            .or_else(|| shards.of_operation(write.key.as_ref(), &write.value));
+        let Some(shard) = shard.or(shards.members().is_empty().then_some(0)) else {
+            return;
+        };
+        let node = named.or_else(|| self.directory.reported_leader(shard));
         let mut state = self.shared.board.state();
-        let writes = state.writes.entry(node).or_default();
+        let writes = state.writes.entry((shard, node)).or_default();
         writes.push_back(invoked.saturating_sub(self.shared.origin));
         if writes.len() > WRITES {
             writes.pop_front();
@@ -60,16 +75,18 @@ impl State {
         (0..self.nodes.len()).filter(is_cut_off).collect()
     }
 
-    fn has_writes(&self, since: Duration, except: &[usize]) -> bool {
-        let others = self
-            .writes
-            .iter()
-            .filter(|(node, _)| node.is_none_or(|node| !except.contains(&node)));
-        others
-            .flat_map(|(_, writes)| writes)
-            .filter(|invoked| **invoked > since)
-            .count()
-            >= WRITES
+    /// Whether each of these shards has acknowledged writes since then, on other nodes than those.
+    fn has_writes(&self, shards: &[usize], since: Duration, except: &[usize]) -> bool {
+        shards.iter().all(|wanted| {
+            let others = self.writes.iter().filter(|((shard, node), _)| {
+                shard == wanted && node.is_none_or(|node| !except.contains(&node))
+            });
+            others
+                .flat_map(|(_, writes)| writes)
+                .filter(|invoked| **invoked > since)
+                .count()
+                >= WRITES
+        })
     }
 }
 
@@ -99,13 +116,31 @@ impl<B: Backend> Life<'_, B> {
         })
     }
 
+    /// The shards with load that it hit, or all of those if it hit none.
+    fn shards(&self) -> Vec<usize> {
+        let (layout, nodes) = (&self.shared.layout, self.nodes.borrow());
+        let groups = layout.groups();
+        let loaded =
+            (0..groups.len()).filter(|shard| !layout.has_only_focus || *shard == layout.focus);
+        let hit = Vec::from_iter(
+            loaded
+                .clone()
+                .filter(|shard| groups[*shard].iter().any(|node| nodes.contains(node))),
+        );
+        if hit.is_empty() {
+            loaded.collect()
+        } else {
+            hit
+        }
+    }
+
     /// Announces it when other nodes acknowledge writes during this fault. Never returns.
     pub(super) async fn watch_writes(&self) {
         if self.is_awaited(Trigger::WritesDuring) {
             let has_writes = |state: &mut State| {
                 let live = &state.faults[&self.id];
                 live.stage == Stage::InForce
-                    && state.has_writes(live.applied_at, &self.nodes.borrow())
+                    && state.has_writes(&self.shards(), live.applied_at, &self.nodes.borrow())
             };
             self.board.until(has_writes).await;
             self.announce(Trigger::WritesDuring);
@@ -143,8 +178,12 @@ impl<B: Backend> Life<'_, B> {
         if self.shared.ends_after_faults || self.is_awaited(Trigger::WritesAfter) {
             let since = self.board.now();
             let limit = since.saturating_add(self.shared.recovery);
-            let is_over = |state: &mut State| state.has_writes(since, &[]) || state.is_past(limit);
-            if self.board.during_load(is_over).await && self.board.state().has_writes(since, &[]) {
+            let is_over = |state: &mut State| {
+                state.has_writes(&self.shards(), since, &[]) || state.is_past(limit)
+            };
+            if self.board.during_load(is_over).await
+                && self.board.state().has_writes(&self.shards(), since, &[])
+            {
                 self.announce(Trigger::WritesAfter);
             }
         }

@@ -105,6 +105,10 @@ impl<B: Backend> Armed<'_, B> {
             }
             Some(Trigger::NewLeader) => {
                 let leader = Cell::new(None);
+                let layout = &self.shared.layout;
+                let nodes = layout
+                    .groups()
+                    .swap_remove(self.fault.shard.map_or(layout.focus, |shard| shard - 1));
                 tokio::select! {
                     biased;
                     () = self.shared.board.until(|_| self.is_decided.get()) => return,

@@ -148,7 +148,8 @@ fn about(story: &Story<'_>, shown: &Shown, lanes: &Lanes) -> serde_json::Value {
                 cut(&w.fault),
                 w.nodes.iter().map(|n| cut(n)).collect::<Vec<_>>(),
                 w.from_ms,
-                w.to_ms
+                w.to_ms,
+                cut(&w.detail)
             ])
         })
         .collect();
@@ -191,6 +192,7 @@ fn about(story: &Story<'_>, shown: &Shown, lanes: &Lanes) -> serde_json::Value {
         "near": shown.near,
         "functions": names(calls.fs.list()),
         "nodes": nodes,
+        "groups": story.recorded.verdict.groups(),
         "lanes": lanes.count,
         "windows": windows,
         "events": events,

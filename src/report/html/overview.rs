@@ -287,12 +287,26 @@ pub(crate) fn tested(story: &Story<'_>) -> Markup {
         let system = recorded.planned("own.name");
         fact("System", &system.unwrap_or_else(|| planned("system")), mode);
     }
-    let mut names = recorded.nodes();
-    let nodes = many(names.len(), "node");
+    let (mut names, groups) = (recorded.nodes(), verdict.groups());
+    let grouped = groups.iter().map(|(_, members)| members.len()).sum();
+    let nodes = many(names.len().max(grouped), "node");
     names.sort_unstable();
     names.truncate(12);
     if is_run {
-        fact("Cluster", &nodes, &names.join(" "));
+        let titled = Vec::from_iter(
+            groups
+                .iter()
+                .map(|(title, members)| format!("{title}: {}", members.join(" "))),
+        );
+        fact(
+            "Cluster",
+            &nodes,
+            &if groups.is_empty() {
+                names.join(" ")
+            } else {
+                titled.join("; ")
+            },
+        );
         let clients = format!("{} clients", planned("load.clients"));
         let asks = format!("each asks: {}", planned("load.clients-ask"));
         fact("Clients", &clients, &asks);

@@ -96,14 +96,19 @@
   if (!about || !canvas) return;
   const frame = one("#tl"), over = one("#ov"), readout = one("#ro");
   const outcomes = ["ok", "failed", "unknown"];
-  const G = 96, R = 14;
+  const groups = about.groups || [];
+  const G = groups.length ? 150 : 96, R = 14;
   const nodes = [...about.nodes];
   for (const w of about.windows) for (const node of w[1]) if (!nodes.includes(node)) nodes.push(node);
   nodes.sort();
-  const shownNodes = nodes.slice(0, 16);
+  const inGroups = groups.flatMap(([, members]) => members);
+  const shownNodes = [...inGroups, ...nodes.filter((node) => !inGroups.includes(node))].slice(0, groups.length ? 48 : 16);
+  /* A gap stands before each group but the first. */
+  const firsts = groups.map(([, members]) => shownNodes.indexOf(members[0])).filter((n) => n >= 0);
+  const gapsBefore = (/** @type {number} */ n) => 8 * firsts.filter((first) => first > 0 && first <= n).length;
   const laneHigh = about.lanes > 32 ? 5 : 9;
   const nodeTop = 30, nodeHigh = 17;
-  const rateTop = nodeTop + shownNodes.length * (nodeHigh + 2) + 16, rateHigh = 78;
+  const rateTop = nodeTop + shownNodes.length * (nodeHigh + 2) + gapsBefore(shownNodes.length) + 16, rateHigh = 78;
   const latencyTop = rateTop + rateHigh + 22, latencyHigh = 100;
   const lanesTop = latencyTop + latencyHigh + 20;
   const axisTop = lanesTop + about.lanes * laneHigh + 8;
@@ -262,15 +267,15 @@
     c.strokeStyle = C.rule; c.lineWidth = 1;
     for (let t = Math.ceil(v0 / step) * step; t <= v1; t += step) { const px = Math.round(x(t)) + .5; c.beginPath(); c.moveTo(px, nodeTop); c.lineTo(px, axisTop); c.stroke(); }
     /* nodes and what was done to them */
-    const rowOf = (n) => nodeTop + n * (nodeHigh + 2);
+    const rowOf = (n) => nodeTop + n * (nodeHigh + 2) + gapsBefore(n);
     shownNodes.forEach((_, n) => { c.fillStyle = C.bg2; c.fillRect(G, rowOf(n), PW, nodeHigh); });
     for (const [node, from, to] of about.leads) { const n = shownNodes.indexOf(node), a = x(from), b = x(to); if (n >= 0 && b > G) { c.fillStyle = C.accent; c.fillRect(Math.max(a, G), rowOf(n) + nodeHigh - 4, Math.max(2, b - Math.max(a, G)), 4); } }
     const labels = [];
-    for (const [fault, on, from, to] of about.windows) {
+    for (const [fault, on, from, to, detail] of about.windows) {
       const a = x(from * 1000), b = to === null ? x(length) : x(to * 1000);
       const rows = on.map((node) => shownNodes.indexOf(node)).filter((n) => n >= 0);
       for (const n of rows.length ? rows : shownNodes.keys()) if (b > G && a < W) hatch(c, fault, Math.max(a, G - 20), rowOf(n), Math.max(2, Math.min(b, W) - Math.max(a, G - 20)), nodeHigh, C.fault);
-      labels.push([Math.max(a, G), b, rows.length ? rows[0] : 0, fault + (on.length ? " of " + on.join(" ") : "")]);
+      labels.push([Math.max(a, G), b, rows.length ? rows[0] : 0, fault + (on.length ? " of " + on.join(" ") : "") + (detail || "")]);
     }
     c.font = "600 " + sans;
     for (const [a, b, row, text] of labels) {
@@ -362,6 +367,9 @@
     c.fillStyle = C.bg; c.fillRect(0, 0, G - 1, H); c.textAlign = "right"; c.font = sans; c.fillStyle = C.ink2;
     if (about.marks.length) c.fillText("findings", G - 8, 14);
     shownNodes.forEach((node, n) => c.fillText(node.slice(0, 12), G - 8, rowOf(n) + nodeHigh / 2));
+    c.save(); c.textAlign = "left"; c.font = "600 " + sans;
+    firsts.forEach((n, at) => c.fillText(groups[at][0], 6, rowOf(n) + nodeHigh / 2, G - 22 - c.measureText(shownNodes[n].slice(0, 12)).width));
+    c.restore();
     c.fillStyle = C.ink; c.font = "600 " + sans; c.fillText("ops/s", G - 46, rateTop + 6); c.fillText("latency", G - 46, latencyTop + 6);
     c.fillText("clients", G - 8, lanesTop + 8); c.font = mono; c.fillStyle = C.ink3;
     c.fillText(grouped(c.rateMost || 0), G - 8, rateTop + 20); c.fillText("0", G - 8, rateTop + rateHigh);

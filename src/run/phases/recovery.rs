@@ -9,6 +9,7 @@ use workloads::generator::{Context, Generator, Invocation, Next, from_fn, rate, 
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::Interpreter;
+use crate::systems::shards::pinned;
 use crate::trial::evidence::load::most_frequent;
 use crate::trial::evidence::{Settling, Writes};
 
@@ -20,7 +21,7 @@ const GRACE: Duration = Duration::from_secs(2);
 const PLAIN: [(&str, &str); 3] = [("write", "r0"), ("add", "s0"), ("acquire", "l0")];
 
 impl<T: Observable> Phases<'_, T> {
-    /// Tries writes until one succeeds, or until `limit` after healing is over.
+    /// Tries writes until one succeeds on each shard, or until `limit` after healing is over.
     pub(super) async fn try_writes(
         &mut self,
         interpreter: &mut Interpreter,
@@ -29,8 +30,32 @@ impl<T: Observable> Phases<'_, T> {
         limit: Duration,
         settling: &Settling,
     ) -> Result<Writes, RunError> {
+        let mut writes = Writes::default();
+        for shard in 0..settling.shards.len().max(1) {
+            let shard = (!settling.shards.is_empty()).then_some(shard);
+            writes = self
+                .try_writes_on(shard, interpreter, workload, (healed_at, limit), settling)
+                .await?;
+            if !writes.succeeded {
+                if let Some((error, shard)) = writes.error.as_mut().zip(shard) {
+                    *error += &format!(" (shard {})", shard + 1);
+                }
+                break;
+            }
+        }
+        Ok(writes)
+    }
+
+    async fn try_writes_on(
+        &mut self,
+        shard: Option<usize>,
+        interpreter: &mut Interpreter,
+        workload: &mut dyn Generator,
+        (healed_at, limit): (Nanos, Duration),
+        settling: &Settling,
+    ) -> Result<Writes, RunError> {
         let load = &self.plan.load;
-        let mut plain = plain_writes(&load.workload);
+        let mut plain = plain_writes(&load.workload, shard);
         let operations: &mut dyn Generator = match &mut plain {
             Some(plain) => plain,
             None => workload,
@@ -78,7 +103,7 @@ impl<T: Observable> Phases<'_, T> {
     }
 }
 
-fn plain_writes(workload: &str) -> Option<impl Generator + use<>> {
+fn plain_writes(workload: &str, shard: Option<usize>) -> Option<impl Generator + use<>> {
     let operations = workloads::find(workload)?.operations;
     let (f, key) = PLAIN.into_iter().find(|(f, _)| operations.contains(f))?;
     let mut numbers = 1..;
@@ -89,6 +114,7 @@ fn plain_writes(workload: &str) -> Option<impl Generator + use<>> {
             "acquire" => (format!("{key}{number}"), Value::Nil),
             _ => (key.to_owned(), Value::Int(number)),
         };
+        let key = shard.map_or(key.clone(), |shard| pinned(&key, shard));
         Some(Invocation::new(F::new(f), Some(Value::str(&key)), value))
     }))
 }

@@ -5,6 +5,7 @@
 //! more. Only the last round enters the history.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -17,6 +18,7 @@ use crate::hosts::{Equal, NOT_READY};
 use crate::run::interpreter::{Interpreter, World, nanos};
 use crate::systems::clients::ANY_NODE;
 use crate::systems::description::FinalReads;
+use crate::systems::shards::first_key;
 use crate::trial::evidence::Settling;
 use crate::trial::evidence::replicas::Replicas;
 
@@ -58,9 +60,20 @@ impl<T: Observable> Phases<'_, T> {
     ) -> Result<Settling, RunError> {
         let nodes = match self.plan.system.is(|system| system.client.forwards) {
             true => vec![ANY_NODE.into()],
-            false => self.testbed.names(),
+            false => self.with_data(),
         };
-        let all = finals::final_ops(self.recorder.finals().keys(), &nodes);
+        let (mut all, layout) = (
+            finals::final_ops(self.recorder.finals().keys(), &nodes),
+            self.layout(),
+        );
+        all.retain(|read| {
+            let of_key = first_key(read.key.as_ref(), &read.value)
+                .and_then(|key| layout.keys.get(&key).copied());
+            let of_node = read.node.as_ref().and_then(|node| layout.group_of(node));
+            of_key
+                .zip(of_node)
+                .is_none_or(|(of_key, of_node)| of_key == of_node)
+        });
         let (reads, drains): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|read| read.node.is_some());
         let deadline = self.now().saturating_add(nanos(limit));
@@ -109,6 +122,7 @@ impl<T: Observable> Phases<'_, T> {
                     && replicas.difference().is_some();
                 let settling = Settling {
                     stable,
+                    may_lag: self.plan.may_lag(),
                     unchanged_ms: has_lasted.then(|| (began - since) / 1_000_000),
                     unready: unready(equal),
                     leaders_before: before.leaders.clone(),
@@ -125,7 +139,13 @@ impl<T: Observable> Phases<'_, T> {
         Ok(settling)
     }
 
-    /// The nodes that are not read, because only the leader counts. None while no node leads.
+    fn with_data(&self) -> Vec<Arc<str>> {
+        let mut names = self.testbed.names();
+        names.truncate(self.plan.data_count());
+        names
+    }
+
+    /// The nodes that are not read, because only the leader counts. None of a shard in which no node leads.
     async fn retired(
         &mut self,
         interpreter: &mut Interpreter,
@@ -138,7 +158,8 @@ impl<T: Observable> Phases<'_, T> {
         if !is_of_leader && !self.plan.has_failover() {
             return Ok(Vec::new());
         }
-        let mut leaders = self.all_roles().await.leaders;
+        let roles = self.all_roles().await;
+        let mut leaders = roles.leaders.clone();
         if is_of_leader && !self.plan.system.has_leader() {
             // The leader is the node that serves reads.
             let mut first = reads.to_vec();
@@ -147,13 +168,12 @@ impl<T: Observable> Phases<'_, T> {
             let served = ends.iter().filter(|op| op.kind == Kind::Ok);
             leaders.extend(served.filter_map(|op| Some(op.node.as_ref()?.to_string())));
         }
-        let names = self
-            .testbed
-            .names()
-            .into_iter()
-            .map(|name| name.to_string());
+        let names = self.with_data().into_iter().map(|name| name.to_string());
         Ok(names
-            .filter(|name| !leaders.is_empty() && !leaders.contains(name))
+            .filter(|name| {
+                leaders.iter().any(|leader| roles.share_shard(leader, name))
+                    && !leaders.contains(name)
+            })
             .collect())
     }
 
@@ -169,7 +189,10 @@ impl<T: Observable> Phases<'_, T> {
             .iter()
             .filter_map(|op| ordinary(op.f.as_str()))
             .peekable();
-        if reads.peek().is_none() || self.plan.has_failover() || self.plan.node_count() < 2 {
+        if reads.peek().is_none()
+            || self.plan.has_failover()
+            || self.layout().groups().iter().all(|group| group.len() < 2)
+        {
             return None;
         }
         // A server of Redis says when it does not serve a read itself.
@@ -219,20 +242,18 @@ impl<T: Observable> Phases<'_, T> {
     async fn roles(&mut self, before: &Settling) -> Settling {
         let mut roles = self.all_roles().await;
         if self.plan.has_failover() {
-            let all = self
-                .testbed
-                .names()
-                .into_iter()
-                .map(|name| name.to_string());
+            let all = self.with_data().into_iter().map(|name| name.to_string());
             roles.silent = all.filter(|_| roles.leaders.is_empty()).collect();
         }
         if !self.plan.system.is(|system| system.equals) {
             return roles;
         }
         // Where every node takes writes, none can be deposed. But one leader must not become two.
-        let had_one =
-            before.leaders.len() == 1 && before.silent.is_empty() && !self.plan.has_failover();
-        if !had_one || roles.leaders.len() < 2 {
+        let had_one = !before.leaders.is_empty()
+            && before.rivals(&before.leaders).is_empty()
+            && before.silent.is_empty()
+            && !self.plan.has_failover();
+        if !had_one || roles.rivals(&roles.leaders).is_empty() {
             roles.leaders.clear();
         }
         roles.silent.clear();
@@ -240,11 +261,20 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     async fn all_roles(&mut self) -> Settling {
-        let mut roles = Settling::default();
+        let layout = self.layout();
+        let shards = layout
+            .shards
+            .iter()
+            .map(|members| layout.names(members))
+            .collect();
+        let mut roles = Settling {
+            shards,
+            ..Settling::default()
+        };
         let Some(statuses) = self.testbed.statuses().await else {
             return roles;
         };
-        for name in self.testbed.names() {
+        for name in self.with_data() {
             match statuses
                 .get(&name)
                 .and_then(|status| status.get("role"))

@@ -18,6 +18,7 @@ use crate::suites::promises::Promises;
 
 use crate::report::verdict::RunVerdict;
 use crate::systems::description::Exploring;
+use crate::systems::description::process::ALL;
 use crate::trial::Scenario;
 use crate::{settings, suggest};
 
@@ -178,7 +179,7 @@ impl Swarm {
             true => (json!({"target": "leader"}), 1),
             false => (
                 json!({"target": "in-turn", "every": text(lasts + 3.0)}),
-                base.node_count(),
+                base.data_count(),
             ),
         };
         let with = |(kind, more): (&str, Data)| {
@@ -189,6 +190,9 @@ impl Swarm {
                 )],
                 ..calm.clone()
             };
+            if plan.services().all.len() > plan.node_count() {
+                plan.faults[0].effect.default_to(ALL);
+            }
             (plan.load.time, plan.load.timeout) = (time((lasts + 3.0) * turns as f64), time(1.0));
             plan.validate().is_ok().then_some(plan)
         };

@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod url;
 
 use std::net::{IpAddr, ToSocketAddrs};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value as Data;
@@ -181,6 +182,7 @@ impl SystemFile {
             endpoints.iter().map(target).collect(),
             clients,
             &nonce(),
+            Arc::default(),
         )?;
         if let Some(programs) = shared.programs.as_ref().filter(|_| !endpoints.is_empty()) {
             programs
@@ -240,7 +242,7 @@ fn is_proxy(endpoint: &Endpoint, server: &Description) -> bool {
 }
 
 /// Tables are joined. `false` in place of a text removes it.
-fn merge(data: &mut Data, more: Data) {
+pub(super) fn merge(data: &mut Data, more: Data) {
     match (data, more) {
         (Data::Object(fields), Data::Object(more)) => {
             for (key, value) in more {

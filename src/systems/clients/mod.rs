@@ -28,6 +28,7 @@ use crate::systems::clients::request::{Names, Request};
 use crate::systems::clients::template::Target;
 use crate::systems::description::SystemFile;
 use crate::systems::description::refusals::UNDECLARED;
+use crate::systems::description::roles::Role;
 use crate::systems::http::https;
 use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
 
@@ -69,8 +70,14 @@ impl Answer {
 /// What all clients of a run share.
 pub(super) struct Shared {
     pub(super) options: SystemFile,
-
+    /// Those of the file, complete.
+    pub(super) roles: Vec<Role>,
+    /// All nodes. Those with the data come first.
+    pub(super) nodes: Vec<Target>,
+    /// What clients ask: the nodes with the data, and then the proxies.
     pub(super) targets: Vec<Target>,
+    /// So many nodes have the data.
+    pub(super) data: usize,
     pub(super) names: Names,
     /// The options that are others on some nodes, by their names.
     pub(super) changed: Mutex<BTreeMap<Arc<str>, Chosen>>,
@@ -83,6 +90,11 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    /// The target of a proxy, if clients go through one. The numbers go round.
+    pub(super) fn proxy(&self, number: usize) -> Option<usize> {
+        Some(self.data + number.checked_rem(self.targets.len() - self.data)?)
+    }
+
     /// Whether the client has a final read for `f` that returns a node's own state.
     pub(super) fn reads_locally(&self, f: &str) -> bool {
         let client = &self.options.client;
@@ -189,14 +201,14 @@ impl Link {
     }
 
     /// The node that got the last request to this one, after redirections; none if it is not of the cluster.
-    fn reached(&self, node: usize) -> Option<usize> {
+    pub(super) fn reached(&self, node: usize) -> Option<usize> {
         let Way::Redis(links) = &self.way else {
             return Some(node);
         };
         let Some((host, port)) = &links[node].redirected else {
             return Some(node);
         };
-        let mut targets = self.shared.targets.iter();
+        let mut targets = self.shared.targets[..self.shared.data].iter();
         targets.position(|target| {
             target.port == *port && [&target.ip, &target.address].contains(&host)
         })
@@ -230,6 +242,7 @@ impl Connect for Clients {
             link: self.shared.open(process),
             directory: Arc::clone(&self.directory),
             tokens: BTreeMap::new(),
+            proxy: worker,
         }
     }
 
@@ -252,6 +265,8 @@ pub(super) struct OwnClient {
     directory: Arc<Directory>,
     /// Of the locks that it holds, by key.
     tokens: BTreeMap<Option<String>, i64>,
+    /// Which of the proxies it uses.
+    proxy: usize,
 }
 
 impl Client for OwnClient {
@@ -260,7 +275,18 @@ impl Client for OwnClient {
             Ok(request) => request,
             Err(reason) => return Reply::not_sent(op, reason),
         };
-        request.must_lead = self.router.must_lead(op.node.as_ref());
+        let shard = self
+            .directory
+            .shards
+            .of_operation(op.key.as_ref(), &op.value)
+            .unwrap_or_default();
+        self.router.enter(shard);
+        let proxy = self
+            .link
+            .shared
+            .proxy(self.proxy)
+            .filter(|_| op.node.is_none());
+        request.must_lead = proxy.is_none() && self.router.must_lead(op.node.as_ref());
         if request.f == "release" {
             request.token = self.tokens.remove(&request.key);
         }
@@ -270,7 +296,10 @@ impl Client for OwnClient {
         let anywhere = only_reads || of_lock && self.link.shared.options.equals;
         let node = self.router.choose(op.node.as_ref(), anywhere);
         let waiting = self.router.waits_at(node);
-        let answer = self.link.ask(node, &request, timeout).await;
+        let answer = self
+            .link
+            .ask(proxy.unwrap_or(node), &request, timeout)
+            .await;
         drop(waiting);
         let shared = &self.link.shared;
         // Only a leader compares; after any other error another node may be the one that leads.
@@ -281,9 +310,10 @@ impl Client for OwnClient {
         };
         // Where a step says who leads, no other node is tried. Without one a client moves on only
         // if it is refused: what a follower answers to reads counts against the system.
+        self.proxy += usize::from(!served);
         let leader = self
             .directory
-            .last()
+            .last_of(shard)
             .map(|(_, leader)| self.router.name(leader));
         let leader = leader.filter(|_| shared.options.steps.leads.is_some());
         let feedback = match (&answer, &leader) {
@@ -325,7 +355,10 @@ impl Client for OwnClient {
         let is_chosen_here = !shared.options.client.chooses || request.is_final;
         let has_failed = !matches!(outcome, Outcome::Ok(_));
         let node = match self.link.reached(node) {
-            _ if shared.options.client.forwards || request.is_final && has_failed => {
+            _ if shared.options.client.forwards
+                || proxy.is_some()
+                || request.is_final && has_failed =>
+            {
                 op.node.clone()
             }
             Some(node) => is_chosen_here.then(|| self.router.name(node)),

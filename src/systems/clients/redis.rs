@@ -19,6 +19,9 @@ use crate::systems::tls::{self, Tls};
 /// A command follows at most so many redirections of Redis Cluster.
 const REDIRECTIONS: usize = 4;
 
+/// Without this command, a replica of Redis Cluster redirects every read.
+pub(crate) const READ_AT_REPLICAS: &str = "READONLY";
+
 /// So begin the errors with which a server refuses a command before it does anything.
 const REFUSALS: [&str; 15] = [
     // A block with a command that was refused is thrown away.
@@ -268,6 +271,8 @@ impl Redis {
         for words in &self.hello {
             let words = places.fill_words(words).map_err(Answer::Fail)?;
             match open.ask(&words).await {
+                // Only Redis Cluster needs it.
+                Ok(RedisReply::Error(_)) if words == [READ_AT_REPLICAS] => {}
                 Ok(RedisReply::Error(error)) => return Err(none(error)),
                 Ok(_) => {}
                 Err(error) => return Err(none(error.to_string())),

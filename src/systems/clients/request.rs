@@ -10,6 +10,7 @@ use workloads::generator::Invocation;
 
 use super::Answer;
 use crate::systems::arguments::{self, unknown};
+use crate::systems::shards::Shards;
 
 /// All that such clients can be asked for. `create` is a compare-and-set of an absent key, `scan` is a
 /// step of `txn`, and `delete` is in no history: with it a run removes its keys.
@@ -93,6 +94,7 @@ pub(crate) struct Names {
     pub(crate) prefix: Arc<str>,
     /// Workloads share words that mean different objects.
     pub(crate) workload: &'static str,
+    pub(crate) shards: Arc<Shards>,
 }
 
 impl Names {
@@ -105,7 +107,16 @@ impl Names {
 
     fn long(&self, key: &Value) -> Result<String, String> {
         let text = arguments::text(key).ok_or_else(|| format!("{key} is no key"))?;
-        Ok(format!("{}{text}", self.prefix))
+        // Accounts have their names before the shards are known.
+        let is_account = self
+            .accounts()
+            .contains_key(&format!("{}{text}", self.prefix));
+        let name = if is_account {
+            text
+        } else {
+            self.shards.name(text)
+        };
+        Ok(format!("{}{name}", self.prefix))
     }
 
     /// The request for an operation of a workload.
@@ -379,6 +390,7 @@ mod tests {
 
     fn names(workload: &'static str) -> Names {
         Names {
+            shards: Arc::default(),
             prefix: "p-".into(),
             workload,
         }

@@ -240,6 +240,9 @@ pub(crate) struct Target {
     #[serde(skip)]
     pub(crate) access: crate::systems::attach::access::Access,
     pub(crate) port: u16,
+    /// Whether it is a proxy, and holds no data.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) proxy: bool,
     /// What the inventory says of it besides.
     pub(crate) vars: std::collections::BTreeMap<String, String>,
 }

@@ -4,13 +4,47 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de};
+use serde_json::Value as Data;
 
+use super::roles::Role;
 use super::{SystemFile, Word};
 use crate::hosts::image::Recipe;
 use crate::settings::Pattern;
 use crate::suggest;
 use crate::systems::clients::request::OPERATIONS;
+
+/// The software of hosts in a lab.
+#[derive(JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[expect(dead_code, reason = "only the schema of what `image` reads")]
+pub(super) struct Image {
+    #[schemars(flatten)]
+    recipe: Recipe,
+    /// Python packages with what they depend on, as `name==version` or `name[extras]==version`. Not in a trial's `[lab]`.
+    #[schemars(default)]
+    pip: Vec<String>,
+}
+
+/// In a recipe, the packages of `pip` are wheels with a list of extras, which may be empty.
+pub(super) fn image<'de, D: Deserializer<'de>>(from: D) -> Result<Recipe, D::Error> {
+    let mut data = Data::deserialize(from)?;
+    let pip = data.as_object_mut().and_then(|keys| keys.remove("pip"));
+    let pip: Vec<String> = pip
+        .map_or(Ok(Vec::new()), Vec::deserialize)
+        .map_err(de::Error::custom)?;
+    let mut recipe = Recipe::deserialize(data).map_err(de::Error::custom)?;
+    for package in pip {
+        let Some((name, version)) = package.split_once("==") else {
+            return Err(de::Error::custom(format!(
+                "image.pip has {package:?}; write name==version"
+            )));
+        };
+        let extras = if name.ends_with(']') { "" } else { "[]" };
+        recipe.wheels.push(format!("{name}{extras}=={version}"));
+    }
+    Ok(recipe)
+}
 
 /// An image for some values of an option.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -21,6 +55,8 @@ pub(crate) struct ImageFor {
     /// A regular expression for its value.
     matches: Pattern,
     /// The software.
+    #[serde(deserialize_with = "image")]
+    #[schemars(with = "Image")]
     image: Recipe,
 }
 
@@ -77,16 +113,29 @@ impl SystemFile {
         };
         let other = self.image_for.iter().find(fits);
         let mut image = self.fill_in(other.map_or(&self.image, |other| &other.image));
-        let user = self.user().map(str::to_owned);
-        let user = user.filter(|user| !image.users.contains(user));
-        image.users.extend(user);
+        let roles = self.roles();
+        for user in roles
+            .iter()
+            .flat_map(|role| &role.processes)
+            .flat_map(|process| &process.user)
+        {
+            if !image.users.contains(user) {
+                image.users.push(user.clone());
+            }
+        }
         image
+    }
+
+    /// The images of a role: that of all, and its own.
+    pub(crate) fn images_of(&self, role: &Role) -> [Recipe; 2] {
+        [self.chosen_image(), self.fill_in(&role.image)]
     }
 
     /// Makes the paths of its images relative to its directory. One that exists only in the working
     /// directory stays, as earlier releases looked there.
     pub(crate) fn locate_images(&mut self) {
         let others = self.image_for.iter_mut().map(|other| &mut other.image);
+        let others = others.chain(self.roles.iter_mut().map(|role| &mut role.image));
         for image in others.chain([&mut self.image, &mut self.client.drivers]) {
             for path in image.directory.iter_mut().chain(&mut image.program) {
                 let beside = self.directory.join(&*path);

@@ -1,8 +1,11 @@
 //! The file that describes a system of the user's own.
 
 mod facts;
+mod like;
+mod named;
 pub(crate) mod process;
 pub(crate) mod refusals;
+pub(crate) mod roles;
 pub(crate) mod shipped;
 mod steps;
 
@@ -17,6 +20,7 @@ pub(crate) use self::facts::Exploring;
 use self::facts::{ImageFor, Probing};
 use self::process::Process;
 use self::refusals::Refusal;
+use self::roles::Role;
 pub use self::steps::Step;
 pub(crate) use self::steps::Steps;
 use super::Promise;
@@ -38,11 +42,11 @@ pub(crate) const READ_THE_LEADER: &str =
 /// A system of the user's own: how to steer its nodes, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-#[schemars(title = "System file", extend("required" = ["name", "port", "client"]))]
+#[schemars(title = "System file", extend("required" = ["name", "client"]))]
 pub(crate) struct SystemFile {
     /// What reports call it.
     pub name: String,
-    /// The port on which its nodes accept clients.
+    /// The port on which its nodes accept clients. Required, here or in the role that holds the data.
     pub port: u16,
     /// Its other ports, for replication or administration.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -70,7 +74,11 @@ pub(crate) struct SystemFile {
     /// The minimum memory of a node, in megabytes.
     pub memory_mb: Option<u64>,
     /// The software that hosts of a lab need for it.
-    #[serde(skip_serializing_if = "Recipe::is_empty")]
+    #[serde(
+        skip_serializing_if = "Recipe::is_empty",
+        deserialize_with = "facts::image"
+    )]
+    #[schemars(with = "facts::Image")]
     pub image: Recipe,
     /// Files for the hosts: from here, relative to this file, to where. Only if it is deployed. With `process.run`
     /// a relative target is in the node's directory.
@@ -86,8 +94,23 @@ pub(crate) struct SystemFile {
     pub promises: Vec<Quote>,
     /// The shell commands that manage its nodes.
     pub steps: Steps,
-    /// Its process on a node.
-    pub process: Option<Process>,
+    /// Its process on a node, or several by name.
+    #[serde(
+        rename = "process",
+        with = "process::written",
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    #[schemars(with = "Process")]
+    pub processes: Vec<Process>,
+    /// Its roles, by name, in the order in which they start. `port`, `nodes`, `steps`, `process` and `logs` at the top of
+    /// the file belong to the one that holds the data.
+    #[serde(
+        rename = "role",
+        deserialize_with = "named::read",
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    #[schemars(with = "BTreeMap<String, Role>", extend("type" = ["object", "array"]))]
+    pub roles: Vec<Role>,
     /// How its clients work.
     pub client: Client,
     /// Set by schism: the directory of this file, where clients and local steps start.
@@ -213,15 +236,28 @@ fn is_empty(path: &Path) -> bool {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub(crate) struct Client {
+    /// A shipped database whose client it is, with its schema. The other keys change that client.
+    pub like: Option<String>,
+    /// The role that holds the data. Default: the only one with a step `leads`.
+    pub role: Option<String>,
+    /// The role of a proxy, to which clients send all but the final reads.
+    pub through: Option<String>,
     /// A program that speaks JSON Lines, and its arguments.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub program: Vec<String>,
     /// What the program needs on this machine besides a language: packages with its driver.
-    #[serde(skip_serializing_if = "Recipe::is_empty")]
+    #[serde(
+        skip_serializing_if = "Recipe::is_empty",
+        deserialize_with = "facts::image"
+    )]
+    #[schemars(with = "facts::Image")]
     pub drivers: Recipe,
     /// Where it finds them.
     #[serde(skip)]
     pub environment: BTreeMap<String, String>,
+    /// Where the program of `like` is.
+    #[serde(skip)]
+    pub directory: Option<PathBuf>,
     /// Whether the client itself chooses the node, except for final reads.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub chooses: bool,
@@ -326,6 +362,7 @@ impl SystemFile {
         let client: Client = settings::of_data(data).expect("texts stay texts");
         Client {
             environment: self.client.environment.clone(),
+            directory: self.client.directory.clone(),
             ..client
         }
     }
@@ -354,6 +391,7 @@ impl SystemFile {
             .client
             .environment
             .clone_from(&self.client.environment);
+        revealed.client.directory.clone_from(&self.client.directory);
         Ok(revealed)
     }
 
@@ -379,12 +417,8 @@ impl SystemFile {
                 "the option {name} has the name of a part of each operation; give it another one"
             ));
         }
-        if self.nodes == Some(0) {
-            return Err("nodes is 0; give at least 1".into());
-        }
         self.check_client()?;
-        self.check_process()?;
-        self.check_steps()?;
+        self.check_roles()?;
         self.check_facts()
     }
 
@@ -398,7 +432,7 @@ impl SystemFile {
         ];
         if ways.iter().filter(|way| **way).count() != 1 {
             return Err(
-                "[client] needs one of program = [\"python3\", \"client.py\"], http, sql and redis"
+                "[client] needs one of program = [\"python3\", \"client.py\"], http, sql, redis and like"
                     .into(),
             );
         }
@@ -409,6 +443,20 @@ impl SystemFile {
                     .into(),
             );
         }
+        match (&self.steps.shard, &self.steps.shard_of) {
+            (None, Some(_)) => {
+                return Err(
+                    "the step shard-of needs the step shard, which prints the shard of a node"
+                        .into(),
+                );
+            }
+            (Some(_), None) if client.redis.is_none() => {
+                return Err(
+                    "the step shard needs the step shard-of, which prints the shard of $KEY".into(),
+                );
+            }
+            _ => {}
+        }
         if let Some(http) = &client.http {
             http.check()?;
         }
@@ -416,57 +464,6 @@ impl SystemFile {
             sql.check()?;
         }
         client.redis.as_ref().map_or(Ok(()), Redis::check)
-    }
-
-    fn check_steps(&self) -> Result<(), String> {
-        let Steps {
-            install,
-            start,
-            wipe,
-            promote,
-            leads,
-            ..
-        } = &self.steps;
-        if self.deploy {
-            for (name, step) in [("start", start), ("wipe", wipe)] {
-                if step.is_none() && self.command().is_none() {
-                    return Err(format!(
-                        "deploy = true needs the step {name}, or in place of start and wipe a foreground \
-                         command: process.run = \"server --port $PORT\""
-                    ));
-                }
-            }
-        } else {
-            for (name, is_there) in [
-                ("the step install", install.is_some()),
-                ("the step wipe", wipe.is_some()),
-                ("upload", !self.upload.is_empty()),
-            ] {
-                if is_there {
-                    return Err(format!(
-                        "{name} is for systems that schism deploys: write deploy = true, if all that \
-                         the nodes hold may be deleted, or remove it"
-                    ));
-                }
-            }
-        }
-        let steps = settings::to_data(&self.steps);
-        let mut by_client = steps
-            .as_object()
-            .into_iter()
-            .flatten()
-            .filter(|(_, step)| step["run"] == super::clients::describe::BY_CLIENT);
-        if let Some((name, _)) =
-            by_client.find(|(name, _)| !["leads", "prepare", "finish"].contains(&name.as_str()))
-        {
-            return Err(format!(
-                "the client cannot take the step {name}; write a shell command"
-            ));
-        }
-        if promote.is_some() && leads.is_none() {
-            return Err("the step promote needs the step leads, which says who leads".into());
-        }
-        Ok(())
     }
 }
 
@@ -478,7 +475,11 @@ mod tests {
 
     fn said(text: &str) -> String {
         match settings::read::<SystemFile>(text) {
-            Ok(options) => options.check().err().unwrap_or_default(),
+            Ok(mut options) => options
+                .imply()
+                .and_then(|()| options.check())
+                .err()
+                .unwrap_or_default(),
             Err(error) => suggest::with_suggestion(&error.reason),
         }
     }

@@ -1,20 +1,25 @@
-//! The process of a node: a command that schism runs, or how one that it does not run is found.
-
-use std::path::Path;
+//! The processes of a node: commands that schism runs, or how those that it does not run are found.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::SystemFile;
-use crate::hosts::footprint::DATA;
+use super::named;
+use super::roles::Role;
+use crate::hosts::footprint::HOME;
+use crate::settings::is_default;
 
-/// The file on a node that takes the output of `process.run`.
-pub(crate) const OUTPUT: &str = "/var/lib/schism/server/output.log";
+/// Stands for all processes of a node.
+pub(crate) const ALL: &str = "all";
 
-/// The process of a node. Give exactly one of `run`, `unit`, `program` and `pid-file`.
+/// A process of a node. Give exactly one of `run`, `unit`, `program` and `pid-file`. Several processes are
+/// `[process.NAME]`, and faults hit the first unless they name another.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
+#[schemars(extend("type" = ["object", "array"], "additionalProperties" = {"type": "object"}))]
 pub(crate) struct Process {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    #[schemars(skip)]
+    pub name: String,
     /// A shell command that runs the server in the foreground. schism gives it a directory, keeps its output, and
     /// ends all its processes. It implies `deploy`, `logs` and the steps `start` and `wipe`.
     pub run: Option<String>,
@@ -24,11 +29,76 @@ pub(crate) struct Process {
     pub unit: Option<String>,
     /// It runs this program. Its children may run it, too.
     pub program: Option<String>,
-    /// The file with its process id.
+    /// The file whose first line is its process id.
     pub pid_file: Option<String>,
+    /// Whether another process stops and starts it by design, so that its end is no crash.
+    #[serde(skip_serializing_if = "is_default")]
+    pub may_restart: bool,
+}
+
+impl named::Named for Process {
+    fn name(&mut self) -> &mut String {
+        &mut self.name
+    }
+}
+
+/// One table, or a table for each name.
+pub(super) mod written {
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use serde_json::Value as Data;
+
+    use super::{Process, named};
+
+    pub(in super::super) fn serialize<S: Serializer>(
+        all: &[Process],
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        match all {
+            [one] if one.name.is_empty() => one.serialize(to),
+            _ => all.serialize(to),
+        }
+    }
+
+    pub(in super::super) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<Vec<Process>, D::Error> {
+        let data = Data::deserialize(from)?;
+        let tables = data.as_object().map(|keys| {
+            (
+                keys.values().filter(|value| value.is_object()).count(),
+                keys.len(),
+            )
+        });
+        match tables {
+            Some((0, _)) => Process::deserialize(data)
+                .map(|one| vec![one])
+                .map_err(Error::custom),
+            Some((tables, keys)) if tables < keys => Err(Error::custom(
+                "[process] has keys of its own beside named processes; give each process a name, as in [process.server]",
+            )),
+            _ => named::read(data).map_err(Error::custom),
+        }
+    }
 }
 
 impl Process {
+    /// What its files on a node are called.
+    pub(crate) fn label(&self) -> &str {
+        if self.name.is_empty() {
+            "output"
+        } else {
+            &self.name
+        }
+    }
+
+    /// The file on a node that takes the output of `run`.
+    pub(crate) fn output(&self) -> Option<String> {
+        self.run
+            .as_ref()
+            .map(|_| format!("{HOME}/server/{}.log", self.label()))
+    }
+
     fn check(&self) -> Result<(), String> {
         let ways = [&self.run, &self.unit, &self.program, &self.pid_file];
         if ways.into_iter().flatten().count() != 1 {
@@ -36,6 +106,14 @@ impl Process {
         }
         if self.run.as_ref().is_some_and(|run| run.trim().is_empty()) {
             return Err("process.run is empty; write the command that starts the server".into());
+        }
+        if self.name == ALL {
+            return Err(format!(
+                "faults call all processes {ALL:?}; give this one another name"
+            ));
+        }
+        if !self.name.is_empty() {
+            named::check(&self.name)?;
         }
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
         match &self.user {
@@ -54,35 +132,22 @@ impl Process {
     }
 }
 
-impl SystemFile {
-    /// The command of the server, if schism runs it itself.
-    pub(crate) fn command(&self) -> Option<&str> {
-        self.process.as_ref()?.run.as_deref()
+pub(super) fn check(role: &Role) -> Result<(), String> {
+    let all = &role.processes;
+    if role.steps.start.is_some()
+        && !all.is_empty()
+        && all.iter().all(|process| process.run.is_some())
+    {
+        return Err("process.run and the step start both start the server; remove one".into());
     }
-
-    /// The user that the file names for that command.
-    pub(crate) fn user(&self) -> Option<&str> {
-        self.process.as_ref()?.user.as_deref()
-    }
-
-    /// Sets the keys that `process.run` implies. Paths on a node are relative to its directory then.
-    pub(crate) fn imply(&mut self) {
-        if self.command().is_none() {
-            return;
-        }
-        self.deploy = true;
-        for path in self.upload.values_mut().chain(&mut self.logs) {
-            *path = Path::new(DATA).join(&*path).display().to_string();
-        }
-        if !self.logs.iter().any(|log| log == OUTPUT) {
-            self.logs.insert(0, OUTPUT.to_owned());
-        }
-    }
-
-    pub(super) fn check_process(&self) -> Result<(), String> {
-        if self.command().is_some() && self.steps.start.is_some() {
-            return Err("process.run and the step start both start the server; remove one".into());
-        }
-        self.process.as_ref().map_or(Ok(()), Process::check)
-    }
+    all.iter().try_for_each(|process| {
+        let within = |why| {
+            if all.len() > 1 {
+                format!("process.{}: {why}", process.name)
+            } else {
+                why
+            }
+        };
+        process.check().map_err(within)
+    })
 }

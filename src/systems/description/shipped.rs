@@ -11,7 +11,7 @@ use crate::hosts::image::{ImageError, Images};
 include!(concat!(env!("OUT_DIR"), "/databases.rs"));
 
 /// The file of a directory that describes the system.
-const SYSTEM: &str = "system.toml";
+pub(super) const SYSTEM: &str = "system.toml";
 
 /// The names and texts of the files of a database.
 pub(crate) fn files(name: &str) -> Option<&'static [(&'static str, &'static str)]> {

@@ -7,6 +7,10 @@ use schemars::JsonSchema;
 use serde::de::{self, value::MapAccessDeserializer};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::hosts::remote::quote;
+use crate::settings;
+use crate::systems::clients::describe::BY_CLIENT;
+
 /// Shell commands, by when they run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -19,6 +23,12 @@ pub(crate) struct Steps {
     pub start: Option<Step>,
     /// Exit status 0: the node answers.
     pub ready: Option<Step>,
+    /// Makes a cluster of the nodes. Runs once, on the first of them, when all are ready and before one must lead.
+    pub form: Option<Step>,
+    /// Prints the name of the node's shard. Nodes that print the same when the cluster has formed stay one shard.
+    pub shard: Option<Step>,
+    /// Prints the name of the shard that holds `$KEY`; or, if its text has `$KEYS`, a line for each of these. A Redis client finds that out by itself.
+    pub shard_of: Option<Step>,
     /// Exit status 0: the node leads; 1: it does not; else nobody can tell.
     pub leads: Option<Step>,
     /// Runs once, at the leader, before the load.
@@ -33,7 +43,8 @@ pub(crate) struct Steps {
     pub leave: Option<Step>,
     /// Lets the group know that a node without any data joins, before it is started.
     pub join: Option<Step>,
-    /// Exit status 0: the node has all that the leader has.
+    /// Exit status 0: the node has all that the leader has. Asked after the faults, and before the load of a cluster
+    /// that schism deploys; `$PHASE` is `end` or `start`.
     pub settled: Option<Step>,
     /// Prints all that the node holds, or a digest of it: nodes that are equal print the same. If it
     /// begins with a number, that is the place in the log after which the node holds it.
@@ -49,6 +60,56 @@ pub(crate) struct Steps {
     pub before_load: Option<Step>,
     /// Runs once, at the leader, between healing and the final reads.
     pub before_final_reads: Option<Step>,
+}
+
+pub(super) fn only_deployed(what: &str) -> String {
+    format!(
+        "{what} is for systems that schism deploys: write deploy = true, if all that the nodes hold may be deleted, \
+         or remove it"
+    )
+}
+
+impl Steps {
+    /// `runs` says whether there is a `process.run`.
+    pub(super) fn check(&self, is_deployed: bool, runs: bool) -> Result<(), String> {
+        for (name, step) in [("start", &self.start), ("wipe", &self.wipe)] {
+            if is_deployed && step.is_none() && !runs {
+                return Err(format!(
+                    "deploy = true needs the step {name}, or in place of start and wipe a foreground \
+                     command: process.run = \"server --port $PORT\""
+                ));
+            }
+        }
+        for (name, step) in [
+            ("install", &self.install),
+            ("wipe", &self.wipe),
+            ("form", &self.form),
+        ] {
+            if !is_deployed && step.is_some() {
+                return Err(only_deployed(&format!("the step {name}")));
+            }
+        }
+        let steps = settings::to_data(self);
+        let mut by_client = steps
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(_, step)| step["run"] == BY_CLIENT);
+        if let Some((name, _)) =
+            by_client.find(|(name, _)| !["leads", "prepare", "finish"].contains(&name.as_str()))
+        {
+            return Err(format!(
+                "the client cannot take the step {name}; write a shell command"
+            ));
+        }
+        if self.promote.is_some() && self.leads.is_none() {
+            return Err("the step promote needs the step leads, which says who leads".into());
+        }
+        if self.promote.is_some() && self.shard.is_some() {
+            return Err("the step promote is for one replication group, and the step shard says that there are several; remove one".into());
+        }
+        Ok(())
+    }
 }
 
 /// A shell command as a string, or a table with these keys.
@@ -72,6 +133,16 @@ pub struct Step {
     /// Whether it runs on the control node, once for each node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub here: bool,
+}
+
+impl Step {
+    /// The same with one more variable.
+    pub(crate) fn with(&self, variable: &str, value: &str) -> Self {
+        Self {
+            run: format!("export {variable}={}\n{}", quote(value), self.run),
+            ..self.clone()
+        }
+    }
 }
 
 impl Serialize for Step {

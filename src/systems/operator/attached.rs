@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use checkers::history::Value;
+
 use super::{Operator, STEP_LIMIT, held};
 use crate::hosts::attached::Attached;
 use crate::hosts::remote::ask_all;
@@ -13,7 +15,7 @@ use crate::systems::clients::describe::Description;
 use crate::systems::clients::left::{LEFT, UNFINISHED};
 use crate::systems::clients::request::Request;
 use crate::systems::description::Step;
-use crate::systems::host::wrong;
+use crate::systems::host::{until, wrong};
 
 /// After so many keys in a row that cannot be deleted the others are left, too.
 const ATTEMPTS: usize = 3;
@@ -40,12 +42,29 @@ impl Operator {
                 .write(UNFINISHED, &self.shared.names.prefix)
                 .map_err(unrecorded)?;
         }
+        if options.brings_schema() {
+            let at = self.shared.proxy(0).unwrap_or(leader);
+            let create = || self.shared.by_client("prepare", at, Value::Nil, STEP_LIMIT);
+            // A proxy takes a while to find the leader.
+            until(STEP_LIMIT, create).await.map_err(|why| {
+                wrong(
+                    "create the client's tables",
+                    &self.shared.targets[at].name,
+                    why,
+                )
+            })?;
+        }
         if let Err(error) = self
+            .stage()
             .step("prepare", options.steps.prepare.as_ref(), node, None)
             .await
         {
             // It may have got half-way. A server that responds and refuses both has nothing of this run.
-            if self.step("finish", finish, node, None).await.is_ok()
+            if self
+                .stage()
+                .step("finish", finish, node, None)
+                .await
+                .is_ok()
                 || self.stage().answers(node).await.is_ok()
             {
                 self.shared.left.write(UNFINISHED, "").map_err(unrecorded)?;
@@ -108,7 +127,9 @@ impl Operator {
             left.shorten(keys.clone()).map_err(unrecorded)?;
         }
         if finish.is_some() {
-            self.step("finish", finish, &nodes[leader], None).await?;
+            self.stage()
+                .step("finish", finish, &nodes[leader], None)
+                .await?;
             left.shorten(keys.clone())
                 .and_then(|()| left.write(UNFINISHED, ""))
                 .map_err(unrecorded)?;
@@ -135,7 +156,16 @@ impl Operator {
                 key: Some(key.clone()),
                 ..Request::default()
             };
-            match link.ask(leader, &request, Duration::from_secs(5)).await {
+            match link
+                .ask(
+                    self.shared
+                        .proxy(0)
+                        .unwrap_or_else(|| self.leader_for(&key, leader)),
+                    &request,
+                    Duration::from_secs(5),
+                )
+                .await
+            {
                 Answer::Ok(_) => unanswered = 0,
                 _ => {
                     left.push(key);
@@ -158,6 +188,7 @@ impl Attached for Operator {
 
     fn has_failed_over<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, Option<String>> {
         Box::pin(async move {
+            let nodes = self.with_data(nodes);
             if !self.shared.options.describes_itself() {
                 let (roles, mut known) = (held(&self.roles).clone(), held(&self.known));
                 let leaders: BTreeSet<String> = roles

@@ -22,7 +22,7 @@ impl Clocks for Operator {
             if order == ClockOrder::default() {
                 return agent::end(node, JOB).await.map(drop);
             }
-            let find = self.daemon(node).find();
+            let find = self.first_control(node).daemon(node).find();
             let job = agent::Job::Clock {
                 find,
                 ahead_ms,

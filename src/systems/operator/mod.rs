@@ -2,35 +2,38 @@
 
 mod attached;
 mod clocks;
+mod forming;
+mod members;
 mod pace;
 mod processes;
 mod server;
 mod settings;
+mod shards;
 mod stage;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
-use tokio::process::Child;
 use tokio::task::JoinHandle;
 
 use self::pace::Pace;
+use self::processes::Control;
 use self::stage::{Said, Stage};
 use crate::hosts::attached::Attached;
 use crate::hosts::remote::{Command, RemoteError, ask_all, on_all, quote};
+use crate::hosts::roles::Roles;
 use crate::hosts::{
-    Clocks, Db, DbError, Equal, Job, Kept, Leaders, Members, NOT_READY, Node, NodeState, Processes,
+    Clocks, Db, Equal, Job, Kept, Leaders, Members, NOT_READY, Node, NodeState, Processes,
 };
 use crate::secrets::scrub;
-use crate::store;
 use crate::systems::clients::Shared;
 use crate::systems::clients::request::enough_for;
-use crate::systems::clients::template::Target;
 use crate::systems::described::Tenure;
 use crate::systems::description::Permission;
-use crate::systems::description::Step;
+use crate::systems::description::process::Process;
 use crate::systems::host::{until, until_equal, wrong};
 use crate::systems::routing::Directory;
 
@@ -49,6 +52,7 @@ const LOG_LIMIT: usize = 32 << 20;
 pub(super) struct Operator {
     pub(super) tenure: Tenure,
     pub(super) moves_clocks: bool,
+    pub(super) seed: u64,
     shared: Arc<Shared>,
     directory: Arc<Directory>,
     version: OnceLock<String>,
@@ -62,8 +66,12 @@ pub(super) struct Operator {
     watches: Mutex<Vec<JoinHandle<()>>>,
     /// Whether its nodes are containers of Docker.
     has_containers: bool,
-    /// What ends the pause of a container if schism does not, by node.
-    timers: Mutex<BTreeMap<String, Child>>,
+    /// The processes of all roles; first those of the data.
+    controls: Vec<Control>,
+    /// The operations of the client.
+    speaks: Mutex<Vec<String>>,
+    /// What the steps have called each shard.
+    aliases: Arc<Mutex<BTreeMap<String, usize>>>,
     /// Where a deployed system takes clients.
     ports: Vec<u16>,
     /// The node that was promoted last, which the others must follow in the end.
@@ -90,7 +98,7 @@ fn cause(error: &RemoteError) -> String {
         RemoteError::Failed {
             exit, stderr_tail, ..
         } => match Vec::from_iter(stderr_tail.trim().lines()).join("; ") {
-            nothing if nothing.is_empty() => format!("{exit}, and nothing on standard error"),
+            nothing if nothing.is_empty() => format!("{exit}, and no output"),
             said => format!("{exit}: {said}"),
         },
         other => format!("failed to {other}"),
@@ -99,12 +107,41 @@ fn cause(error: &RemoteError) -> String {
 
 impl Operator {
     pub(super) fn new(shared: Arc<Shared>, directory: Arc<Directory>, nodes: &[Node]) -> Self {
-        let ports = shared.targets.iter().map(|target| target.port);
-        let ports = ports.chain(shared.options.other_ports.iter().copied());
-        let ports: BTreeSet<u16> = ports.filter(|_| shared.options.deploy).collect();
+        let of_roles = shared.roles.iter().flat_map(|role| {
+            let own = Some(&role.port).filter(|_| role.name != shared.options.data_role());
+            role.other_ports.iter().chain(own)
+        });
+        let ports = shared
+            .nodes
+            .iter()
+            .map(|node| node.port)
+            .chain(of_roles.copied());
+        let ports: BTreeSet<u16> = ports
+            .filter(|port| *port != 0 && shared.options.deploy)
+            .collect();
+        let pace = Arc::<Mutex<Pace>>::default();
+        let stages = (0..shared.roles.len()).map(|role| Stage {
+            shared: Arc::clone(&shared),
+            pace: Arc::clone(&pace),
+            role,
+        });
+        let mut controls = Vec::from_iter(stages.flat_map(|stage| stage.controls()));
+        controls.sort_by_key(|control| control.stage.role().name != shared.options.data_role());
         Self {
             has_containers: nodes.iter().any(|node| node.docker.is_some()),
-            timers: Mutex::default(),
+            controls,
+            speaks: Mutex::new(
+                shared
+                    .options
+                    .client
+                    .described()
+                    .into_iter()
+                    .flatten()
+                    .map(String::from)
+                    .collect(),
+            ),
+            aliases: Arc::default(),
+            seed: 0,
             tenure: Tenure::Whole,
             moves_clocks: false,
             ports: ports.into_iter().collect(),
@@ -113,7 +150,7 @@ impl Operator {
             version: OnceLock::new(),
             roles: Arc::default(),
             known: Mutex::default(),
-            pace: Arc::default(),
+            pace,
             begun: Mutex::default(),
             watches: Mutex::default(),
             promoted: Arc::default(),
@@ -121,103 +158,78 @@ impl Operator {
         }
     }
 
+    /// That of the role with the data.
     fn stage(&self) -> Stage {
-        Stage {
-            shared: Arc::clone(&self.shared),
-            pace: Arc::clone(&self.pace),
+        self.controls[0].stage.clone()
+    }
+
+    /// Those of all roles, in the order in which they start.
+    fn stages(&self) -> Vec<Stage> {
+        Vec::from_iter((0..self.shared.roles.len()).map(|role| Stage {
+            role,
+            ..self.stage()
+        }))
+    }
+
+    /// The process that a fault hits on a node unless it names another.
+    fn first_control(&self, node: &Node) -> &Control {
+        let mut own = self
+            .controls
+            .iter()
+            .filter(|control| control.stage.has(node));
+        own.next().unwrap_or(&self.controls[0])
+    }
+
+    /// The processes of a node that can be killed.
+    pub(super) fn processes_of(&self, node: &Node) -> Vec<(&Process, &dyn Processes)> {
+        let own = self
+            .controls
+            .iter()
+            .filter(|control| control.stage.has(node));
+        Vec::from_iter(
+            own.filter_map(|control| {
+                Some((&control.process, self.process(&control.process.name)?))
+            }),
+        )
+    }
+
+    /// Of all nodes, those with the data.
+    fn with_data<'n>(&self, nodes: &'n [Node]) -> &'n [Node] {
+        &nodes[..self.shared.data.min(nodes.len())]
+    }
+
+    /// The replication groups of the data: its shards, or all its nodes.
+    fn groups(&self) -> Vec<Vec<usize>> {
+        match self.shared.names.shards.members() {
+            [] => vec![Vec::from_iter(0..self.shared.data)],
+            shards => shards.to_vec(),
         }
     }
 
-    /// Runs a step on a node, if there is one.
-    async fn step(
-        &self,
-        name: &'static str,
-        step: Option<&Step>,
-        node: &Node,
-        leader: Option<&Target>,
-    ) -> Result<String, DbError> {
-        let Some(step) = step else {
-            return Ok(String::new());
-        };
-        if step.is_by_client() {
-            let (at, limit) = (
-                self.stage().position(node),
-                step.timeout.unwrap_or(STEP_LIMIT),
-            );
-            let doing = if name == "prepare" {
-                "write test data"
-            } else {
-                "remove the test data"
-            };
-            let done = self.shared.by_client(name, at, Value::Nil, limit).await;
-            return done
-                .map(|_| String::new())
-                .map_err(|why| wrong(doing, &node.name, why));
-        }
-        let limit = if name == "install" {
-            INSTALL_LIMIT
-        } else {
-            STEP_LIMIT
-        };
-        let done = self.stage().run(step, node, leader, limit).await;
-        done.map_err(|error| {
-            let mut cause = cause(&error);
-            let packages = self.shared.options.chosen_image().packages;
-            if name == "start" && !packages.is_empty() {
-                cause += &format!("; it needs the packages {}", packages.join(", "));
-            }
-            wrong(&format!("do the step {name}"), &node.name, cause)
-        })
+    fn group_of(&self, node: usize) -> Vec<usize> {
+        let mut groups = self.groups().into_iter();
+        groups
+            .find(|group| group.contains(&node))
+            .unwrap_or_default()
+    }
+
+    async fn leader_among(&self, nodes: &[Node], group: &[usize]) -> Option<usize> {
+        let members = Vec::from_iter(group.iter().map(|at| nodes[*at].clone()));
+        Some(group[self.find_leader(&members).await?])
     }
 
     /// What a node says that the time is, if there is a step for that.
     pub(super) fn time<'a>(&'a self, node: &'a Node) -> Option<Job<'a, String>> {
-        let time = self.shared.options.steps.time.as_ref()?;
+        let time = self
+            .shared
+            .options
+            .steps
+            .time
+            .as_ref()
+            .filter(|_| self.stage().has(node))?;
         Some(Box::pin(async move {
             Ok(self.stage().run(time, node, None, STEP_LIMIT).await?)
         }))
-    }
-
-    /// How long a node may take until it is ready.
-    fn ready_limit(&self) -> Duration {
-        let ready = self.shared.options.steps.ready.as_ref();
-        ready.and_then(|ready| ready.timeout).unwrap_or(STEP_LIMIT)
-    }
-
-    /// Puts all on a node that it needs before its first start.
-    async fn install(&self, node: &Node) -> Result<(), DbError> {
-        let server = self.stage().server(node);
-        self.upload(node).await?;
-        let install = self.shared.options.steps.install.as_ref();
-        if install.is_some() {
-            if let Some(server) = &server {
-                server.furnish().await?;
-            }
-            self.step("install", install, node, None).await?;
-        }
-        match server {
-            Some(server) => server.furnish().await,
-            None => Ok(()),
-        }
-    }
-
-    async fn upload(&self, node: &Node) -> Result<(), DbError> {
-        let options = &self.shared.options;
-
-        for (from, to) in &options.upload {
-            let from = options.directory.join(from);
-            let files =
-                store::files_below(&from, to.as_ref()).map_err(|error| DbError::Artefact {
-                    cause: format!("{error}; correct upload in the system file"),
-                    path: from,
-                })?;
-            for (from, to) in files {
-                node.remote
-                    .upload(&from, &to.to_string_lossy(), 0o755)
-                    .await?;
-            }
-        }
-        Ok(())
     }
 
     /// The node that leads. An old one that is back may say so, too, so that the one that was
@@ -246,7 +258,10 @@ impl Operator {
     fn watch(&self, nodes: &[Node]) {
         let mut watches = held(&self.watches);
         let (stage, options) = (self.stage(), &self.shared.options);
-        for (at, node) in nodes.iter().enumerate() {
+        self.directory
+            .is_watched
+            .store(options.steps.leads.is_some(), Ordering::Relaxed);
+        for (at, node) in self.with_data(nodes).iter().enumerate() {
             let Some(leads) = options.steps.leads.clone() else {
                 break;
             };
@@ -303,10 +318,20 @@ impl Operator {
         }
     }
 
+    fn log_names(&self, node: &Node) -> Vec<String> {
+        Vec::from_iter(
+            self.shared
+                .options
+                .roles_of(&node.name)
+                .into_iter()
+                .flat_map(|role| role.logs),
+        )
+    }
+
     /// What was added to the logs of a node since the run began.
     async fn logs(&self, node: &Node) -> Vec<Kept> {
         let mut kept = Vec::new();
-        for file in &self.shared.options.logs {
+        for file in &self.log_names(node) {
             let key = (node.name.to_string(), file.clone());
             let from = held(&self.begun).get(&key).copied().unwrap_or(0);
             let script = format!(
@@ -359,6 +384,7 @@ impl Db for Operator {
                 Ok(speaks) => speaks,
                 Err(reason) => return refused("begin", format!("failed to {reason}")),
             };
+            held(&self.speaks).clone_from(&speaks);
             let workload = workloads::find(self.shared.names.workload);
             let asked = workload.map_or(&[][..], |workload| workload.operations);
             // These are asked for only if the load says so, or can be left out.
@@ -382,89 +408,39 @@ impl Db for Operator {
     }
 
     fn wipe<'a>(&'a self, node: &'a Node) -> Job<'a, ()> {
-        let wipe = self.shared.options.steps.wipe.as_ref();
         Box::pin(async move {
-            if let Some(server) = self.stage().server(node) {
-                server.wipe().await?;
+            for stage in self.stages().iter().rev().filter(|stage| stage.has(node)) {
+                stage.wipe(node).await?;
             }
-            self.step("wipe", wipe, node, None).await.map(drop)
+            Ok(())
         })
     }
 
     fn setup<'a>(&'a self, node: &'a Node, _: &'a [Node]) -> Job<'a, ()> {
         Box::pin(async move {
-            let options = &self.shared.options;
-            let is_new = options.deploy && self.tenure.is_new();
-            if is_new {
-                self.install(node).await?;
-                self.step("start", options.steps.start.as_ref(), node, None)
-                    .await?;
+            for stage in self
+                .stages()
+                .iter()
+                .filter(|stage| stage.has(node) && self.starts_cluster())
+            {
+                stage.install(node).await?;
             }
-            for file in &options.logs {
-                let script = format!("stat -Lc %s {} 2>/dev/null || echo 0", quote(file));
+            for file in self.log_names(node) {
+                let script = format!("stat -Lc %s {} 2>/dev/null || echo 0", quote(&file));
                 let size = node.remote.run(&Command::shell(script)).await?.stdout;
-                let key = (node.name.to_string(), file.clone());
-                held(&self.begun).insert(key, size.trim().parse().unwrap_or(0));
+                held(&self.begun).insert(
+                    (node.name.to_string(), file),
+                    size.trim().parse().unwrap_or(0),
+                );
             }
-            match self.stage().server(node).filter(|_| is_new) {
-                Some(server) => server.start().await,
-                None => Ok(()),
-            }
+            self.name_processes(node).await
         })
     }
 
     fn await_ready<'a>(&'a self, nodes: &'a [Node], limit: Duration) -> Job<'a, ()> {
         Box::pin(async move {
-            let (stage, steps) = (self.stage(), &self.shared.options.steps);
-            let limit = self.ready_limit().max(limit);
-            on_all(nodes, async |node| stage.await_answer(node, limit).await).await?;
-            let leader = match &steps.leads {
-                None => 0,
-                // If none leads, `prepare` gets the server's own words for that.
-                Some(leads)
-                    if leads.is_by_client()
-                        && steps.prepare.is_some()
-                        && !self.shared.options.deploy =>
-                {
-                    self.some_leader(nodes).await
-                }
-                Some(_) => {
-                    let leader = until(limit, || stage.leader(nodes)).await;
-                    for server in Vec::from_iter(nodes.iter().filter_map(|node| stage.server(node)))
-                    {
-                        server.check_runs().await?;
-                    }
-                    leader.map_err(|why| wrong("find the leader", "the nodes", why))?
-                }
-            };
-            self.directory.announce(leader);
-            if let Some(version) = &steps.version {
-                let said = stage.run(version, &nodes[leader], None, STEP_LIMIT).await?;
-                let first = scrub(said.lines().next().unwrap_or("unknown"));
-                self.version.get_or_init(|| first);
-            }
-            let guarded = stage.guard(&nodes[0]).await;
-            guarded.map_err(|error| {
-                wrong(
-                    "begin",
-                    "the cluster",
-                    format!("ended by your guard: failed to {error}"),
-                )
-            })?;
-            if self.tenure.is_new() {
-                self.prepare(nodes, leader).await?;
-                if let Some(server) = stage.server(&nodes[leader]) {
-                    server.prove_wiped().await?;
-                }
-            }
-            self.step(
-                "before-load",
-                steps.before_load.as_ref(),
-                &nodes[leader],
-                None,
-            )
-            .await?;
-            self.prove_settings(&nodes[leader]).await?;
+            self.form(nodes, limit).await?;
+            self.prepare_load(nodes, limit).await?;
             self.watch(nodes);
             Ok(())
         })
@@ -472,43 +448,50 @@ impl Db for Operator {
 
     fn await_equal<'a>(&'a self, nodes: &'a [Node], limit: Duration) -> Job<'a, Equal> {
         Box::pin(async move {
-            let (stage, steps) = (self.stage(), &self.shared.options.steps);
+            let (stage, steps, data) = (
+                self.stage(),
+                &self.shared.options.steps,
+                self.with_data(nodes),
+            );
             let promoted = *held(&self.promoted);
             if let Some(rejoin) = &steps.rejoin
                 && promoted.is_some()
             {
-                let leader = self.some_leader(nodes).await;
+                let leader = self.some_leader(data).await;
                 let target = &self.shared.targets[leader];
-                let others = nodes.iter().filter(|node| *node.name != *target.name);
+                let others = data.iter().filter(|node| *node.name != *target.name);
                 let others: Vec<&Node> = others.collect();
                 on_all(&others, async |node| {
-                    self.step("rejoin", Some(rejoin), node, Some(target)).await
+                    stage.step("rejoin", Some(rejoin), node, Some(target)).await
                 })
                 .await?;
             }
+            let stages = self.stages();
             let settled = async |node: &Node| {
-                stage
-                    .answers(node)
-                    .await
-                    .map_err(|why| format!("{NOT_READY}{why}"))?;
-                match &steps.settled {
-                    Some(step) => match stage.ask(step, node).await {
-                        Said::Yes(_) => Ok(()),
-                        Said::No => Err("it says that it lacks something".to_owned()),
-                        Said::Nothing(why) => Err(why),
-                    },
-                    None => Ok(()),
+                for stage in stages.iter().filter(|stage| stage.has(node)) {
+                    stage
+                        .answers(node)
+                        .await
+                        .map_err(|why| format!("{NOT_READY}{why}"))?;
+                    let settled = stage.is_settled(node, "end").await;
+                    // Only the data can differ.
+                    settled.map_err(|why| {
+                        if stage.role == self.stage().role {
+                            why
+                        } else {
+                            format!("{NOT_READY}{why}")
+                        }
+                    })?;
                 }
+                Ok(())
             };
             let states = ask_all(nodes, async |node| until(limit, || settled(node)).await).await;
+            self.place_the_rest(data).await;
             if let Some(step) = &steps.before_final_reads {
-                self.step(
-                    "before-final-reads",
-                    Some(step),
-                    &nodes[self.some_leader(nodes).await],
-                    None,
-                )
-                .await?;
+                let leader = &nodes[self.some_leader(data).await];
+                stage
+                    .step("before-final-reads", Some(step), leader, None)
+                    .await?;
             }
             let word = |state: &Result<(), String>| match state {
                 Ok(()) if steps.settled.is_some() => Value::str("has settled"),
@@ -519,16 +502,18 @@ impl Db for Operator {
             let reached = states.iter().all(Result::is_ok);
             if let Some(state) = steps.state.as_ref().filter(|_| reached) {
                 let states = || async {
-                    let said = ask_all(nodes, async |node| stage.state(state, node).await).await;
-                    let first = said.first().and_then(|said| said.as_ref().ok());
-                    let states = nodes.iter().zip(&said).map(|(node, said)| {
+                    let said = ask_all(data, async |node| stage.state(state, node).await).await;
+                    let is_equal = |group: &Vec<usize>| {
+                        group
+                            .iter()
+                            .all(|at| said[*at].is_ok() && said[*at] == said[group[0]])
+                    };
+                    let states = data.iter().zip(&said).map(|(node, said)| {
                         let said = said.as_ref().unwrap_or_else(|why| why);
                         (node.name.to_string(), Value::str(said))
                     });
                     Equal {
-                        reached: said
-                            .iter()
-                            .all(|said| said.is_ok() && said.as_ref().ok() == first),
+                        reached: self.groups().iter().all(is_equal),
                         is_compared: true,
                         states: states.collect(),
                     }
@@ -538,7 +523,8 @@ impl Db for Operator {
             Ok(Equal {
                 reached,
                 // A node can say that it lacks something; what all of them hold is never compared.
-                is_compared: steps.settled.is_some() && !reached,
+                is_compared: steps.settled.is_some()
+                    && states[..data.len()].iter().any(Result::is_err),
                 states: states_by_name
                     .map(|(node, state)| (node.name.to_string(), word(state)))
                     .collect(),
@@ -552,16 +538,19 @@ impl Db for Operator {
             let Some(step) = &self.shared.options.steps.state else {
                 return Ok(Vec::new());
             };
-            let stage = self.stage();
+            let (stage, nodes) = (self.stage(), self.with_data(nodes));
             let said = ask_all(nodes, async |node| stage.state(step, node).await).await;
             let states = nodes.iter().zip(said).filter_map(|(node, said)| {
+                let shard = self.shared.names.shards.of_node(stage.position(node));
+                let of_shard =
+                    shard.map_or(String::new(), |shard| format!(" of shard {}", shard + 1));
                 let said = said.ok()?;
                 let (place, state) = said.split_once(' ')?;
                 let place = Value::Int(place.parse().ok()?);
                 Some(NodeState {
                     node: Arc::clone(&node.name),
                     f: "final-read",
-                    key: Value::str("state after an entry of the log"),
+                    key: Value::str(&format!("state after an entry of the log{of_shard}")),
                     argument: Value::Nil,
                     result: Value::map([("version", place), ("value", Value::str(state))]),
                 })
@@ -584,6 +573,7 @@ impl Db for Operator {
             let mut kept = Vec::from_iter(
                 reported.map(|text| (settings::SETTINGS.to_owned(), text.into_bytes())),
             );
+            kept.extend(self.key_names());
             for logs in ask_all(nodes, async |node| self.logs(node).await).await {
                 kept.extend(logs);
             }
@@ -592,8 +582,9 @@ impl Db for Operator {
                 // The next episode needs the cluster.
             } else if options.deploy {
                 if let Some(finish) = options.steps.finish.as_ref().filter(|_| is_prepared) {
-                    let leader = &nodes[self.some_leader(nodes).await];
+                    let leader = &nodes[self.some_leader(self.with_data(nodes)).await];
                     done = self
+                        .stage()
                         .step("finish", Some(finish), leader, None)
                         .await
                         .map(drop);
@@ -602,7 +593,7 @@ impl Db for Operator {
                     .await
                     .and(done);
             } else if is_prepared && !options.keeps_data() {
-                done = self.clean_up(nodes, true).await;
+                done = self.clean_up(self.with_data(nodes), true).await;
             }
             if let Some(programs) = &self.shared.programs {
                 programs.end().await;
@@ -623,9 +614,11 @@ impl Db for Operator {
     }
 
     fn processes(&self) -> Option<&dyn Processes> {
-        // Containers are killed and paused as a whole.
-        let is_known = self.shared.options.process.is_some() || self.has_containers;
-        is_known.then_some(self as _)
+        self.process(&self.controls[0].process.name)
+    }
+
+    fn roles(&self) -> Option<&dyn Roles> {
+        Some(self)
     }
 
     fn statuses<'a>(&'a self, _: &'a [Node]) -> Option<Job<'a, Value>> {
@@ -668,9 +661,38 @@ impl Db for Operator {
     }
 }
 
+impl Roles for Operator {
+    fn process(&self, name: &str) -> Option<&dyn Processes> {
+        let control = self
+            .controls
+            .iter()
+            .find(|control| control.process.name == name)?;
+        // Containers are killed and paused as a whole.
+        (!control.stage.role().processes.is_empty() || self.has_containers).then_some(control as _)
+    }
+
+    fn leader_of<'a>(&'a self, role: &'a str, nodes: &'a [Node]) -> Job<'a, Option<usize>> {
+        Box::pin(async move {
+            let stage = self
+                .stages()
+                .into_iter()
+                .find(|stage| stage.role().name == role);
+            Ok(stage
+                .unwrap_or_else(|| self.stage())
+                .leader(nodes)
+                .await
+                .ok())
+        })
+    }
+}
+
 impl Leaders for Operator {
     fn leader<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, Option<usize>> {
-        Box::pin(async move { Ok(self.find_leader(nodes).await) })
+        Box::pin(async move {
+            let stage = self.stage();
+            let with_data = Vec::from_iter((0..nodes.len()).filter(|at| stage.has(&nodes[*at])));
+            Ok(self.leader_among(nodes, &with_data).await)
+        })
     }
 
     fn promote<'a>(&'a self, nodes: &'a [Node], reachable: &'a [usize]) -> Job<'a, Value> {
@@ -680,6 +702,12 @@ impl Leaders for Operator {
                 let cause = "the system file has no step promote";
                 return Err(wrong("promote a node", "the cluster", cause));
             };
+            let reachable = Vec::from_iter(
+                reachable
+                    .iter()
+                    .copied()
+                    .filter(|at| *at < self.shared.data),
+            );
             // Deposed leaders may still say that they lead.
             let roles = held(&self.roles).clone();
             let leads = |at: &&usize| roles.get(&*nodes[**at].name).is_some_and(Option::is_some);
@@ -690,13 +718,10 @@ impl Leaders for Operator {
             };
             let targets = &self.shared.targets;
             let can_answer = reachable.iter().map(|at| targets[*at].ip.as_str());
-            let can_answer = quote(&can_answer.collect::<Vec<_>>().join(" "));
-            let promote = Step {
-                run: format!("export REACHABLE={can_answer}\n{}", promote.run),
-                ..promote.clone()
-            };
+            let promote = promote.with("REACHABLE", &Vec::from_iter(can_answer).join(" "));
             let target = Some(&targets[chosen]);
             let said = self
+                .stage()
                 .step("promote", Some(&promote), &nodes[chosen], target)
                 .await?;
             let named = targets

@@ -1,34 +1,52 @@
-//! Killing, stopping and starting the nodes of a system, and replacing them.
+//! Killing, pausing and starting one process of a role.
 
+use std::collections::BTreeMap;
 use std::process::Stdio;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use super::{Operator, held};
+use tokio::process::Child;
+
+use super::held;
+use super::server::{Server, pid_file};
+use super::stage::Stage;
 use crate::hosts::daemon::{Daemon, Found};
-use crate::hosts::footprint::{HOME, SERVER_PID, UNPRIVILEGED};
+use crate::hosts::footprint::{HOME, UNPRIVILEGED};
 use crate::hosts::remote::exec::Exec;
 use crate::hosts::remote::{Command, Remote, quote};
-use crate::hosts::{Chosen, Db, DbError, Job, Members, Node, Processes};
-use crate::systems::clients::template::Target;
+use crate::hosts::{Chosen, DbError, Job, Node, Processes};
 use crate::systems::description::Step;
+use crate::systems::description::process::Process;
 use crate::systems::host::{until, wrong};
 
-impl Operator {
-    /// The node that leads, or else one that answers, but not this one. Waits for an election.
-    async fn another(&self, nodes: &[Node], but: usize) -> Result<&Target, DbError> {
-        let find = || async {
-            let leader = self.find_leader(nodes).await;
-            let others = (0..nodes.len()).filter(|at| *at != but && Some(*at) != leader);
-            for at in leader.filter(|at| *at != but).into_iter().chain(others) {
-                if self.stage().answers(&nodes[at]).await.is_ok() {
-                    return Ok(&self.shared.targets[at]);
-                }
-            }
-            Err("no other node answers".to_owned())
-        };
-        let found = until(self.ready_limit(), find).await;
-        found.map_err(|why| wrong("change the group", &nodes[but].name, why))
+/// Controls a process on any node of its role. Of a role that describes none, it controls the containers.
+pub(super) struct Control {
+    pub stage: Stage,
+    pub process: Process,
+    /// What ends the pause of a container if schism does not, by node.
+    timers: Mutex<BTreeMap<String, Child>>,
+    /// For each node. The processes of a role share the step `start`, which runs once at a time.
+    starts: Arc<Vec<tokio::sync::Mutex<()>>>,
+}
+
+impl Stage {
+    pub(super) fn controls(&self) -> Vec<Control> {
+        let mut processes = self.role().processes.clone();
+        if processes.is_empty() {
+            processes.push(Process {
+                name: self.role().name.clone(),
+                ..Process::default()
+            });
+        }
+        let starts = Arc::new(Vec::from_iter(
+            self.shared.nodes.iter().map(|_| Default::default()),
+        ));
+        Vec::from_iter(processes.into_iter().map(|process| Control {
+            stage: self.clone(),
+            process,
+            timers: Mutex::default(),
+            starts: Arc::clone(&starts),
+        }))
     }
 }
 
@@ -49,20 +67,21 @@ async fn docker(node: &Node, name: &str, text: &str, state: &str) -> Result<Stri
     Ok(done.stdout.trim().to_owned())
 }
 
-impl Processes for Operator {
+impl Processes for Control {
     fn daemon(&self, _: &Node) -> Daemon {
-        let process = self.shared.options.process.clone().unwrap_or_default();
+        let process = self.process.clone();
         let pid_file = process
             .run
-            .map(|_| SERVER_PID.to_owned())
+            .map(|_| pid_file(&self.process))
             .or(process.pid_file);
+        let name = [&*self.stage.shared.options.name, &process.name].join("-");
         let found = pid_file
             .map(Found::PidFile)
             .or(process.unit.map(Found::Unit));
         Daemon {
             program: process.program.unwrap_or_default(),
             args: Vec::new(),
-            directory: format!("{HOME}/{}", self.shared.options.name),
+            directory: format!("{HOME}/{}", name.trim_end_matches('-')),
             user: UNPRIVILEGED,
             found: found.unwrap_or(Found::Program),
         }
@@ -78,7 +97,7 @@ impl Processes for Operator {
     }
 
     fn change_options(&self, node: &Node, options: &Chosen) {
-        let mut changed = held(&self.shared.changed);
+        let mut changed = held(&self.stage.shared.changed);
         let of_node = changed.entry(Arc::clone(&node.name)).or_default();
         of_node.extend(options.clone());
     }
@@ -144,77 +163,72 @@ impl Processes for Operator {
 
     fn start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
-            let options = &self.shared.options;
+            let (stage, process, role) = (&self.stage, &self.process, self.stage.role());
             if let Some(name) = &node.docker {
                 docker(node, name, "docker start \"$0\"", "running").await?;
             }
-            if let Some(server) = self.stage().server(node) {
-                server.start().await?;
+            if process.run.is_some() {
+                Server {
+                    stage,
+                    node,
+                    process,
+                }
+                .start()
+                .await?;
                 return self.await_start(node).await;
             }
-            let unit = options
-                .process
-                .as_ref()
-                .and_then(|process| process.unit.as_ref());
+            let unit = process.unit.as_ref();
             let by_unit = unit.map(|unit| Step {
                 run: format!("systemctl start {}", quote(unit)),
                 user: Some("root".into()),
                 ..Step::default()
             });
-            let start = options.steps.start.as_ref().or(by_unit.as_ref());
-            if start.is_none() && node.docker.is_none() {
+            let has_siblings = role.processes.len() > 1;
+            let start = match has_siblings {
+                true => by_unit.as_ref().or(role.steps.start.as_ref()),
+                false => role.steps.start.as_ref().or(by_unit.as_ref()),
+            };
+            if start.is_none() && node.docker.is_none() && !has_siblings && !process.may_restart {
                 return Err(wrong(
                     "start it",
                     &node.name,
                     "the system file has no step start",
                 ));
             }
-            self.step("start", start, node, None).await?;
+            let turn = self.starts[stage.position(node)].lock().await;
+            if !has_siblings || self.find(node).await.is_err() {
+                stage.step("start", start, node, None).await?;
+            }
+            drop(turn);
             self.await_start(node).await
         })
     }
 
     fn await_start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
-            let (stage, options) = (self.stage(), &self.shared.options);
-            stage.await_answer(node, self.ready_limit()).await?;
+            let stage = &self.stage;
+            stage.await_answer(node, stage.ready_limit()).await?;
+            if stage.role().processes.len() > 1 {
+                // Its role can be ready without it.
+                let runs = until(stage.ready_limit(), || async {
+                    self.find(node).await.map_err(|error| error.to_string())
+                });
+                let doing = format!("start {}", self.process.name);
+                runs.await.map_err(|why| {
+                    wrong(
+                        &doing,
+                        &node.name,
+                        format!("{why}; give it run or unit, or start it in the step start"),
+                    )
+                })?;
+            }
 
-            if held(&self.shared.changed).contains_key(&node.name) {
-                let version = options.steps.version.as_ref();
-                let version = self.step("version", version, node, None).await?;
+            if held(&self.stage.shared.changed).contains_key(&node.name) {
+                let version = stage.role().steps.version.as_ref();
+                let version = stage.step("version", version, node, None).await?;
                 return Ok(format!("{} answers, version {version}", node.name));
             }
             Ok(format!("{} answers", node.name))
-        })
-    }
-}
-
-impl Members for Operator {
-    fn leave<'a>(&'a self, nodes: &'a [Node], leaves: usize) -> Job<'a, String> {
-        Box::pin(async move {
-            let (node, leave) = (&nodes[leaves], &self.shared.options.steps.leave);
-            let other = self.another(nodes, leaves).await?;
-            self.step("leave", leave.as_ref(), node, Some(other))
-                .await?;
-            // It may have ended by itself.
-            self.wipe(node).await?;
-            Ok(format!(
-                "{} is no longer a member, and has no data",
-                node.name
-            ))
-        })
-    }
-
-    fn join<'a>(&'a self, nodes: &'a [Node], joins: usize) -> Job<'a, String> {
-        Box::pin(async move {
-            let (node, join) = (&nodes[joins], &self.shared.options.steps.join);
-            let other = self.another(nodes, joins).await?;
-            if self.shared.options.command().is_some() {
-                // Its uploads went with its directory.
-                self.install(node).await?;
-            }
-            self.step("join", join.as_ref(), node, Some(other)).await?;
-            self.start(node).await
         })
     }
 }

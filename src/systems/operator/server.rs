@@ -2,21 +2,24 @@
 //!
 //! A shell in a session of its own runs the command and notes its exit status. That shell is the node's main process.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
 
 use super::EVERY;
 use super::stage::Stage;
-use crate::hosts::footprint::{CHILDREN, DATA, IS_GONE, SERVER, SERVER_PID, as_user};
-use crate::hosts::image::Layer;
+use crate::hosts::footprint::{CHILDREN, HOME, IS_GONE, SERVER, as_user};
+use crate::hosts::image::{Layer, Recipe};
 use crate::hosts::remote::{Command, quote};
+use crate::hosts::sockets::{self, State};
 use crate::hosts::{DbError, Node};
 use crate::secrets::scrub;
 use crate::systems::clients::Answer;
 use crate::systems::clients::request::Request;
 use crate::systems::description::SystemFile;
-use crate::systems::description::process::OUTPUT;
+use crate::systems::description::process::Process;
+use crate::systems::description::roles::Role;
 use crate::systems::host::wrong;
+use crate::systems::shards::pinned;
 
 /// Shell text: appends the directories in which Debian keeps the programs of one version, such as those of Java.
 const VERSIONED: &str = r#"
@@ -37,8 +40,17 @@ done
 "#;
 
 /// Shell text that enters the node's directory, and finds the software of the image and the uploads by their names.
-pub(super) fn surroundings(system: &SystemFile) -> String {
-    let image = system.chosen_image();
+pub(super) fn surroundings(system: &SystemFile, role: &Role) -> String {
+    let ([of_all, own], directory) = (system.images_of(role), role.directory());
+    let image = Recipe {
+        packages: [of_all.packages, own.packages].concat(),
+        wheels: [own.wheels, of_all.wheels].concat(),
+        conda: [of_all.conda, own.conda].concat(),
+        npm: [own.npm, of_all.npm].concat(),
+        go: [of_all.go, own.go].concat(),
+        maven: [own.maven, of_all.maven].concat(),
+        ..Recipe::default()
+    };
     let found = image.environment(&Layer {
         files: "/".into(),
         users: Vec::new(),
@@ -50,7 +62,7 @@ pub(super) fn surroundings(system: &SystemFile) -> String {
             .flat_map(|all| all.split(':'));
         Vec::from_iter(places.map(|place| quote(place) + pattern))
     };
-    let uploads = system.upload.iter().filter_map(|(from, to)| {
+    let uploads = role.upload.iter().filter_map(|(from, to)| {
         let place = match system.directory.join(from).is_dir() {
             true => Path::new(to),
             false => Path::new(to).parent()?,
@@ -60,13 +72,14 @@ pub(super) fn surroundings(system: &SystemFile) -> String {
     let mut places = [
         below("NODE_PATH", "/.bin"),
         below("PYTHONPATH", "/*/bin"),
+        below("PYTHONPATH", "/bin"),
         below("PYTHONPATH", "/*.data/scripts"),
         below("PATH", ""),
     ]
     .concat();
-    places.extend(uploads.chain([DATA.to_owned()]));
+    places.extend(uploads.chain([directory.clone()]));
     let mut text = format!(
-        "cd {DATA} 2>/dev/null\nfor bin in {}; do [ ! -d \"$bin\" ] || PATH=$bin:$PATH; done\n",
+        "cd {directory} 2>/dev/null\nfor bin in {}; do [ ! -d \"$bin\" ] || PATH=$bin:$PATH; done\n",
         places.join(" ")
     );
     if !image.packages.is_empty() {
@@ -78,98 +91,168 @@ pub(super) fn surroundings(system: &SystemFile) -> String {
     text
 }
 
-/// The server of one node.
+/// The file with the id of the shell that runs a command.
+pub(super) fn pid_file(process: &Process) -> String {
+    format!("{SERVER}/{}/pid", process.label())
+}
+
+/// One command of `process.run` on one node.
 pub(super) struct Server<'a> {
-    stage: Stage,
-    node: &'a Node,
+    pub stage: &'a Stage,
+    pub node: &'a Node,
+    pub process: &'a Process,
 }
 
 impl Stage {
-    /// None unless the file has `process.run`.
-    pub(super) fn server<'a>(&self, node: &'a Node) -> Option<Server<'a>> {
-        let stage = self.clone();
-        self.shared
-            .options
-            .command()
-            .map(|_| Server { stage, node })
+    /// The commands that schism runs for this role.
+    pub(super) fn servers<'a>(&'a self, node: &'a Node) -> Vec<Server<'a>> {
+        let run = self
+            .role()
+            .processes
+            .iter()
+            .filter(|process| process.run.is_some());
+        Vec::from_iter(run.map(|process| Server {
+            stage: self,
+            node,
+            process,
+        }))
     }
-}
 
-impl Server<'_> {
-    /// Makes the node's directory, and hands it to the server's user with all that it holds.
-    pub(super) async fn furnish(&self) -> Result<(), DbError> {
+    /// Makes the role's directory, and hands it to the server's user with all that it holds.
+    pub(super) async fn furnish(&self, node: &Node) -> Result<(), DbError> {
+        let servers = self.servers(node);
+        let Some(server) = servers
+            .iter()
+            .min_by_key(|server| server.process.user.is_none())
+        else {
+            return Ok(());
+        };
         let script = format!(
-            "umask 022; mkdir -p {DATA} \"$(dirname {OUTPUT})\" && chown -Rh {}: {DATA}",
-            self.user()
+            "umask 022; mkdir -p {0} {HOME}/server && chown -Rh {1}: {0}",
+            self.role().directory(),
+            server.user()
         );
-        self.run("make the server's directory", script)
+        server
+            .run("make the server's directory", script)
             .await
             .map(drop)
     }
 
-    pub(super) async fn start(&self) -> Result<(), DbError> {
-        let command = self.stage.shared.options.command().unwrap_or_default();
-        // The command travels in a variable, so that its secrets are on no command line.
-        let inner = quote("set -- \"$SCHISM_RUN\"; unset SCHISM_RUN; eval \"shift; $1\"");
-        let outer = quote(&format!(
-            "echo $$ >{SERVER_PID}; \"$@\"; echo $? >{SERVER}/status"
-        ));
-        let script = format!(
-            "{end}umask 022; mkdir -p {SERVER} && : >>{OUTPUT} && cd {DATA} || exit 1\n\
-             user={user}; set --; [ \"$user\" = root ] || set -- {as_user}\n\
-             (\n{variables}\
-             export HOME={DATA} PYTHONUNBUFFERED=1 SCHISM_SERVER=1 SCHISM_RUN={command}\n\
-             exec setsid sh -c {outer} sh \"$@\" sh -c {inner} sh\n\
-             ) </dev/null >>{OUTPUT} 2>&1 &\n\
-             for try in $(seq 2000); do [ ! -s {SERVER_PID} ] || exit 0; sleep 0.01; done\n\
-             tail -n 3 {OUTPUT} >&2; exit 1\n",
-            end = end(),
-            user = self.user(),
-            as_user = as_user("$user"),
-            variables = self.stage.variables(self.node, None) + &self.stage.surroundings(self.node),
-            command = quote(command),
-        );
-        self.run("start the server", script).await.map(drop)
+    /// Ends all processes of its commands, and removes its directory. Their output stays.
+    pub(super) async fn end_servers(&self, node: &Node) -> Result<(), DbError> {
+        let servers = self.servers(node);
+        let Some(first) = servers.first() else {
+            return Ok(());
+        };
+        let ends = String::from_iter(servers.iter().map(Server::end));
+        let script = format!("whole=1\n{ends}rm -rf {}\n", self.role().directory());
+        first.run("end the server", script).await.map(drop)
     }
 
-    /// Ends all its processes, and removes its directory. Its output stays.
-    pub(super) async fn wipe(&self) -> Result<(), DbError> {
-        let script = format!("{}rm -rf {DATA}\n", end());
-        self.run("end the server", script).await.map(drop)
+    /// An error if a command has ended by itself.
+    pub(super) async fn check_servers(&self, node: &Node) -> Result<(), DbError> {
+        for server in self.servers(node) {
+            server.check_runs().await?;
+        }
+        Ok(())
     }
 
     /// An error if it has what an earlier run with the same keys wrote last. The checkers would blame the server.
-    pub(super) async fn prove_wiped(&self) -> Result<(), DbError> {
-        let shared = &self.stage.shared;
+    pub(super) async fn prove_wiped(&self, node: &Node) -> Result<(), DbError> {
+        let shared = &self.shared;
         let operations =
             workloads::find(shared.names.workload).map_or(&[][..], |about| about.operations);
         let last = [("write", "read", "r0"), ("add", "read-set", "s0")];
-        let Some((_, f, key)) = last.into_iter().find(|(f, ..)| operations.contains(f)) else {
+        let last = last.into_iter().find(|(f, ..)| operations.contains(f));
+        let Some((_, f, key)) = last.filter(|_| self.role().runs()) else {
             return Ok(());
+        };
+        let at = self.position(node);
+        let key = match shared.names.shards.of_node(at) {
+            Some(shard) => shared.names.shards.name(pinned(key, shard)),
+            None => key.to_owned(),
         };
         let request = Request {
             f,
             key: Some(format!("{}{key}", shared.names.prefix)),
             ..Request::default()
         };
-        let at = self.stage.position(self.node);
         match shared.open(u32::MAX).ask(at, &request, EVERY * 2).await {
             Answer::Ok(held)
                 if held.as_int().is_some() || held.as_list().is_some_and(|all| !all.is_empty()) =>
             {
                 let cause = "it has data of an earlier run; keep its data in its working directory, or remove \
                              that in a step wipe";
-                Err(wrong("start the server anew", &self.node.name, cause))
+                Err(wrong("start the server anew", &node.name, cause))
             }
             _ => Ok(()),
         }
     }
 
-    /// An error if its command has ended by itself.
-    pub(super) async fn check_runs(&self) -> Result<(), DbError> {
+    /// Why it is not ready, if that is because it does not listen where clients connect.
+    pub(super) async fn deafness(&self, node: &Node) -> Option<String> {
+        let port = self.member(node).port;
+        let listeners = self
+            .servers(node)
+            .first()
+            .filter(|_| port != 0)?
+            .listeners()
+            .await;
+        let is_right = |at: &SocketAddr| {
+            at.port() == port && (at.ip().is_unspecified() || at.ip() == node.address)
+        };
+        if listeners.iter().any(is_right) {
+            return None;
+        }
+        let others = match Vec::from_iter(listeners.iter().map(ToString::to_string)) {
+            none if none.is_empty() => String::new(),
+            some => format!(", only on {}", some.join(" and ")),
+        };
+        Some(format!(
+            "it runs, but does not listen on {}{others}; make it listen on $ADDRESS:$PORT, or correct port",
+            SocketAddr::new(node.address, port)
+        ))
+    }
+}
+
+impl Server<'_> {
+    /// Where its id and its exit status are.
+    fn state(&self) -> String {
+        format!("{SERVER}/{}", self.process.label())
+    }
+
+    pub(super) async fn start(&self) -> Result<(), DbError> {
+        let (state, output) = (self.state(), self.process.output().unwrap_or_default());
+        // The command travels in a variable, so that its secrets are on no command line.
+        let inner = quote("set -- \"$SCHISM_RUN\"; unset SCHISM_RUN; eval \"shift; $1\"");
+        let outer = quote(&format!(
+            "echo $$ >{state}/pid; \"$@\"; echo $? >{state}/status"
+        ));
         let script = format!(
-            "{CHILDREN}read -r status 2>/dev/null <{SERVER}/status || exit 0\n\
-             pid=$(cat {SERVER_PID}); echo $status $(children)"
+            "{end}umask 022; mkdir -p {state} && : >>{output} && cd {directory} || exit 1\n\
+             user={user}; set --; [ \"$user\" = root ] || set -- {as_user}\n\
+             (\n{variables}\
+             export HOME={directory} PYTHONUNBUFFERED=1 SCHISM_SERVER={label} SCHISM_RUN={command}\n\
+             exec setsid sh -c {outer} sh \"$@\" sh -c {inner} sh\n\
+             ) </dev/null >>{output} 2>&1 &\n\
+             for try in $(seq 2000); do [ ! -s {state}/pid ] || exit 0; sleep 0.01; done\n\
+             tail -n 3 {output} >&2; exit 1\n",
+            end = self.end(),
+            directory = self.stage.role().directory(),
+            label = self.process.label(),
+            user = self.user(),
+            as_user = as_user("$user"),
+            variables = self.stage.variables(self.node, None) + &self.stage.surroundings(self.node),
+            command = quote(self.process.run.as_deref().unwrap_or_default()),
+        );
+        self.run("start the server", script).await.map(drop)
+    }
+
+    async fn check_runs(&self) -> Result<(), DbError> {
+        let script = format!(
+            "{CHILDREN}read -r status 2>/dev/null <{0}/status || exit 0\n\
+             pid=$(cat {0}/pid); echo $status $(children)",
+            self.state()
         );
         let said = self.run("observe the server", script).await?;
         let mut words = said.split_whitespace();
@@ -188,52 +271,55 @@ impl Server<'_> {
             }
             Some(status) => format!("it exited with status {status}; correct process.run"),
         };
-        let cause = cause + &self.stage.last_words(self.node).await;
-        Err(wrong("start the server", &self.node.name, cause))
+        let cause = cause
+            + &self
+                .stage
+                .last_words(self.node, self.process.output().as_ref())
+                .await;
+        let what = if self.process.name.is_empty() {
+            "the server"
+        } else {
+            &self.process.name
+        };
+        Err(wrong(&format!("start {what}"), &self.node.name, cause))
     }
 
-    /// Why it is not ready, if that is because it does not listen where clients connect.
-    pub(super) async fn deafness(&self) -> Option<String> {
-        let port = self.stage.shared.targets[self.stage.position(self.node)].port;
-        let listeners = self.listeners().await;
-        let is_right = |at: &SocketAddr| {
-            at.port() == port && (at.ip().is_unspecified() || at.ip() == self.node.address)
-        };
-        if listeners.iter().any(is_right) {
-            return None;
-        }
-        let others = match Vec::from_iter(listeners.iter().map(ToString::to_string)) {
-            none if none.is_empty() => String::new(),
-            some => format!(", only on {}", some.join(" and ")),
-        };
-        Some(format!(
-            "it runs, but does not listen on {}{others}; make it listen on $ADDRESS:$PORT, or correct port",
-            SocketAddr::new(self.node.address, port)
-        ))
-    }
-
-    /// Where processes listen that run in the node's directory, or that the command started.
+    /// Where processes listen that run in the role's directory, or that the command started.
     async fn listeners(&self) -> Vec<SocketAddr> {
-        let script = format!(
-            "{CHILDREN}pid=$(cat {SERVER_PID})\n\
-             here=$(find /proc/[0-9]*/cwd -maxdepth 0 -lname '{DATA}*' 2>/dev/null | cut -d/ -f3)\n\
-             for one in $(children) $here; do ls -l /proc/$one/fd; done 2>/dev/null |\n\
-             sed -n 's/.*socket:\\[\\(.*\\)\\]/\\1/p' | while read -r inode; do\n\
-             grep -hs \" 0A .* $inode \" /proc/net/tcp /proc/net/tcp6; done; true"
+        let processes = format!(
+            "{CHILDREN}whole=1 pid=$(cat {}/pid); children\n\
+             find /proc/[0-9]*/cwd -maxdepth 0 -lname '{}*' 2>/dev/null | cut -d/ -f3",
+            self.state(),
+            self.stage.role().directory()
         );
         let said = self
-            .run("observe the server", script)
+            .run("observe the server", sockets::of(&processes))
             .await
             .unwrap_or_default();
-        let mut all = Vec::from_iter(said.lines().filter_map(local_address));
+        let listening = said
+            .lines()
+            .filter_map(sockets::parse)
+            .filter(|socket| socket.state == State::Listening);
+        let mut all = Vec::from_iter(listening.map(|socket| socket.local));
         all.sort_unstable();
         all.dedup();
         all
     }
 
+    /// Shell text: ends it if it runs, and forgets it. Its id may belong to another process by now.
+    fn end(&self) -> String {
+        format!(
+            "{IS_GONE}{CHILDREN}if pid=$(cat {0}/pid 2>/dev/null) && [ -n \"$pid\" ] &&\n\
+             {{ is_gone $pid || grep -qsxz SCHISM_SERVER={1} /proc/$pid/environ; }}; then{END}fi\n\
+             rm -rf {0}\n",
+            self.state(),
+            self.process.label()
+        )
+    }
+
     /// Shell text for the user, in a script that runs as root.
     fn user(&self) -> String {
-        let named = self.stage.shared.options.user();
+        let named = self.process.user.as_deref();
         named.map_or("\"${SUDO_USER:-root}\"".to_owned(), quote)
     }
 
@@ -244,29 +330,4 @@ impl Server<'_> {
             Err(error) => Err(wrong(doing, &self.node.name, scrub(&super::cause(&error)))),
         }
     }
-}
-
-/// Shell text: ends the server if there is one, and forgets it. Its id may belong to another process by now.
-fn end() -> String {
-    format!(
-        "{IS_GONE}{CHILDREN}if pid=$(cat {SERVER_PID} 2>/dev/null) && [ -n \"$pid\" ] &&\n\
-         {{ is_gone $pid || grep -qsxz SCHISM_SERVER=1 /proc/$pid/environ; }}; then{END}fi\n\
-         rm -rf {SERVER}\n"
-    )
-}
-
-/// The local address in a line of `/proc/net/tcp` or `tcp6`. Its words have the host's byte order.
-fn local_address(line: &str) -> Option<SocketAddr> {
-    let (ip, port) = line.split_whitespace().nth(1)?.split_once(':')?;
-    let words = (0..ip.len())
-        .step_by(8)
-        .map(|at| u32::from_str_radix(ip.get(at..at + 8)?, 16).ok());
-    let words: Vec<u32> = words.collect::<Option<_>>()?;
-    let bytes = Vec::from_iter(words.into_iter().flat_map(u32::to_le_bytes));
-    let ip: IpAddr = match <[u8; 4]>::try_from(&bytes[..]) {
-        Ok(bytes) => Ipv4Addr::from(bytes).into(),
-        Err(_) => Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).into(),
-    };
-    let port = u16::from_str_radix(port, 16).ok()?;
-    Some(SocketAddr::new(ip.to_canonical(), port))
 }

@@ -12,7 +12,10 @@ impl Operator {
         let Some(step) = &self.shared.options.steps.settings else {
             return Ok(());
         };
-        let said = self.step("settings", Some(step), node, None).await?;
+        let said = self
+            .stage()
+            .step("settings", Some(step), node, None)
+            .await?;
         let refused = |cause: String| Err(wrong("prove the settings", &node.name, cause));
         if !said.contains('=') {
             return refused("the step settings printed no name=value; correct it".to_owned());

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use checkers::history::Value;
 
 use super::pace::Pace;
-use super::{EVERY, GUARD_LIMIT, STEP_LIMIT, held, server};
+use super::{EVERY, GUARD_LIMIT, INSTALL_LIMIT, STEP_LIMIT, cause, held, server};
 use crate::hosts::footprint::MARK;
 use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, quote};
 use crate::hosts::{DbError, Node, local};
@@ -14,6 +14,7 @@ use crate::secrets::{self, scrub};
 use crate::systems::clients::Shared;
 use crate::systems::clients::program::Surroundings;
 use crate::systems::clients::template::Target;
+use crate::systems::description::roles::Role;
 use crate::systems::description::{Choice, Step, Word};
 use crate::systems::host::{until, wrong};
 
@@ -30,6 +31,14 @@ const RESERVED: [&str; 10] = [
     "LD_PRELOAD",
     "LD_LIBRARY_PATH",
 ];
+
+/// Shell text: runs a step. If that fails, the end of its output joins its errors, since programs write them there, too.
+const SHOW_FAILURE: &str = r#"
+said=$(mktemp 2>/dev/null) || { schism_step; exit; }
+schism_step >"$said" && code=0 || code=$?
+if [ $code = 0 ]; then cat "$said"; else tail -n 3 "$said" >&2; fi
+rm -f "$said"; exit $code
+"#;
 
 /// The variable for an option or a host's variable. Whatever the name is, it is never code.
 fn variable(name: &str) -> String {
@@ -50,17 +59,135 @@ pub(super) enum Said {
     Nothing(String),
 }
 
-/// All that a step needs besides its text.
+/// All that a step of one role needs besides its text.
 #[derive(Clone)]
 pub(super) struct Stage {
     pub shared: Arc<Shared>,
     pub pace: Arc<Mutex<Pace>>,
+    /// Its position among the roles.
+    pub role: usize,
+}
+
+/// `address:port`, with commas.
+fn endpoints(members: &[Target]) -> String {
+    let endpoint = |member: &Target| match member.ip.contains(':') {
+        true => format!("[{}]:{}", member.ip, member.port),
+        false => format!("{}:{}", member.ip, member.port),
+    };
+    Vec::from_iter(members.iter().map(endpoint)).join(",")
 }
 
 impl Stage {
+    pub(super) fn role(&self) -> &Role {
+        &self.shared.roles[self.role]
+    }
+
+    pub(super) fn has(&self, node: &Node) -> bool {
+        self.shared.options.carries(&node.name, &self.role().name)
+    }
+
+    /// The nodes of a role, each with the port of that role.
+    fn members(&self, role: &Role) -> Vec<Target> {
+        let Shared {
+            options,
+            nodes,
+            roles,
+            ..
+        } = &*self.shared;
+        let has = |node: &Target, role: &str| options.carries(&node.name, role);
+        let members = nodes.iter().filter(|node| has(node, &role.name));
+        Vec::from_iter(members.map(|node| {
+            let mut names = [options.data_role()]
+                .into_iter()
+                .chain(roles.iter().map(|role| &*role.name));
+            let is_first = names.find(|name| has(node, name)) == Some(&role.name);
+            Target {
+                port: if is_first { node.port } else { role.port },
+                ..node.clone()
+            }
+        }))
+    }
+
+    /// A node as a member of this role.
+    pub(super) fn member(&self, node: &Node) -> Target {
+        let mut members = self.members(self.role()).into_iter();
+        members
+            .find(|member| member.name == *node.name)
+            .unwrap_or_default()
+    }
+
+    /// Runs a step on a node, if there is one.
+    pub(super) async fn step(
+        &self,
+        name: &'static str,
+        step: Option<&Step>,
+        node: &Node,
+        leader: Option<&Target>,
+    ) -> Result<String, DbError> {
+        let Some(step) = step else {
+            return Ok(String::new());
+        };
+        if step.is_by_client() {
+            let (at, limit) = (self.position(node), step.timeout.unwrap_or(STEP_LIMIT));
+            let doing = if name == "prepare" {
+                "write test data"
+            } else {
+                "remove the test data"
+            };
+            let done = self.shared.by_client(name, at, Value::Nil, limit).await;
+            return done
+                .map(|_| String::new())
+                .map_err(|why| wrong(doing, &node.name, why));
+        }
+        let limit = if name == "install" {
+            INSTALL_LIMIT
+        } else {
+            STEP_LIMIT
+        };
+        let run = match name {
+            "start" | "wipe" => step.run.clone(),
+            _ => format!("schism_step() (\n:\n{}\n)\n{SHOW_FAILURE}", step.run),
+        };
+        let done = self
+            .run(
+                &Step {
+                    run,
+                    ..step.clone()
+                },
+                node,
+                leader,
+                limit,
+            )
+            .await;
+        done.map_err(|error| {
+            let mut cause = match error {
+                RemoteError::Timeout { seconds, .. } => format!(
+                    "no answer within {seconds} s; give it a longer timeout if it needs one"
+                ),
+                error => cause(&error),
+            };
+            let packages = self
+                .shared
+                .options
+                .images_of(self.role())
+                .map(|image| image.packages)
+                .concat();
+            if name == "start" && !packages.is_empty() {
+                cause += &format!("; it needs the packages {}", packages.join(", "));
+            }
+            wrong(&format!("do the step {name}"), &node.name, cause)
+        })
+    }
+
+    /// How long a node may take until it is ready.
+    pub(super) fn ready_limit(&self) -> Duration {
+        let ready = self.role().steps.ready.as_ref();
+        ready.and_then(|ready| ready.timeout).unwrap_or(STEP_LIMIT)
+    }
+
     pub(super) fn position(&self, node: &Node) -> usize {
         self.shared
-            .targets
+            .nodes
             .iter()
             .position(|target| target.name == *node.name)
             .unwrap_or_default()
@@ -69,16 +196,15 @@ impl Stage {
     /// What the text can use: each a variable that is exported, also to programs that pass no
     /// environment on, since it is part of the text.
     pub(super) fn variables(&self, node: &Node, leader: Option<&Target>) -> String {
-        let targets = &self.shared.targets;
-        let at = self.position(node);
+        let targets = self.members(self.role());
+        let at = targets
+            .iter()
+            .position(|target| target.name == *node.name)
+            .unwrap_or_default();
         let target = &targets[at];
-        let all =
-            |part: fn(&Target) -> &str| targets.iter().map(part).collect::<Vec<_>>().join(" ");
-        let endpoints =
-            Vec::from_iter(targets.iter().map(|target| match target.ip.contains(':') {
-                true => format!("[{}]:{}", target.ip, target.port),
-                false => format!("{}:{}", target.ip, target.port),
-            }));
+        let all = |targets: &[Target], part: fn(&Target) -> &str| {
+            Vec::from_iter(targets.iter().map(part)).join(" ")
+        };
         let prefix = &self.shared.names.prefix;
         let mut variables = vec![
             ("NODE", target.name.clone()),
@@ -86,9 +212,6 @@ impl Stage {
             ("PORT", target.port.to_string()),
             ("INDEX", (at + 1).to_string()),
             ("COUNT", targets.len().to_string()),
-            ("NODES", all(|target| &target.name)),
-            ("ADDRESSES", all(|target| &target.ip)),
-            ("ENDPOINTS", endpoints.join(",")),
             ("PREFIX", prefix.to_string()),
         ];
         let accounts = self.shared.names.accounts();
@@ -112,7 +235,33 @@ impl Stage {
         let variables = variables
             .into_iter()
             .map(|(name, value)| (name.to_owned(), value));
-        let set = variables.chain(own);
+        let named = self
+            .shared
+            .roles
+            .iter()
+            .filter(|role| !role.name.is_empty());
+        let named = named.map(|role| (variable(&role.name) + "_", self.members(role)));
+        let groups = [(String::new(), targets.clone())].into_iter().chain(named);
+        let groups = groups.flat_map(|(prefix, members)| {
+            let mut set = vec![
+                (
+                    format!("{prefix}NODES"),
+                    all(&members, |target| &target.name),
+                ),
+                (
+                    format!("{prefix}ADDRESSES"),
+                    all(&members, |target| &target.ip),
+                ),
+                (format!("{prefix}ENDPOINTS"), endpoints(&members)),
+            ];
+            // For configuration files, which cannot split a list.
+            let numbered = (1..).zip(members).filter(|_| !prefix.is_empty());
+            set.extend(
+                numbered.map(|(number, member)| (format!("{prefix}ADDRESS_{number}"), member.ip)),
+            );
+            set
+        });
+        let set = variables.chain(groups).chain(own);
         set.map(|(name, value)| format!("export {name}={}\n", quote(&value)))
             .collect()
     }
@@ -127,14 +276,14 @@ impl Stage {
 
     /// Shell text that puts a command where `process.run` runs, if the file has that.
     pub(super) fn surroundings(&self, node: &Node) -> String {
-        if self.shared.options.command().is_none() {
+        if !self.role().runs() {
             return String::new();
         }
         let mut system = self.shared.options.clone();
         for (name, value) in self.changed(node) {
             system.options.insert(name, Choice::Free(Word::Text(value)));
         }
-        server::surroundings(&system)
+        server::surroundings(&system, self.role())
     }
 
     /// Runs a step for a node; what it printed.
@@ -286,21 +435,30 @@ impl Stage {
 
     /// Whether a node takes connections, if no step says whether it is ready.
     pub(super) async fn answers(&self, node: &Node) -> Result<(), String> {
-        if let Some(step) = &self.shared.options.steps.ready {
+        if let Some(step) = &self.role().steps.ready {
             return match self.ask(step, node).await {
                 Said::Yes(_) => Ok(()),
                 Said::No => Err("the step ready says no".into()),
                 Said::Nothing(why) => Err(why),
             };
         }
-        if self.shared.options.describes_itself() {
+        if self
+            .role()
+            .steps
+            .leads
+            .as_ref()
+            .is_some_and(Step::is_by_client)
+        {
             return self
                 .shared
                 .describe(self.position(node), false, STEP_LIMIT)
                 .await
                 .map(drop);
         }
-        let Target { address, port, .. } = &self.shared.targets[self.position(node)];
+        let Target { address, port, .. } = &self.member(node);
+        if *port == 0 {
+            return Ok(());
+        }
         let connecting = tokio::net::TcpStream::connect((address.as_str(), *port));
         match tokio::time::timeout(EVERY, connecting).await {
             Ok(Ok(_)) => Ok(()),
@@ -311,12 +469,9 @@ impl Stage {
 
     /// Waits until a node answers. A server that has ended is not waited for.
     pub(super) async fn await_answer(&self, node: &Node, limit: Duration) -> Result<(), DbError> {
-        let server = self.server(node);
         let answers = until(limit, || async {
             let answers = self.answers(node).await;
-            if let Some(server) = &server
-                && let Err(ended) = server.check_runs().await
-            {
+            if let Err(ended) = self.check_servers(node).await {
                 return Ok(Err(ended));
             }
             answers.map(Ok)
@@ -325,18 +480,15 @@ impl Stage {
             Ok(result) => return result,
             Err(why) => why,
         };
-        let deafness = match &server {
-            Some(server) => server.deafness().await,
-            None => None,
-        };
+        let deafness = self.deafness(node).await;
         let why = deafness.map_or(why, |why| format!("after {} s {why}", limit.as_secs()));
-        let last = self.last_words(node).await;
+        let last = self.last_words(node, self.role().logs.first()).await;
         Err(wrong("find it ready", &node.name, why + &last))
     }
 
-    /// The end of a node's first log, for an error message.
-    pub(super) async fn last_words(&self, node: &Node) -> String {
-        let Some(log) = self.shared.options.logs.first() else {
+    /// The end of a log, for an error message.
+    pub(super) async fn last_words(&self, node: &Node, log: Option<&String>) -> String {
+        let Some(log) = log else {
             return String::new();
         };
         let tail = format!(
@@ -346,7 +498,7 @@ impl Stage {
         let Ok(said) = node.remote.run(&Command::shell(tail)).await else {
             return String::new();
         };
-        let name = self.shared.options.command().map_or("log", |_| "output");
+        let name = if self.role().runs() { "output" } else { "log" };
         match Vec::from_iter(said.stdout.lines().map(str::trim)).join(" | ") {
             nothing if nothing.is_empty() => format!("; its {name} is empty"),
             lines => format!(
@@ -358,7 +510,7 @@ impl Stage {
 
     /// The node that says that it leads, by position; or why there is none.
     pub(super) async fn leader(&self, nodes: &[Node]) -> Result<usize, String> {
-        let leads = self.shared.options.steps.leads.as_ref();
+        let leads = self.role().steps.leads.as_ref();
         let leads = leads.ok_or("there is no step leads")?;
         let said = ask_all(nodes, async |node| self.leads(leads, node).await).await;
         let leader = said.iter().position(|said| matches!(said, Said::Yes(_)));

@@ -22,6 +22,7 @@ use tokio::net::TcpListener;
 pub(crate) use self::partition::Network;
 use self::relay::Relay;
 use crate::hosts::footprint::{Run, nonce};
+use crate::hosts::remote::on_all;
 use crate::hosts::{Db, DbError, Node};
 use crate::systems::client::Clientele;
 use crate::systems::clients::request::Request;
@@ -30,7 +31,10 @@ use crate::systems::clients::{Answer, Link, Shared};
 use crate::systems::described::ONE_CLIENT;
 use crate::systems::description::{Step, SystemFile};
 use crate::systems::host::wrong;
+use crate::systems::layout::Layout;
 use crate::systems::operator::Operator;
+use crate::systems::routing::Directory;
+use crate::systems::shards::{Shards, pinned};
 use crate::systems::tls::TlsMode;
 
 /// How long one operation may take.
@@ -75,82 +79,152 @@ pub(crate) async fn probe(
         workload: workload(&speaks, options.deploy),
         ..ONE_CLIENT
     };
-    let mut targets: Vec<Target> = nodes.iter().map(|node| options.target(node)).collect();
-    // Steps are told the real addresses, and clients those of the relays.
-    let own = options.share(targets.clone(), clientele, &run)?;
-    let no_socket =
-        |error: std::io::Error| wrong("open a relay", "this machine", error.to_string());
-    let mut relays = Vec::new();
-    if !is_direct && can_be_relayed(&own) {
-        for (node, target) in nodes.iter().zip(&mut targets) {
-            let relay = Relay::open(SocketAddr::new(node.address, target.port))
-                .await
-                .map_err(no_socket)?;
-            (target.address, target.port) = ("127.0.0.1".into(), relay.port);
-            relays.push(relay);
-        }
-    }
-    let silent = TcpListener::bind(("127.0.0.1", 0))
-        .await
-        .map_err(no_socket)?;
-    if !options.client.chooses {
-        for (name, port) in [
-            ("closed", 1),
-            ("silent", silent.local_addr().map_err(no_socket)?.port()),
-        ] {
-            targets.push(Target {
-                name: name.into(),
-                address: "127.0.0.1".into(),
-                port,
-                ..targets[0].clone()
-            });
-        }
-    }
-    let operator = Operator::new(own, Arc::default(), nodes);
-    let shared = options.share(targets, clientele, &run)?;
-    let clients = Operator::new(Arc::clone(&shared), Arc::default(), nodes);
-    clients.begin().await?;
-    let run = Run::new("probe");
+    let targets = nodes.iter().map(|node| options.target(node)).collect();
+    let directory = Arc::<Directory>::default();
+    let own = options.share(targets, clientele, &run, Arc::clone(&directory.shards))?;
+    let operator = Operator::new(Arc::clone(&own), directory, nodes);
+    operator.begin().await?;
+    let occupation = Run::new("probe");
     if options.deploy {
-        run.occupy(nodes, &operator).await?;
+        occupation.occupy(nodes, &operator).await?;
     }
-    let mut probe = Probe {
-        nodes,
-        operator: &operator,
-        relays,
-        link: shared.open(0),
-        shared: Arc::clone(&shared),
-        speaks,
-        leader: 0,
-        numbers: Cell::new(0),
-        depth,
-        report,
-    };
-    let tried = probe.run(network).await;
-    if !options.deploy
-        && !options
-            .steps
-            .finish
-            .as_ref()
-            .is_some_and(Step::is_by_client)
-    {
-        let keys = Vec::from_iter(shared.left.keys().clone());
-        let left = clients.delete(probe.leader, keys).await;
-        if !left.is_empty() {
-            probe.say(
-                Mark::Wrong,
-                format!("these keys could not be deleted: {}", left.join(", ")),
-            );
+    let tried = async {
+        on_all(nodes, async |node| operator.setup(node, nodes).await).await?;
+        operator.await_ready(nodes, READY_LIMIT).await?;
+        let setting = Setting {
+            options,
+            own: &own,
+            operator: &operator,
+            clientele,
+            run: &run,
+            speaks,
+            is_direct,
+            depth,
+            report,
+        };
+        let layout = Layout::of(
+            Some(options),
+            nodes.iter().map(|node| node.name.to_string()).collect(),
+        )
+        .with(&own.names.shards);
+        // Clients are tried on one replication group.
+        let positions = layout.groups().swap_remove(0);
+        let group = Vec::from_iter(
+            positions
+                .iter()
+                .map(|at| (nodes[*at].clone(), own.targets[*at].clone())),
+        );
+        let mut probe = setting.probe(group, positions).await?;
+        probe.steps(nodes, &layout).await?;
+        if let Some(proxy) = own.proxy(0).map(|at| own.targets[at].clone()) {
+            probe.say(Mark::Open, format!("through {}:", proxy.name));
+            let node = nodes
+                .iter()
+                .find(|node| node.address.to_string() == proxy.ip)
+                .unwrap_or(&nodes[0]);
+            let node = Node {
+                name: proxy.name.as_str().into(),
+                ..node.clone()
+            };
+            let mut through = setting.probe(vec![(node, proxy)], Vec::new()).await?;
+            through.proxy().await;
+            through.end().await;
         }
-    }
+        let tried = match (own.proxy(0), layout.shards.is_empty()) {
+            // Only the proxy may write to a shard.
+            (Some(_), false) => Ok(()),
+            (Some(_), true) => {
+                probe.say(Mark::Open, "at the nodes with the data:");
+                probe.run(network).await
+            }
+            (None, _) => probe.run(network).await,
+        };
+        probe.end().await;
+        tried
+    };
+    let tried = tried.await;
     operator.end(nodes).await?;
     if options.deploy && nodes.iter().all(|node| node.is_taken) {
-        run.leave(nodes).await?;
-    }
-    if let Some(programs) = &shared.programs {
-        programs.end().await;
+        occupation.leave(nodes).await?;
     }
     tried
+}
+
+/// A cluster that runs, and how it is to be tried.
+struct Setting<'a> {
+    options: &'a SystemFile,
+    /// Steps are told the real addresses, and clients those of the relays.
+    own: &'a Arc<Shared>,
+    operator: &'a Operator,
+    clientele: Clientele,
+    run: &'a str,
+    speaks: Vec<&'static str>,
+    is_direct: bool,
+    depth: Depth,
+    report: &'a dyn Fn(Mark, &str),
+}
+
+impl<'a> Setting<'a> {
+    /// A client that knows only these nodes. `positions` are theirs in the cluster.
+    async fn probe(
+        &self,
+        group: Vec<(Node, Target)>,
+        positions: Vec<usize>,
+    ) -> Result<Probe<'a>, DbError> {
+        let (nodes, mut targets): (Vec<Node>, Vec<Target>) = group.into_iter().unzip();
+        let no_socket =
+            |error: std::io::Error| wrong("open a relay", "this machine", error.to_string());
+        let mut relays = Vec::new();
+        if !self.is_direct && can_be_relayed(self.own) {
+            for (node, target) in nodes.iter().zip(&mut targets) {
+                let relay = Relay::open(SocketAddr::new(node.address, target.port))
+                    .await
+                    .map_err(no_socket)?;
+                (target.address, target.port) = ("127.0.0.1".into(), relay.port);
+                relays.push(relay);
+            }
+        }
+        let silent = TcpListener::bind(("127.0.0.1", 0))
+            .await
+            .map_err(no_socket)?;
+        if !self.options.client.chooses {
+            for (name, port) in [
+                ("closed", 1),
+                ("silent", silent.local_addr().map_err(no_socket)?.port()),
+            ] {
+                targets.push(Target {
+                    name: name.into(),
+                    address: "127.0.0.1".into(),
+                    port,
+                    ..targets[0].clone()
+                });
+            }
+        }
+        let mut options = SystemFile {
+            roles: Vec::new(),
+            ..self.options.clone()
+        };
+        (options.client.role, options.client.through) = (None, None);
+        let shared = options.share(targets, self.clientele, self.run, Arc::default())?;
+        let clients = Operator::new(Arc::clone(&shared), Arc::default(), &nodes);
+        clients.begin().await?;
+        Ok(Probe {
+            nodes,
+            positions,
+            operator: self.operator,
+            clients,
+            shards: Arc::clone(&self.own.names.shards),
+            relays,
+            _silent: silent,
+            link: shared.open(0),
+            shared,
+            speaks: self.speaks.clone(),
+            leader: 0,
+            numbers: Cell::new(0),
+            depth: self.depth,
+            report: self.report,
+        })
+    }
 }
 
 /// The workload that the client is told. Only `bank` has accounts.
@@ -190,10 +264,18 @@ fn can_be_relayed(
 }
 
 struct Probe<'a> {
-    nodes: &'a [Node],
+    /// One replication group, or a proxy.
+    nodes: Vec<Node>,
+    /// Theirs in the cluster; none of a proxy.
+    positions: Vec<usize>,
     operator: &'a Operator,
+    /// Deletes the keys of these clients.
+    clients: Operator,
+    shards: Arc<Shards>,
     /// One for each node, or none.
     relays: Vec<Relay>,
+    /// Accepts connections, and says nothing.
+    _silent: TcpListener,
     shared: Arc<Shared>,
     speaks: Vec<&'static str>,
     link: Link,
@@ -206,7 +288,6 @@ struct Probe<'a> {
 
 impl Probe<'_> {
     async fn run(&mut self, network: &dyn Network) -> Result<(), DbError> {
-        self.steps().await?;
         let mut are_served = true;
         if self.speaks.contains(&"read") && self.speaks.contains(&"write") {
             if !self.values().await {
@@ -241,6 +322,56 @@ impl Probe<'_> {
             true => self.partition(&subjects, network).await,
             false => Ok(()),
         }
+    }
+
+    /// Each operation takes effect once through a proxy, too.
+    async fn proxy(&mut self) {
+        if self.speaks.contains(&"read") && self.speaks.contains(&"write") && !self.values().await {
+            return;
+        }
+        let subjects = self.working_subjects().await;
+        if self.depth != Depth::Quick && !subjects.is_empty() {
+            self.exchanges(&subjects).await;
+        }
+    }
+
+    /// Deletes its keys on an attached system, and ends the client.
+    async fn end(&self) {
+        let options = &self.shared.options;
+        if !options.deploy
+            && !options
+                .steps
+                .finish
+                .as_ref()
+                .is_some_and(Step::is_by_client)
+        {
+            let keys = Vec::from_iter(self.shared.left.keys().clone());
+            let left = self.clients.delete(self.leader, keys).await;
+            if !left.is_empty() {
+                self.say(
+                    Mark::Wrong,
+                    format!("these keys could not be deleted: {}", left.join(", ")),
+                );
+            }
+        }
+        if let Some(programs) = &self.shared.programs {
+            programs.end().await;
+        }
+    }
+
+    /// The whole name of a key, which is on the shard that is tried.
+    fn key(&self, name: &str) -> String {
+        let name = if self.positions.is_empty() {
+            format!("via-{name}")
+        } else {
+            name.to_owned()
+        };
+        let name = if self.shards.members().is_empty() {
+            name
+        } else {
+            self.shards.name(pinned(&name, 0))
+        };
+        format!("{}{name}", self.shared.names.prefix)
     }
 
     fn say(&self, mark: Mark, text: impl Into<String>) {
@@ -291,7 +422,7 @@ impl Probe<'_> {
     }
 
     fn new_key(&self) -> String {
-        format!("{}p{}", self.shared.names.prefix, self.number())
+        self.key(&format!("p{}", self.number()))
     }
 
     /// A client that chooses its node uses a relay only if a request is final.

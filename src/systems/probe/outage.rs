@@ -137,7 +137,7 @@ impl Probe<'_> {
         if self.shared.options.steps.leads.is_some() {
             let leader = until(READY_LIMIT, || async {
                 self.operator
-                    .leader(self.nodes)
+                    .leader(&self.nodes)
                     .await
                     .ok()
                     .flatten()

@@ -40,9 +40,12 @@ impl Probe<'_> {
         };
         self.find_leader().await;
         let follower = usize::from(self.leader == 0);
-        if let Err(error) = network.isolate(follower, 3 * WRITE_LIMIT).await {
+        if let Err(error) = network
+            .isolate(self.positions[follower], 3 * WRITE_LIMIT)
+            .await
+        {
             // Some of its rules may be in force.
-            drop(network.heal(follower).await);
+            drop(network.heal(self.positions[follower]).await);
             self.untried("partition", &format!("failed to {error}"));
             return Ok(());
         }
@@ -67,7 +70,7 @@ impl Probe<'_> {
                 ),
             ),
         }
-        network.heal(follower).await
+        network.heal(self.positions[follower]).await
     }
 
     async fn final_read(&self, node: usize, f: &'static str, key: &str) -> Answer {

@@ -19,7 +19,7 @@ impl Probe<'_> {
     async fn ask(&mut self, node: usize, f: &'static str, key: &str, value: Value) -> Answer {
         let request = Request {
             f,
-            key: Some(format!("{}{key}", self.shared.names.prefix)),
+            key: Some(self.key(key)),
             value,
             is_final: f == "read" || self.names_nodes(),
             ..Request::default()

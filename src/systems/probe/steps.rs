@@ -1,19 +1,30 @@
 //! The steps of the system file.
 
-use super::{Mark, Probe, READY_LIMIT};
-use crate::hosts::remote::on_all;
-use crate::hosts::{Db, DbError, Leaders};
+use super::{Mark, Probe};
+use crate::hosts::{Db, DbError, Leaders, Node};
 use crate::systems::description::{Step, Steps};
+use crate::systems::layout::Layout;
 
 impl Probe<'_> {
     /// Tries the steps that change nothing, and names the others.
-    pub(super) async fn steps(&mut self) -> Result<(), DbError> {
-        let options = self.shared.options.clone();
-        let (nodes, operator) = (self.nodes, self.operator);
-        on_all(nodes, async |node| operator.setup(node, nodes).await).await?;
-        operator.await_ready(nodes, READY_LIMIT).await?;
+    pub(super) async fn steps(&mut self, nodes: &[Node], layout: &Layout) -> Result<(), DbError> {
+        let (options, operator) = (self.shared.options.clone(), self.operator);
         self.say(Mark::Fine, format!("all {} nodes are ready", nodes.len()));
-        match (&options.steps.leads, operator.leader(nodes).await?) {
+        for (title, members) in layout.titled().into_iter().filter(|_| !layout.is_plain()) {
+            self.say(Mark::Fine, format!("{title}: {}", members.join(" ")));
+        }
+        if !layout.shards.is_empty() {
+            let how = if self.shards.keys().tags.is_empty() {
+                "names that the step shard-of places"
+            } else {
+                "hash tags"
+            };
+            self.say(
+                Mark::Fine,
+                format!("keys reach every shard by {how}; clients are tried on shard 1"),
+            );
+        }
+        match (&options.steps.leads, operator.leader(&self.nodes).await?) {
             (None, _) => self.say(Mark::Open, "no step leads: faults cannot hit the leader"),
             (Some(_), None) => self.say(Mark::Wrong, "no node says that it leads"),
             (Some(_), Some(leader)) => {
@@ -36,23 +47,22 @@ impl Probe<'_> {
                 "the system file lists no [[refusal]], so every fail is believed",
             );
         }
-        match operator.processes() {
-            None => self.say(
+        if operator.processes().is_none() {
+            self.say(
                 Mark::Open,
                 "no [process]: it can be neither killed nor paused",
-            ),
-            Some(processes) => {
-                for node in nodes {
-                    match processes.find(node).await {
-                        Ok(_) if options.command().is_some() => {
-                            self.say(
-                                Mark::Fine,
-                                format!("{}: its server runs in the foreground", node.name),
-                            );
-                        }
-                        Ok(process) => self.say(Mark::Fine, format!("{}: {process}", node.name)),
-                        Err(error) => self.say(Mark::Wrong, format!("failed to {error}")),
-                    }
+            );
+        }
+        for node in nodes {
+            for (process, control) in operator.processes_of(node) {
+                let name = [&*node.name, &process.name].join(" ");
+                match control.find(node).await {
+                    Ok(_) if process.run.is_some() => self.say(
+                        Mark::Fine,
+                        format!("{}: its server runs in the foreground", name.trim_end()),
+                    ),
+                    Ok(found) => self.say(Mark::Fine, format!("{}: {found}", name.trim_end())),
+                    Err(error) => self.say(Mark::Wrong, format!("failed to {error}")),
                 }
             }
         }

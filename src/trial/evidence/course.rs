@@ -1,6 +1,7 @@
 //! The course of a run: whether it ended, its faults came and hit clients at work, and clients were
 //! answered.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use checkers::calls::Calls;
@@ -10,10 +11,12 @@ use checkers::history::{Kind, Nanos};
 use super::planned::Planned;
 use super::{DONE, INTERRUPTED, SIMULATED};
 use crate::nemesis::effects::Effect;
+use crate::systems::layout::Layout;
 use crate::trial::Scenario;
 
 pub(super) struct Run<'a> {
     plan: &'a Scenario,
+    layout: &'a Layout,
     calls: &'a Calls,
     events: &'a [Event<'a>],
     /// The first and the last entry of the load, by index.
@@ -22,13 +25,19 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(plan: &'a Scenario, calls: &'a Calls, events: &'a [Event<'a>]) -> Self {
+    pub(super) fn new(
+        plan: &'a Scenario,
+        layout: &'a Layout,
+        calls: &'a Calls,
+        events: &'a [Event<'a>],
+    ) -> Self {
         let phases = events.iter().filter(|event| event.f == "phase");
         let mut phases = phases.skip_while(|phase| phase.value.as_str() != Some("load"));
         let from = phases.next().map_or(0, |phase| phase.index);
         let to = phases.next().map_or(usize::MAX, |phase| phase.index);
         Self {
             plan,
+            layout,
             calls,
             events,
             load: (from, to),
@@ -166,6 +175,25 @@ impl<'a> Run<'a> {
         Some(format!(
             "{one} never came, since that did not happen in time"
         ))
+    }
+
+    /// The first fault that hit only shards on which no client worked meanwhile.
+    pub(super) fn idle_shard(&self) -> Option<String> {
+        let mut required = self
+            .faults
+            .iter()
+            .filter(|one| !self.layout.shards.is_empty() && !one.is_optional());
+        required.find_map(|one| {
+            let sides = one.record.groups.iter().flatten().take(1);
+            let hit = one.record.nodes.iter().chain(sides).flatten().map(|node| self.layout.group_of(node));
+            // A node without data serves all shards.
+            let shards: BTreeSet<usize> = hit.collect::<Option<_>>()?;
+            let (from, to) = (one.start?.index, one.end.map_or(self.load.1, |end| end.index.min(self.load.1)));
+            let is_under_way = |call: &u32| self.calls.index(*call) < to && self.calls.end_index(*call).is_none_or(|end| end > from);
+            let mut used = self.numbers().filter(is_under_way).filter_map(|call| self.layout.group_of_call(self.calls, call));
+            let shard = shards.first().filter(|_| !one.fault.effect.is_instant() && !used.any(|shard| shards.contains(&shard)))?;
+            Some(format!("{one} hit shard {}, which had no load meanwhile; let it last longer, or choose a workload with keys", shard + 1))
+        })
     }
 
     pub(super) fn is_simulated(&self) -> bool {

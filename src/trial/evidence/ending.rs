@@ -106,8 +106,8 @@ impl Ending<'_> {
         }
         if let Err(why) = settling.leadership() {
             let remedy = match &settling.silent[..] {
-                [] if settling.leaders_before.len() > 1 => {
-                    "several did before any fault, so correct the step leads, or set equals = true".to_owned()
+                [] if !settling.rivals(&settling.leaders_before).is_empty() => {
+                    "several did before any fault, so correct the step leads, add a step shard, or set equals = true".to_owned()
                 }
                 [] => "raise load.recovery if an old leader needs more time to step down".to_owned(),
                 silent if silent.iter().all(|node| settling.silent_before.contains(node)) => {
@@ -122,19 +122,20 @@ impl Ending<'_> {
             return Some(format!("its final reads kept changing; {MORE_TIME}"));
         }
         // Even where replicas may differ, the next resynchronization drops what the leader lacks.
-        let leader = settling.leaders.first().filter(|_| differ)?;
-        let ledger = checkers::loss::ledger(self.calls);
-        let present = ledger
-            .rows()
-            .filter(|row| row.fate.is_acknowledged() && !row.fate.is_anomaly());
-        let lacked = present
-            .filter(|row| row.lacking().contains(&leader.as_str()))
-            .count();
-        (lacked > 0).then(|| {
-            format!(
-                "the leader {leader} lacks {lacked} acknowledged writes that other nodes hold; {}",
-                self.stuck().unwrap_or_else(|| MORE_TIME.to_owned())
-            )
+        let ledger = differ.then(|| checkers::loss::ledger(self.calls))?;
+        settling.leaders.iter().find_map(|leader| {
+            let present = ledger
+                .rows()
+                .filter(|row| row.fate.is_acknowledged() && !row.fate.is_anomaly());
+            let lacked = present
+                .filter(|row| row.lacking().contains(&leader.as_str()))
+                .count();
+            (lacked > 0).then(|| {
+                format!(
+                    "the leader {leader} lacks {lacked} acknowledged writes that other nodes hold; {}",
+                    self.stuck().unwrap_or_else(|| MORE_TIME.to_owned())
+                )
+            })
         })
     }
 
@@ -183,8 +184,9 @@ impl Ending<'_> {
         down.retain(|node| !self.has_crashed(node) && *node != crate::systems::clients::ANY_NODE);
         let down = (!down.is_empty())
             .then(|| format!("{} did not recover", Vec::from_iter(down).join(", ")));
-        let leaders = (settling.leaders.len() > 1)
-            .then(|| format!("{} each say that they lead", settling.leaders.join(" and ")));
+        let rivals = settling.rivals(&settling.leaders);
+        let leaders = (!rivals.is_empty())
+            .then(|| format!("{} each say that they lead", rivals.join(" and ")));
         let all = Vec::from_iter(down.into_iter().chain(leaders));
         (!all.is_empty()).then(|| all.join(", and "))
     }

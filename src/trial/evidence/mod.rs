@@ -9,6 +9,7 @@ mod ending;
 pub(crate) mod load;
 mod planned;
 pub(crate) mod replicas;
+mod shards;
 mod situations;
 
 use std::collections::BTreeMap;
@@ -22,13 +23,14 @@ use serde::{Deserialize, Serialize};
 use self::course::Run;
 use self::ending::Ending;
 use self::replicas::Replicas;
-use crate::nemesis::witness::{Seen, Service};
+use crate::nemesis::witness::Seen;
 use crate::settings;
-use crate::systems::reference::{CLIENT_PORT, ClusterKind};
+use crate::systems::layout::Layout;
+use crate::systems::reference::ClusterKind;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::scenario::{Purpose, Subject, Waiver};
-use crate::trial::situation::Situations;
+use crate::trial::situation::{Reach, Situations};
 
 /// The phase with which a run ends that nothing cut short.
 pub(crate) const DONE: &str = "done";
@@ -46,6 +48,8 @@ pub(crate) struct Observed {
     pub seen: Seen,
     pub settling: Option<Settling>,
     pub writes: Option<Writes>,
+    /// None for one replication group and nothing else.
+    pub layout: Option<Layout>,
 }
 
 /// The state of the cluster at the last round of final reads.
@@ -54,11 +58,17 @@ pub(crate) struct Observed {
 pub(crate) struct Settling {
     /// The nodes that said that they lead.
     pub leaders: Vec<String>,
+    /// The nodes of each shard, if there are shards.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub shards: Vec<Vec<String>>,
     /// The nodes that were asked for their role and did not say it.
     pub silent: Vec<String>,
     /// The nodes that were not read because only the leader counts, and those that redirected a read.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub retired: Vec<String>,
+    /// Whether a node may take a write without knowing the earlier ones. Checkers read it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_lag: bool,
     /// Whether roles and final reads had stopped changing.
     pub stable: bool,
     /// If the nodes differed when the time for recovery was over: for how long no final read had changed.
@@ -101,13 +111,32 @@ impl Observed {
 }
 
 impl Settling {
-    /// Whether it is certain that at most one node leads.
+    /// Whether it is certain that at most one node of each shard leads.
     pub(crate) fn leadership(&self) -> Result<(), String> {
-        match (&self.leaders[..], &self.silent[..]) {
-            ([] | [_], []) => Ok(()),
-            (leaders, []) => Err(format!("{} each say that they lead", leaders.join(" and "))),
+        match (&self.rivals(&self.leaders)[..], &self.silent[..]) {
+            ([], []) => Ok(()),
+            (rivals, []) => Err(format!("{} each say that they lead", rivals.join(" and "))),
             (_, silent) => Err(format!("the role of {} is unknown", silent.join(" and "))),
         }
+    }
+
+    pub(crate) fn share_shard(&self, one: &str, other: &str) -> bool {
+        let has = |members: &[String], node| members.iter().any(|member| member == node);
+        self.shards.is_empty()
+            || self
+                .shards
+                .iter()
+                .any(|members| has(members, one) && has(members, other))
+    }
+
+    /// Of these leaders, those that are not the only one of their shard.
+    pub(crate) fn rivals(&self, leaders: &[String]) -> Vec<String> {
+        let has_rival = |one: &&String| {
+            leaders
+                .iter()
+                .any(|other| other != *one && self.share_shard(one, other))
+        };
+        leaders.iter().filter(has_rival).cloned().collect()
     }
 }
 
@@ -144,6 +173,8 @@ pub(crate) struct Evidence {
     reached: Result<(), Doubt>,
     /// What the run tested.
     pub situations: Option<Situations>,
+    /// None for one replication group and nothing else.
+    pub layout: Option<Layout>,
     /// The replicas that differ in the end, in words.
     pub differ: Option<String>,
     /// The nodes that did not recover, and a second leader, in words.
@@ -161,16 +192,22 @@ fn unless(doubt: fn(String) -> Doubt, why: Option<String>) -> Result<(), Doubt> 
 }
 
 impl Evidence {
-    /// `trouble` is an error of the run that its history may lack. `unequal` names the nodes whose own
-    /// states differed in the end.
+    /// `trouble` is an error of the run that its history may lack. `states` has the nodes' own
+    /// states, if they differed in the end.
     pub(crate) fn of(
         plan: &Scenario,
         calls: &Calls,
         source: Source,
         trouble: Option<String>,
-        unequal: Option<String>,
+        states: Option<Vec<(&str, &serde_json::Value)>>,
     ) -> Self {
         let replicas = Replicas::of(calls);
+        let observed = Observed::of(calls).or((source == Source::Run).then(Observed::default));
+        let observed = observed.as_ref();
+        let layout = observed
+            .and_then(|observed| observed.layout.clone())
+            .unwrap_or_else(|| plan.layout());
+        let unequal = states.map(|states| shards::difference(&layout, &states));
         let differ = replicas
             .difference()
             .filter(|_| !plan.is_sharded())
@@ -188,6 +225,7 @@ impl Evidence {
                 survival_checked: Ok(()),
                 reached: Ok(()),
                 situations: None,
+                layout: None,
                 differ: None,
                 unrecovered: None,
                 may_differ,
@@ -196,9 +234,8 @@ impl Evidence {
             };
         }
         let events = events_of(calls.nemesis());
-        let run = Run::new(plan, calls, &events);
-        let observed = Observed::of(calls).or((source == Source::Run).then(Observed::default));
-        let observed = observed.as_ref();
+        let run = Run::new(plan, &layout, calls, &events);
+        let seen = observed.map(|observed| &observed.seen);
         let load = load::Outcomes::of(calls, &events, run.load_times());
         let error = calls.nemesis().iter().find_map(|op| op.error.clone());
         // A history without a trial expects no faults, so it is never invalid.
@@ -216,7 +253,10 @@ impl Evidence {
         let forbidden = forbidden.map(|_| ending.unequal(plan.system.is_promoted()));
         let uncompared =
             observed.and_then(|observed| observed.settling.as_ref()?.uncompared.clone());
-        let untested = run.unanswered().or_else(|| load.lack());
+        let untested = run
+            .unanswered()
+            .or_else(|| load.lack())
+            .or_else(|| run.idle_shard());
         let without_process = observed.map(|observed| observed.seen.without_process.join(", "));
         let without_process = without_process
             .filter(|nodes| !nodes.is_empty())
@@ -231,11 +271,26 @@ impl Evidence {
                 && plan.purpose != Purpose::Drill
                 && !plan.faults.is_empty()
                 && !run.is_simulated();
-        let situations = is_wanted
-            .then(|| situations::of(plan, calls, &events, run.load_times().unwrap_or_default()));
+        let situations = is_wanted.then(|| {
+            situations::of(
+                plan,
+                &layout,
+                calls,
+                &events,
+                seen.map_or(&[], |seen| &seen.undone),
+                run.load_times().unwrap_or_default(),
+            )
+        });
         let missed = situations
             .as_ref()
             .and_then(|all| all.first_missed(&plan.reach));
+        // The size of the shards is known only now, and the later faults of such a trial wait for a third node.
+        let has_small_shards = layout.shards.iter().any(|shard| shard.len() < 3);
+        let is_excused = has_small_shards
+            && situations
+                .iter()
+                .flat_map(|all| all.with(Reach::NotApplicable))
+                .any(|one| plan.reach.contains(&one.situation));
         let missed = missed.map(|one| {
             format!(
                 "it did not reach the situation {}; {}",
@@ -245,10 +300,12 @@ impl Evidence {
         Self {
             reached: unless(Doubt::Partial, missed),
             situations,
+            layout: (!layout.is_plain()).then(|| layout.clone()),
             ended: unless(invalid, trouble.or(error)).and(unless(Doubt::CutShort, run.cut_short())),
             faults_felt: unless(invalid, run.fault_without_effect().or_else(unfelt)).and(unless(
                 Doubt::Partial,
-                run.short_fault().or_else(|| run.unfired()),
+                run.short_fault()
+                    .or_else(|| run.unfired().filter(|_| !is_excused)),
             )),
             notes: load
                 .note()
@@ -257,6 +314,7 @@ impl Evidence {
                 .chain(without_process)
                 .chain(uncompared.filter(|_| unsettled.is_none() && differ.is_none()))
                 .chain(run.unproven_action())
+                .chain(seen.into_iter().flat_map(Seen::notes))
                 .collect(),
             load_tested: unless(Doubt::Partial, untested.map(|why| load.with_error(&why))),
             settled: unless(Doubt::Partial, unsettled.or(forbidden)),
@@ -320,6 +378,12 @@ impl Scenario {
             .filter(|report| expects_convergence || report.verdict != Verdict::Undecided);
         let reports = self.load.build().checker.judge(calls, budget).flatten();
         let mut reports = Vec::from_iter(reports.into_iter().map(if_compared));
+        if let Some(layout) = observed
+            .as_ref()
+            .and_then(|observed| observed.layout.as_ref())
+        {
+            shards::worst_availability(layout, calls, &mut reports);
+        }
         let is_checked = |reports: &[Report], claim: Claim| {
             reports
                 .iter()
@@ -357,37 +421,19 @@ impl Scenario {
             || convergence.is_some_and(|expected| *expected != Expected::Held)
     }
 
+    /// Whether all nodes of a described system take writes, and it does not promise that they know each other's.
+    pub(crate) fn may_lag(&self) -> bool {
+        let is_fresh = |claim: &Claim| matches!(claim.as_str(), "linearizable" | "no-stale-reads");
+        self.system.is(|system| system.equals)
+            && !self
+                .expect
+                .iter()
+                .any(|(claim, expected)| is_fresh(claim) && *expected == Expected::Held)
+    }
+
     /// Whether each node holds only a part of the keys.
     pub(crate) fn is_sharded(&self) -> bool {
         matches!(&self.system, Subject::Reference(mode) if ClusterKind::of(mode, self.node_count()) == ClusterKind::Sharded)
-    }
-
-    /// How the system is observed from outside.
-    pub(crate) fn service(&self) -> Service {
-        let may_restart = self.waives(Waiver::MayRestart);
-        let Some(system) = self.system.described() else {
-            return Service {
-                port: CLIENT_PORT,
-                may_restart,
-                ..Service::default()
-            };
-        };
-        Service {
-            port: system.port,
-            logs: system.logs.clone(),
-            fatal: system
-                .explore
-                .fatal
-                .iter()
-                .cloned()
-                .map(String::from)
-                .collect(),
-            may_restart,
-            is_promoted_by_steps: self
-                .faults
-                .iter()
-                .any(|fault| fault.promote_after.is_some()),
-        }
     }
 }
 

@@ -86,13 +86,24 @@ impl Replicas {
                 .next()
                 .is_some_and(|first| values.any(|value| value != first))
         };
-        let mut held: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
-        for (node, response) in self.0.values().filter(differs).flatten() {
-            if let Ok(value) = response {
-                held.entry(node).or_default().push(value);
+        // Nodes that were asked for the same objects are one shard.
+        let mut shards: Vec<BTreeMap<&str, Vec<&Value>>> = Vec::new();
+        for responses in self.0.values().filter(differs) {
+            let known = shards
+                .iter()
+                .position(|held| responses.keys().any(|node| held.contains_key(&**node)));
+            let at = known.unwrap_or_else(|| {
+                shards.push(BTreeMap::new());
+                shards.len() - 1
+            });
+            for (node, response) in responses {
+                if let Ok(value) = response {
+                    shards[at].entry(node).or_default().push(value);
+                }
             }
         }
-        difference(held)
+        let differences = Vec::from_iter(shards.into_iter().filter_map(difference));
+        (!differences.is_empty()).then(|| differences.join("; "))
     }
 }
 

@@ -10,6 +10,10 @@ use checkers::history::{Kind, Nanos, Value};
 
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::scheduler::record::Record;
+use crate::nemesis::witness::Undone;
+use crate::systems::description::process::ALL;
+use crate::systems::description::roles::Role;
+use crate::systems::layout::Layout;
 use crate::trial::Scenario;
 use crate::trial::situation::{Occurrence, Reach, Situation, Situations};
 
@@ -26,6 +30,10 @@ struct Call<'c> {
     began: Nanos,
     ended: Nanos,
     node: Option<&'c str>,
+    /// Behind a proxy, the leader of its time.
+    served_by: Option<&'c str>,
+    /// Its shard, if that is known.
+    group: Option<usize>,
     key: u32,
     is_write: bool,
     is_ok: bool,
@@ -41,6 +49,10 @@ enum How {
     Paused,
     Killed,
     PowerLoss,
+    /// Cut off from some nodes of other roles.
+    Link,
+    /// A part of the system that holds no data is killed or paused.
+    Beside,
 }
 
 /// A time during which nodes were away.
@@ -51,6 +63,10 @@ struct Outage {
     to: Nanos,
     /// Whether it hit the leader.
     of_leader: bool,
+    /// The shards of its nodes.
+    groups: BTreeSet<usize>,
+    /// The one process that it hit, or the nodes that it was cut off from.
+    part: Option<String>,
 }
 
 impl Outage {
@@ -59,11 +75,20 @@ impl Outage {
     }
 
     fn is_total(&self) -> bool {
-        self.how != How::Partial
+        !matches!(self.how, How::Partial | How::Link | How::Beside)
     }
 
     fn whom(&self) -> String {
         self.nodes.join(", ")
+    }
+
+    fn concerns(&self, call: &Call<'_>) -> bool {
+        self.groups.is_empty() || call.group.is_some_and(|group| self.groups.contains(&group))
+    }
+
+    /// Whether the other one hit other nodes of the same shard.
+    fn is_beside(&self, other: &Self) -> bool {
+        self.is_apart_from(other) && !self.groups.is_disjoint(&other.groups)
     }
 
     fn is_apart_from(&self, other: &Self) -> bool {
@@ -73,6 +98,7 @@ impl Outage {
 
 struct Course<'c> {
     plan: &'c Scenario,
+    layout: &'c Layout,
     /// Those of the load, by the time of their invocation.
     calls: Vec<Call<'c>>,
     outages: Vec<Outage>,
@@ -83,12 +109,17 @@ struct Course<'c> {
 /// `load` has the times at which the load began and ended.
 pub(super) fn of(
     plan: &Scenario,
+    layout: &Layout,
     calls: &Calls,
     events: &[Event<'_>],
+    undone: &[Undone],
     load: (Nanos, Nanos),
 ) -> Situations {
-    let course = Course::new(plan, calls, events, load.1);
-    let list = Situation::ALL.map(|situation| {
+    let course = Course::new(plan, layout, calls, events, undone, load.1);
+    let possible = Situation::ALL
+        .into_iter()
+        .filter(|situation| course.has_parts_for(*situation));
+    let list = possible.map(|situation| {
         let (status, detail) = match (course.find(situation), course.excludes(situation)) {
             (Some(evidence), _) => (Reach::Reached, evidence),
             (None, Some(why)) => (Reach::NotApplicable, why.to_owned()),
@@ -101,7 +132,7 @@ pub(super) fn of(
         }
     });
     let alone = |outage: &&Outage| {
-        outage.of_leader && outage.is_total() && outage.nodes.len() * 2 <= plan.node_count()
+        outage.of_leader && outage.is_total() && outage.nodes.len() * 2 <= course.size(outage)
     };
     let leaders = course.outages.iter().filter(alone);
     let failovers = leaders
@@ -111,7 +142,7 @@ pub(super) fn of(
         .map(|outage| outage.to - outage.from)
         .filter(|time| *time >= LONGEST_FAILOVER);
     let mut situations = Situations {
-        list: list.into(),
+        list: list.collect(),
         failover_ms: failovers.max().map(|time| time / 1_000_000),
         no_failover_ms: absences.max().map(|time| time / 1_000_000),
     };
@@ -120,7 +151,15 @@ pub(super) fn of(
 }
 
 impl<'c> Course<'c> {
-    fn new(plan: &'c Scenario, history: &'c Calls, events: &[Event<'_>], end: Nanos) -> Self {
+    fn new(
+        plan: &'c Scenario,
+        layout: &'c Layout,
+        history: &'c Calls,
+        events: &[Event<'c>],
+        undone: &[Undone],
+        end: Nanos,
+    ) -> Self {
+        let elections = elections(events);
         let (mut calls, mut read_at_end) = (Vec::new(), BTreeSet::new());
         for (call, (at, access)) in (0..).zip(history.accesses().enumerate()) {
             let (began, is_ok) = (
@@ -131,12 +170,24 @@ impl<'c> Course<'c> {
                 read_at_end.extend(is_ok.then_some(history.key[at]));
                 continue;
             }
+            let (ended, group) = (
+                history.ended(call).unwrap_or(end),
+                layout.group_of_call(history, call),
+            );
+            let node = history
+                .node(call)
+                .map(|node| &*history.nodes()[usize::from(node)]);
+            let leader = || {
+                elections
+                    .iter()
+                    .rfind(|(at, node)| *at <= ended && layout.group_of(node) == group)
+            };
             calls.push(Call {
                 began,
-                ended: history.ended(call).unwrap_or(end),
-                node: history
-                    .node(call)
-                    .map(|node| &*history.nodes()[usize::from(node)]),
+                ended,
+                node,
+                served_by: node.or_else(|| Some(leader()?.1)),
+                group,
                 key: history.key[at],
                 is_write: access == Access::Writes,
                 is_ok,
@@ -145,8 +196,9 @@ impl<'c> Course<'c> {
         }
         Self {
             plan,
+            layout,
             calls,
-            outages: outages(history, events, end),
+            outages: outages(plan, layout, history, events, undone, end),
             read_at_end,
         }
     }
@@ -158,13 +210,31 @@ impl<'c> Course<'c> {
             .take_while(move |call| call.began < to)
     }
 
-    fn during(&self, outage: &Outage) -> impl Iterator<Item = &Call<'c>> + Clone {
+    /// The calls for its shards.
+    fn during<'a>(&'a self, outage: &'a Outage) -> impl Iterator<Item = &'a Call<'c>> + Clone {
         self.between(outage.from, outage.to)
+            .filter(|call| outage.concerns(call))
+    }
+
+    /// How many nodes its shards have.
+    fn size(&self, outage: &Outage) -> usize {
+        let groups = self.layout.groups();
+        outage.groups.iter().map(|group| groups[*group].len()).sum()
+    }
+
+    /// A system without roles, or with one process, has nothing to say of these.
+    fn has_parts_for(&self, situation: Situation) -> bool {
+        let layout = self.layout;
+        match situation {
+            Situation::CutFromRole | Situation::RoleDown => layout.roles.len() > 1,
+            Situation::ProcessDown => self.plan.services().all.len() > layout.nodes.len(),
+            _ => true,
+        }
     }
 
     fn written_elsewhere<'a>(&'a self, outage: &'a Outage) -> impl Iterator<Item = &'a Call<'c>> {
         self.during(outage).filter(|call| {
-            call.is_write && call.is_ok && call.ended < outage.to && !outage.has(call.node)
+            call.is_write && call.is_ok && call.ended < outage.to && !outage.has(call.served_by)
         })
     }
 
@@ -180,18 +250,25 @@ impl<'c> Course<'c> {
 
     /// Where no leader is known, any node may be it.
     fn may_lead(&self, outage: &Outage) -> bool {
-        outage.is_total() && (outage.of_leader || !self.plan.system.has_leader())
+        outage.is_total() && self.may_be_leader(outage)
+    }
+
+    fn may_be_leader(&self, outage: &Outage) -> bool {
+        outage.of_leader || !self.plan.system.has_leader()
     }
 
     /// Why the system or its client cannot get there.
     fn excludes(&self, situation: Situation) -> Option<&'static str> {
         use Situation::*;
-        let (system, nodes) = (&self.plan.system, self.plan.node_count());
+        let (system, nodes) = (
+            &self.plan.system,
+            self.layout.groups().iter().map(Vec::len).min().unwrap_or(0),
+        );
         let is_promoted_once = system.is(|system| system.steps.promote.is_some());
         let names_nodes =
             self.calls.is_empty() || self.calls.iter().any(|call| call.node.is_some());
         Some(match situation {
-            AllKilled | Contention => return None,
+            AllKilled | Contention | CutFromRole | RoleDown | ProcessDown => return None,
             PowerLoss
                 if system.is(|system| {
                     system
@@ -208,7 +285,11 @@ impl<'c> Course<'c> {
             OldWritesRead => return None,
             _ if nodes < 2 => "there is one node",
             PartialPartition | OldLeaderReturns | LaggingNode | RepeatedElections if nodes < 3 => {
-                "it needs three nodes"
+                if self.layout.shards.is_empty() {
+                    "it needs three nodes"
+                } else {
+                    "it needs three nodes in a shard"
+                }
             }
             EachNodeCutOff if system.has_leader() => "the leader is known",
             DeposedLeader | OneWayPartition | OldLeaderReturns | RepeatedElections
@@ -254,7 +335,60 @@ impl<'c> Course<'c> {
             Situation::EachNodeCutOff => self.each_node(),
             Situation::OldWritesRead => self.old_writes(),
             Situation::Contention => self.contention(),
+            Situation::CutFromRole => any(Self::cut_from_role),
+            Situation::RoleDown => any(Self::role_down),
+            Situation::ProcessDown => any(Self::process_down),
         }
+    }
+
+    fn meanwhile(&self, outage: &Outage, words: &str) -> Option<String> {
+        let calls = self.during(outage).count();
+        (calls >= FEW).then(|| format!("{calls} operations were invoked while {words}"))
+    }
+
+    fn cut_from_role(&self, outage: &Outage) -> Option<String> {
+        let others = outage
+            .part
+            .as_ref()
+            .filter(|_| outage.how == How::Link && self.may_be_leader(outage))?;
+        self.meanwhile(
+            outage,
+            &format!("{} was cut off from {others}", outage.whom()),
+        )
+    }
+
+    fn role_down(&self, outage: &Outage) -> Option<String> {
+        let roles = self.plan.system.described()?.roles();
+        let is_hit = |role: &&Role| match &outage.part {
+            Some(process) => role.process_names().contains(process),
+            None => self.layout.role(&role.name).is_some_and(|nodes| {
+                self.layout
+                    .names(nodes)
+                    .iter()
+                    .any(|node| outage.has(Some(node)))
+            }),
+        };
+        let role = roles
+            .iter()
+            .filter(|role| !self.layout.holds_data(&role.name))
+            .find(is_hit)
+            .filter(|_| outage.how == How::Beside)?;
+        self.meanwhile(
+            outage,
+            &format!("{} was down on {}", role.name, outage.whom()),
+        )
+    }
+
+    fn process_down(&self, outage: &Outage) -> Option<String> {
+        let system = self.plan.system.described()?;
+        let process = outage.part.as_ref().filter(|_| outage.how != How::Link)?;
+        let processes = system
+            .roles_of(outage.nodes.first()?)
+            .iter()
+            .flat_map(Role::process_names)
+            .count();
+        self.meanwhile(outage, &format!("{process} was down on {}", outage.whom()))
+            .filter(|_| processes > 1)
     }
 
     fn deposed(&self, outage: &Outage) -> Option<String> {
@@ -306,14 +440,9 @@ impl<'c> Course<'c> {
     }
 
     fn used(&self, outage: &Outage, how: How, words: &str) -> Option<String> {
-        let calls = self.during(outage).count();
-        (outage.how == how && calls >= FEW && (outage.of_leader || !self.plan.system.has_leader()))
-            .then(|| {
-                format!(
-                    "{calls} operations were invoked while {} {words}",
-                    outage.whom()
-                )
-            })
+        let is_meant = outage.how == how && self.may_be_leader(outage);
+        self.meanwhile(outage, &format!("{} {words}", outage.whom()))
+            .filter(|_| is_meant)
     }
 
     fn returns(&self, old: &Outage) -> Option<String> {
@@ -330,7 +459,11 @@ impl<'c> Course<'c> {
                 .any(|other| !other.is_apart_from(old) && (other.from..other.to).contains(&time))
         };
         let next = self.outages.iter().find(|next| {
-            next.of_leader && next.is_total() && next.from > old.to && is_back(next.from)
+            next.of_leader
+                && next.is_total()
+                && next.groups == old.groups
+                && next.from > old.to
+                && is_back(next.from)
         })?;
         (writes > 0 && old.how != How::Killed).then(|| {
             format!("{} rejoined after {writes} writes that it could not commit, and could be elected when {} failed", old.whom(), next.whom())
@@ -341,7 +474,7 @@ impl<'c> Course<'c> {
         let missed = self.written_elsewhere(slow).count();
         let is_away = |other: &&Outage| {
             self.may_lead(other)
-                && other.is_apart_from(slow)
+                && other.is_beside(slow)
                 && other.from <= slow.to
                 && other.to > slow.to
         };
@@ -361,7 +494,7 @@ impl<'c> Course<'c> {
         let is_next = |next: &&Outage| {
             next.of_leader
                 && next.is_total()
-                && next.is_apart_from(first)
+                && next.is_beside(first)
                 && (first.from..first.to).contains(&next.from)
         };
         let next = self
@@ -378,7 +511,7 @@ impl<'c> Course<'c> {
     }
 
     fn without_quorum(&self, outage: &Outage) -> Option<String> {
-        let (nodes, away) = (self.plan.node_count(), outage.nodes.len());
+        let (nodes, away) = (self.size(outage), outage.nodes.len());
         let writes = self
             .during(outage)
             .filter(|call| call.is_write && !outage.has(call.node))
@@ -390,7 +523,7 @@ impl<'c> Course<'c> {
             && self.has_writes_after(outage.to))
         .then(|| {
             format!(
-                "{writes} writes were sent while {} were away, and writes succeeded afterwards",
+                "{writes} writes were sent during the absence of {}, and writes succeeded afterwards",
                 outage.whom()
             )
         })
@@ -401,16 +534,17 @@ impl<'c> Course<'c> {
             .between(0, outage.from)
             .filter(|call| call.is_write && call.is_ok)
             .count();
-        (outage.how == how && outage.nodes.len() == self.plan.node_count() && before >= FEW)
+        let data = self.layout.nodes[..self.layout.data].iter();
+        (outage.how == how && data.clone().all(|node| outage.has(Some(node))) && before >= FEW)
             .then(|| format!("all nodes {words} after {before} acknowledged writes"))
     }
 
     fn each_node(&self) -> Option<String> {
         let alone = self.outages.iter().filter(|outage| {
-            outage.how == How::Isolated && outage.nodes.len() * 2 <= self.plan.node_count()
+            outage.how == How::Isolated && outage.nodes.len() * 2 <= self.size(outage)
         });
         let nodes = BTreeSet::from_iter(alone.flat_map(|outage| &outage.nodes)).len();
-        (nodes == self.plan.node_count()).then(|| format!("each of {nodes} nodes was partitioned"))
+        (nodes == self.layout.data).then(|| format!("each of {nodes} nodes was partitioned"))
     }
 
     fn old_writes(&self) -> Option<String> {
@@ -442,8 +576,35 @@ impl<'c> Course<'c> {
     }
 }
 
+/// When each node began to say that it leads. One that was silent in between brings no news.
+fn elections<'e>(events: &[Event<'e>]) -> Vec<(Nanos, &'e str)> {
+    let (mut all, mut led) = (Vec::new(), BTreeMap::new());
+    for event in events.iter().filter(|event| event.f == "status") {
+        let Value::Map(nodes) = event.value else {
+            continue;
+        };
+        for (node, status) in nodes {
+            let leads = status.get("role").and_then(Value::as_str) == Some("leader");
+            if led.insert(node, leads) != Some(true) && leads {
+                all.push((event.began, &**node));
+            }
+        }
+    }
+    all
+}
+
 /// The proven faults that took nodes away.
-fn outages(history: &Calls, events: &[Event<'_>], end: Nanos) -> Vec<Outage> {
+fn outages(
+    plan: &Scenario,
+    layout: &Layout,
+    history: &Calls,
+    events: &[Event<'_>],
+    undone: &[Undone],
+    end: Nanos,
+) -> Vec<Outage> {
+    // Only the first process of the role with the data serves clients.
+    let services = plan.services().all;
+    let server = services.first().map(|service| &*service.process);
     let (mut outages, mut open) = (Vec::<Outage>::new(), BTreeMap::new());
     // The nodes that have said last that they lead.
     let mut leaders: Vec<&Arc<str>> = Vec::new();
@@ -464,7 +625,7 @@ fn outages(history: &Calls, events: &[Event<'_>], end: Nanos) -> Vec<Outage> {
         if let Meaning::Undoes(_) = Meaning::of(event.f.as_str()) {
             if let Some(at) = open.remove(&event.id()) {
                 let outage: &mut Outage = &mut outages[at];
-                outage.to = event.began.max(outage.from);
+                outage.to = event.began.clamp(outage.from, outage.to.max(outage.from));
             }
             continue;
         }
@@ -474,8 +635,25 @@ fn outages(history: &Calls, events: &[Event<'_>], end: Nanos) -> Vec<Outage> {
             .binary_search_by_key(&event.index, |op| op.index)
             .ok();
         let target = order.and_then(|at| history.nemesis()[at].value.get("target")?.as_str());
-        let (how, nodes) = match (event.f.as_str(), record.groups.as_deref()) {
-            ("partition", Some([one, _])) if target == Some("one-way") => {
+        let mut part = event
+            .value
+            .get("process")
+            .and_then(Value::as_str)
+            .filter(|name| *name != ALL)
+            .map(str::to_owned);
+        let (mut how, nodes) = match (event.f.as_str(), record.groups.as_deref()) {
+            ("partition", Some([one, others])) if event.value.get("from").is_some() => {
+                part = Some(others.join(", "));
+                let is_by_role = others.iter().all(|node| layout.group_of(node).is_none())
+                    || layout.roles.len() > 1 && layout.data == layout.nodes.len();
+                (
+                    if is_by_role { How::Link } else { How::Partial },
+                    one.clone(),
+                )
+            }
+            ("partition", Some([one, _]))
+                if event.value.get("one-way") == Some(&Value::Bool(true)) =>
+            {
                 (How::OneWay, one.clone())
             }
             ("partition", Some([one, _])) => (How::Isolated, one.clone()),
@@ -488,10 +666,18 @@ fn outages(history: &Calls, events: &[Event<'_>], end: Nanos) -> Vec<Outage> {
             ("power-loss", _) => (How::PowerLoss, record.nodes.unwrap_or_default()),
             _ => continue,
         };
+        let groups = BTreeSet::from_iter(nodes.iter().filter_map(|node| layout.group_of(node)));
+        if matches!(how, How::Killed | How::Paused)
+            && (groups.is_empty() || part.is_some() && part.as_deref() != server)
+        {
+            how = How::Beside;
+        }
+        part.take_if(|_| how == How::Partial);
         let is_elected = record.trigger.is_some_and(|cause| {
             cause.by == Trigger::NewLeader.to_string() && cause.nodes == nodes
         });
         let of_leader = match target {
+            _ if groups.is_empty() => false,
             Some("leader" | "one-way") => true,
             Some("follower" | "followers") => false,
             _ => is_elected || nodes.iter().any(|node| leaders.contains(&node)),
@@ -499,12 +685,17 @@ fn outages(history: &Calls, events: &[Event<'_>], end: Nanos) -> Vec<Outage> {
         if record.proven {
             let from = record.at_ms.map_or(event.ended, |ms| ms * 1_000_000);
             open.insert(event.id(), outages.len());
+            let early = undone
+                .iter()
+                .find(|undone| Some(undone.fault_id) == record.fault_id);
             outages.push(Outage {
                 how,
                 nodes,
                 from,
-                to: end.max(from),
+                to: early.map_or(end.max(from), |undone| from + undone.after_ms * 1_000_000),
                 of_leader,
+                groups,
+                part,
             });
         }
     }

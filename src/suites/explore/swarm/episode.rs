@@ -6,9 +6,12 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value as Data, json};
 
 use super::{FULL_RATE, Swarm, fault, text, time};
+use crate::nemesis::effects::Kind;
 use crate::nemesis::fault::Fault;
+use crate::nemesis::target::Target;
 use crate::systems::client::Route;
-use crate::systems::description::Permission;
+use crate::systems::description::process::ALL;
+use crate::systems::description::{Permission, SystemFile};
 use crate::trial::Scenario;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,7 +101,7 @@ impl Swarm {
     /// It may be one that the system cannot have.
     pub(crate) fn episode(&mut self, base: &Scenario, rng: &mut ChaCha8Rng) -> Scenario {
         let style = match self.decks.deal("style", &STYLES, rng) {
-            Style::Restarts | Style::Outage | Style::Failovers if base.node_count() == 1 => self
+            Style::Restarts | Style::Outage | Style::Failovers if base.data_count() == 1 => self
                 .decks
                 .deal("single", &[Style::Calm, Style::Crashes], rng),
             Style::Maintenance if !self.has("action") => Style::Crashes,
@@ -128,8 +131,73 @@ impl Swarm {
         if style == Style::Trigger {
             self.add_trigger(&mut plan, rng);
         }
-
+        self.aim_at_parts(&mut plan, rng);
         plan
+    }
+
+    /// Turns faults on each role, process and link in turn, if the system has several.
+    fn aim_at_parts(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
+        let roles = plan
+            .system
+            .described()
+            .map(SystemFile::roles)
+            .unwrap_or_default();
+        let (layout, mut parts) = (plan.layout(), vec![None, None]);
+        parts.extend(roles.iter().flat_map(|role| {
+            role.process_names()
+                .into_iter()
+                .map(move |name| Some((role, name)))
+        }));
+        let mut others = vec![None];
+        others.extend(
+            layout
+                .roles
+                .iter()
+                .skip(1)
+                .map(|(name, _)| Some(name.as_str())),
+        );
+        if parts.len() == 3 {
+            return;
+        }
+        for fault in plan
+            .faults
+            .iter_mut()
+            .filter(|fault| fault.promote_after.is_none())
+        {
+            let is_one = matches!(
+                fault.target,
+                Some(Target::Leader | Target::Follower | Target::Random)
+            );
+            match fault.effect.kind() {
+                Kind::Partition if is_one => {
+                    let from =
+                        others[self
+                            .decks
+                            .deal("from", &Vec::from_iter(0..others.len()), rng)];
+                    fault
+                        .effect
+                        .set_senders(from.into_iter().map(Into::into).collect());
+                }
+                Kind::Kill | Kind::Stop | Kind::Pause => {
+                    match &parts[self
+                        .decks
+                        .deal("part", &Vec::from_iter(0..parts.len()), rng)]
+                    {
+                        Some((role, process)) if fault.target.is_some() => {
+                            fault.effect.default_to(process);
+                            if !role.name.is_empty()
+                                && !layout.holds_data(&role.name)
+                                && fault.target != Some(Target::All)
+                            {
+                                fault.target = Some(Target::Random);
+                            }
+                        }
+                        _ => fault.effect.default_to(ALL),
+                    }
+                }
+                _ => {}
+            }
+        }
     }
 
     /// One of these kinds, if the search has any.
@@ -371,10 +439,10 @@ impl Swarm {
 
     fn target(&self, kind: &str, plan: &Scenario, rng: &mut ChaCha8Rng) -> &'static str {
         let mut targets = vec!["random"];
-        if plan.node_count() > 1 && plan.system.has_leader() {
+        if plan.data_count() > 1 && plan.system.has_leader() {
             targets.extend(["leader", "follower"]);
         }
-        if plan.node_count() > 1 && !self.spares_majority(plan) {
+        if plan.data_count() > 1 && !self.spares_majority(plan) {
             targets.extend(if kind == "partition" {
                 ["random", "one-way", "bridge"]
             } else {

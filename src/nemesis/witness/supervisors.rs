@@ -1,0 +1,136 @@
+//! Processes that something else than schism restarts: by design, or against a fault.
+
+use std::time::{Duration, Instant};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Port, SILENCE, STATE, Witness, held};
+
+/// How long a restart by design may take.
+const RESTART_LIMIT: Duration = Duration::from_secs(15);
+
+/// A supervisor ended a kill or a pause before its time.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+pub(crate) struct Undone {
+    pub fault_id: usize,
+    pub node: String,
+    /// Empty if the system has only one.
+    pub process: String,
+    pub after_ms: u64,
+    /// How long the fault was meant to last.
+    pub of_ms: u64,
+}
+
+impl std::fmt::Display for Undone {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self {
+            node,
+            process,
+            after_ms,
+            of_ms,
+            ..
+        } = self;
+        let process = if process.is_empty() {
+            "the process"
+        } else {
+            process
+        };
+        let [after, of] = [after_ms, of_ms].map(|ms| Duration::from_millis(*ms).as_secs_f64());
+        write!(
+            f,
+            "a supervisor restarted {process} of {node} after {after:.1} of {of:.1} s"
+        )
+    }
+}
+
+impl Witness {
+    pub(in crate::nemesis) fn set_down(&self, part: usize) {
+        let mut watched = held(&self.parts[part]);
+        (watched.down_since, watched.paused_since) = (Some(Instant::now()), None);
+    }
+
+    pub(in crate::nemesis) fn is_down(&self, part: usize) -> bool {
+        held(&self.parts[part]).down_since.is_some()
+    }
+
+    /// It is about to be started. Returns whether a supervisor has done that already.
+    pub(in crate::nemesis) fn begin_start(&self, part: usize) -> bool {
+        let mut watched = held(&self.parts[part]);
+        watched.down_since = None;
+        std::mem::take(&mut watched.is_undone)
+    }
+
+    pub(in crate::nemesis) fn set_paused(&self, part: usize, is_paused: bool) {
+        let mut watched = held(&self.parts[part]);
+        (watched.paused_since, watched.is_undone) = (is_paused.then(Instant::now), false);
+    }
+
+    /// The parts of a node that a fault has paused.
+    pub(in crate::nemesis) fn paused(&self, node: usize) -> Vec<usize> {
+        let mut parts = self.parts(node);
+        parts.retain(|part| held(&self.parts[*part]).paused_since.is_some());
+        parts
+    }
+
+    /// At the end of a kill or a pause: records it if another process has taken the part's place, and says so.
+    pub(in crate::nemesis) async fn note_undone(
+        &self,
+        part: usize,
+        fault_id: usize,
+    ) -> Option<String> {
+        let watched = held(&self.parts[part]).clone();
+        let since = watched.down_since.or(watched.paused_since)?;
+        let (age, lasted) = (self.successor_age(part).await?, since.elapsed());
+        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let undone = Undone {
+            fault_id,
+            node: self.name(part).to_owned(),
+            process: self.service(part).process.clone(),
+            after_ms: ms(lasted.saturating_sub(age)),
+            of_ms: ms(lasted),
+        };
+        held(&self.parts[part]).is_undone = true;
+        held(&self.seen).undone.push(undone.clone());
+        Some(undone.to_string())
+    }
+
+    /// For how long the part has had another process than the one that was watched, if it has.
+    pub(super) async fn successor_age(&self, part: usize) -> Option<Duration> {
+        let host = self.host(part);
+        let control = self
+            .control(part)
+            .filter(|_| self.service(part).is_foreign && host.docker.is_none())?;
+        let script = format!(
+            "{STATE}{}echo $(cat /proc/uptime) $(state $pid)",
+            control.daemon(host).find()
+        );
+        let said = self.run(part, script).await.ok()?;
+        let [uptime, _idle, started, id, _state] = Vec::from_iter(said.split_whitespace())[..]
+        else {
+            return None;
+        };
+        let (started, id): (u64, u32) = (started.parse().ok()?, id.parse().ok()?);
+        let mut known = held(&self.parts[part]).processes.clone().into_iter();
+        // The kernel counts in hundredths of a second.
+        let uptime = Duration::try_from_secs_f64(uptime.parse().ok()?).ok()?;
+        known
+            .all(|old| (old.id, old.started) != (id, started))
+            .then(|| uptime.saturating_sub(Duration::from_millis(started * 10)))
+    }
+
+    /// What its port does, after waiting for a restart by design.
+    pub(super) async fn knock_after_restart(&self, part: usize) -> Port {
+        let begun = Instant::now();
+        loop {
+            let port = self.knock(part, SILENCE.1).await;
+            if port != Port::Refuses
+                || !self.service(part).may_restart
+                || begun.elapsed() > RESTART_LIMIT
+            {
+                return port;
+            }
+            tokio::time::sleep(SILENCE.0).await;
+        }
+    }
+}
