@@ -242,6 +242,8 @@ pub(crate) struct Spot<'a> {
     pub id: usize,
     pub node: usize,
     pub lasts: Duration,
+    /// How much longer it may last: one that outlasts the load is healed after the last invocation.
+    pub overtime: Duration,
     pub(crate) role: Role,
 }
 
@@ -256,7 +258,8 @@ pub(crate) enum Role {
 impl Spot<'_> {
     /// After this time the host undoes the fault by itself.
     pub(super) fn lease(self) -> Duration {
-        self.lasts.saturating_add(MARGIN)
+        self.lasts
+            .saturating_add(MARGIN.max(self.overtime.saturating_add(MARGIN / 2)))
     }
 
     /// The fault has started, or ended, on this node. Its proof may still take a while.

@@ -212,6 +212,7 @@ impl<T: Observable> Phases<'_, T> {
             is_attached,
             ends_after_faults: self.plan.ends_after_faults(),
             recovery: load.recovery(),
+            timeout: load.timeout,
             directory: self.testbed.directory(),
         };
         schedule.directory.let_stay(self.plan.stay_percent());

@@ -242,3 +242,6 @@ impl Scenario {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -57,6 +57,7 @@ impl Hosts {
     ) -> Result<String, String> {
         let board = &Board::new(self.hosts.names().len());
         let spot = Spot {
+            overtime: Duration::ZERO,
             board,
             id,
             node,

@@ -348,6 +348,10 @@ impl<'a, B: Backend> Life<'a, B> {
             id: self.id,
             node,
             lasts: self.fault.lasts,
+            overtime: match self.planned(Step::End) >= self.shared.load {
+                true => self.shared.timeout,
+                false => Duration::ZERO,
+            },
             role,
         }
     }

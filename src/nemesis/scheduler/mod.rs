@@ -92,6 +92,8 @@ pub(crate) struct Schedule {
     pub ends_after_faults: bool,
     /// How long a fault waits for writes after it has ended.
     pub recovery: Duration,
+    /// How long an invocation can outlast the load.
+    pub timeout: Duration,
     /// Tells the clients which nodes are cut off.
     pub directory: Arc<Directory>,
     pub layout: Layout,
@@ -119,6 +121,7 @@ struct Shared {
     may_overrun: bool,
     ends_after_faults: bool,
     recovery: Duration,
+    timeout: Duration,
     /// Whether a fault waits until the nodes have recovered from those planned to end before it.
     awaits_recovery: bool,
     rng: RefCell<ChaCha8Rng>,
@@ -206,6 +209,7 @@ impl Scheduler {
             is_attached,
             ends_after_faults,
             recovery,
+            timeout,
             directory,
             layout,
         } = schedule;
@@ -221,6 +225,7 @@ impl Scheduler {
             may_overrun: B::IS_REAL_TIME && !is_attached,
             ends_after_faults,
             recovery,
+            timeout,
             awaits_recovery: is_attached || timetable::is_sequential(&faults, &occurrences),
             rng: RefCell::new(rng),
             turn: Cell::default(),

@@ -204,6 +204,7 @@ impl<B: Backend> Armed<'_, B> {
             board.until(|state| state.rebooting == 0).await;
             let (reboots, lasts) = (board.state().reboots.len(), self.shared.limit());
             let spot = Spot {
+                overtime: Duration::ZERO,
                 board,
                 id: self.id,
                 node,

@@ -42,7 +42,7 @@ pub(crate) const READ_THE_LEADER: &str =
 /// A system of the user's own: how to steer its nodes, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-#[schemars(title = "System file", extend("required" = ["name", "client"]))]
+#[schemars(title = "System file", extend("required" = ["name", "client"], "anyOf" = [{"required": ["port"]}, {"required": ["role"]}]))]
 pub(crate) struct SystemFile {
     /// What reports call it.
     pub name: String,

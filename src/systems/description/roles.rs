@@ -428,6 +428,3 @@ impl SystemFile {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -435,6 +435,7 @@ fn run<const ON_HOSTS: bool>(race: Option<&[&str]>, seed: u64, log: &mut String,
     let schedule = Schedule {
         ends_after_faults: false,
         recovery: Duration::ZERO,
+        timeout: Duration::ZERO,
         directory: Default::default(),
         layout: crate::systems::layout::Layout::of(
             None,
