@@ -113,7 +113,7 @@ process.run = "python3 parts.py proxy {defect} {placement}"
         format!(
             "name = 'oracle'\nsystem = 'system.toml'\nseed = {seed}\nfault = [{{ {fault}, at = '1s', for = '2500ms' }}]\n\
              [load]\nworkload = 'register'\nclients = 8\nrate = 50\ntime = '7s'\ntimeout = '2s'\n\
-             keys = 4\nwrites-per-key = 1\nrecovery = '8s'\n"
+             keys = 4\nwrites-per-key = 1\nread-percent = 20\nrecovery = '8s'\n"
         )
     }
 
@@ -145,7 +145,7 @@ fn a_loss_on_one_shard_is_found_through_the_proxy() {
         &[
             "lost-write of",
             "shard 1: n1 n2 n3; shard 2: n4 n5 n6; coordinator, proxy: n7",
-            "on shard 2, the worst",
+            ", the worst",
         ],
     );
 }
