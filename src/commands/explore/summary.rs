@@ -18,6 +18,7 @@ use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::many;
 use crate::suites::explore::finding::{Rate, Signature};
 use crate::suites::explore::swarm::Swarm;
+use crate::systems::description::process::ALL;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
@@ -210,7 +211,15 @@ impl Summary {
         }
         let faults: String = faults
             .iter()
-            .map(|fault| format!(", {} {}", fault.kind(), fault.whom()))
+            .map(|fault| {
+                let part = match (fault.effect.process(), fault.effect.senders().join(" ")) {
+                    (Some(ALL), _) => " (all processes)".to_owned(),
+                    (Some(process), _) => format!(" ({process})"),
+                    (None, from) if from.is_empty() => from,
+                    (None, from) => format!(" from {from}"),
+                };
+                format!(", {} {}{part}", fault.kind(), fault.whom())
+            })
             .collect();
         let why = matches!(outcome, Outcome::NotValid | Outcome::Undecided)
             .then(|| format!(": {}", Outcome::why(verdict)));
