@@ -16,7 +16,7 @@ pub(crate) enum State {
     Other,
 }
 
-/// Shell text: prints a line for each socket of the processes whose ids a script prints.
+/// A shell script that prints a line for each socket of the processes whose ids a script prints.
 pub(crate) fn of(processes: &str) -> String {
     format!(
         "inodes=$(for one in $( {processes} ); do ls -l /proc/$one/fd; done 2>/dev/null | sed -n 's/.*socket:\\[\\(.*\\)\\]/ \\1 /p')\n\

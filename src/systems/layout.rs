@@ -13,7 +13,7 @@ use super::shards::{Shards, first_key};
 #[serde(default)]
 pub(crate) struct Layout {
     pub nodes: Vec<String>,
-    /// So many nodes hold the data. They come first.
+    /// The number of data nodes. They come first.
     pub data: usize,
     /// The nodes of each role that has a name; first that of the data.
     pub roles: Vec<(String, Vec<usize>)>,

@@ -10,7 +10,7 @@ use checkers::history::Value;
 
 use super::arguments;
 
-/// A cluster has at most so many shards.
+/// The maximum number of shards.
 pub(super) const MOST: usize = 32;
 
 /// Empty unless the system has the step `shard`.

@@ -103,7 +103,7 @@ impl Load {
         self.build_for(0)
     }
 
-    /// The same, with enough keys in use for so many shards.
+    /// The same, with enough live keys for every shard.
     pub(crate) fn build_for(&self, shards: usize) -> Workload {
         let default = Options::default();
         let read_percent = self.read_percent.map(u32::from);

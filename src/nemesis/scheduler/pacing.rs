@@ -75,7 +75,7 @@ impl State {
         (0..self.nodes.len()).filter(is_cut_off).collect()
     }
 
-    /// Whether each of these shards has acknowledged writes since then, on other nodes than those.
+    /// Whether each of these shards has acknowledged writes since the given time, at nodes other than the given ones.
     fn has_writes(&self, shards: &[usize], since: Duration, except: &[usize]) -> bool {
         shards.iter().all(|wanted| {
             let others = self.writes.iter().filter(|((shard, node), _)| {

@@ -76,7 +76,7 @@ pub(super) struct Shared {
     pub(super) nodes: Vec<Target>,
     /// What clients ask: the nodes with the data, and then the proxies.
     pub(super) targets: Vec<Target>,
-    /// So many nodes have the data.
+    /// The number of data nodes.
     pub(super) data: usize,
     pub(super) names: Names,
     /// The options that are others on some nodes, by their names.

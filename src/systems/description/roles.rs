@@ -203,7 +203,7 @@ impl SystemFile {
         self.roles.iter().find(|role| role.name == name)
     }
 
-    /// The nodes of a lab with so many for the data. Those come first.
+    /// The node names of a lab, starting with its `data` data nodes.
     pub(crate) fn lab_nodes(&self, data: u8) -> Vec<String> {
         let others = self
             .roles

@@ -306,7 +306,7 @@ impl Server<'_> {
         all
     }
 
-    /// Shell text: ends it if it runs, and forgets it. Its id may belong to another process by now.
+    /// A shell script that kills it if it runs, and forgets its pid, which may have been reused.
     fn end(&self) -> String {
         format!(
             "{IS_GONE}{CHILDREN}if pid=$(cat {0}/pid 2>/dev/null) && [ -n \"$pid\" ] &&\n\

@@ -16,11 +16,11 @@ use crate::systems::shards::MOST;
 
 /// How long a cluster that has formed may take to know where keys belong.
 const PLACING_LIMIT: Duration = Duration::from_secs(10);
-/// Hash tags decide if so many keys follow theirs. By chance that happens once in 65,000 times at most.
+/// The number of keys that must land on the shard of their hash tag. By chance that happens once in 65,000 times at most.
 const CONFIRMATIONS: usize = 16;
-/// So many unused names each shard should have.
+/// The number of unused key names to keep for each shard.
 const SPARE: usize = 12;
-/// After so many rounds, a shard that got no key will get none.
+/// The maximum number of attempts to find a key for each shard.
 const ROUNDS: usize = 12;
 
 /// Asks where keys belong.

@@ -32,7 +32,7 @@ const RESERVED: [&str; 10] = [
     "LD_LIBRARY_PATH",
 ];
 
-/// Shell text: runs a step. If that fails, the end of its output joins its errors, since programs write them there, too.
+/// A shell script: runs a step. If that fails, the end of its output joins its errors, since programs write them there, too.
 const SHOW_FAILURE: &str = r#"
 said=$(mktemp 2>/dev/null) || { schism_step; exit; }
 schism_step >"$said" && code=0 || code=$?
