@@ -145,9 +145,14 @@ fn a_loss_on_one_shard_is_found_through_the_proxy() {
         &[
             "lost-write of",
             "shard 1: n1 n2 n3; shard 2: n4 n5 n6; coordinator, proxy: n7",
-            ", the worst",
         ],
     );
+}
+
+#[test]
+fn availability_is_that_of_the_worst_shard() {
+    Deployed::new("none", "tags", "kind = 'kill', target = 'all', shard = 2")
+        .assert(0, &["on shard 2, the worst"]);
 }
 
 #[test]
