@@ -9,7 +9,7 @@ use checkers::history::Value;
 
 use super::backend::AtStep;
 use super::backend::{Backend, Failure, Partition, Proof, Spot};
-use super::effects::Effect;
+use super::effects::{Effect, Outage};
 use super::net::Cut;
 use super::witness::Witness;
 use crate::hosts::remote::{Command, RemoteError, ask_all, on_all};
@@ -191,7 +191,14 @@ impl Backend for OnHosts {
     }
 
     async fn inject(&self, effect: &Effect, spot: Spot<'_>) -> Proof {
-        effect.inject(&self.site(Some(effect), spot)).await
+        let site = self.site(Some(effect), spot);
+        let proof = effect.inject(&site).await?;
+        if effect.nature().outage == Outage::Down {
+            site.parts
+                .iter()
+                .for_each(|part| self.witness.follow_restart(*part));
+        }
+        Ok(proof)
     }
 
     async fn heal(&self, effect: &Effect, spot: Spot<'_>) -> Proof {

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 
 pub(crate) use self::supervisors::Undone;
 use crate::hosts::footprint::CHILDREN;
@@ -196,6 +197,8 @@ pub(crate) struct Witness {
     seen: Mutex<Seen>,
     /// How many steps that may restart any node are under way.
     steps: AtomicUsize,
+    /// See [`Self::follow_restart`].
+    followers: Mutex<JoinSet<()>>,
 }
 
 fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -218,6 +221,7 @@ impl Witness {
             services,
             seen: Mutex::default(),
             steps: AtomicUsize::default(),
+            followers: Mutex::default(),
         }
     }
 
@@ -232,6 +236,11 @@ impl Witness {
         })
         .await;
         held(&self.seen).nodes = self.cluster.nodes.len();
+    }
+
+    /// Ends what runs in the background.
+    pub(crate) fn end(&self) {
+        held(&self.followers).abort_all();
     }
 
     /// Looks at all nodes once more; returns all that was seen.

@@ -158,6 +158,7 @@ async fn record(
             let recorded = phases::run(plan, &mut testbed, &mut recorder, &mut display, stop).await;
             has_hosts = testbed.is_in_place;
             tested = testbed.ready_at.map(|at| at.elapsed()).unwrap_or_default();
+            testbed.witness.end();
             display.phase("collect logs");
             testbed.collect(directory).await;
             testbed.tear_down(directory).await;

@@ -235,6 +235,18 @@ fn a_crash_is_found_with_its_log_although_a_supervisor_hides_it() {
 }
 
 #[test]
+fn a_crash_that_a_supervisor_hides_during_a_restart_is_no_pass() {
+    let case = Case::new("none", Mistake::Supervisor, "kill");
+    // After the kill, a process listens for a moment and ends before the server starts.
+    let crash = "[ ! -e started ] || timeout 1 python3 -c \"import socket, time; s = socket.create_server(('$ADDRESS', $PORT)); time.sleep(9)\"; touch started; sleep 0.6;";
+    let system = case.system().replace(
+        "for try in 1 2 3; do",
+        &format!("{} for try in 1 2 3; do", crash.replace('\'', "'\\''")),
+    );
+    assert_says(&system, &case.trial(), 2, &["was replaced by another"]);
+}
+
+#[test]
 fn a_cluster_that_takes_no_more_writes_violates_recovers() {
     let case = Case::new("never-recovers", Mistake::None, "kill");
     assert_case(

@@ -1,13 +1,20 @@
 //! Processes that something else than schism restarts: by design, or against a fault.
 
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use tokio::net::TcpStream;
 
-use super::{Port, SILENCE, STATE, Witness, held};
+use super::{LISTENER, Life, Port, SILENCE, STATE, Witness, held};
 
 /// How long a restart by design may take.
 const RESTART_LIMIT: Duration = Duration::from_secs(15);
+
+/// The shortest and the longest time between two connections to a port that is about to open.
+const POLL: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(400));
 
 /// A supervisor ended a kill or a pause before its time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -101,22 +108,89 @@ impl Witness {
         let control = self
             .control(part)
             .filter(|_| self.service(part).is_foreign && host.docker.is_none())?;
-        let script = format!(
-            "{STATE}{}echo $(cat /proc/uptime) $(state $pid)",
-            control.daemon(host).find()
-        );
-        let said = self.run(part, script).await.ok()?;
+        let find = format!("{}state $pid", control.daemon(host).find());
+        let (id, started, age) = self.age(part, &find).await?;
+        let mut known = held(&self.parts[part]).processes.clone().into_iter();
+        known
+            .all(|old| (old.id, old.started) != (id, started))
+            .then_some(age)
+    }
+
+    /// The id, the start time and the age of the process whose state a script prints.
+    async fn age(&self, part: usize, script: &str) -> Option<(u32, u64, Duration)> {
+        let said = self
+            .run(part, format!("{STATE}cat /proc/uptime\n{script}"))
+            .await
+            .ok()?;
         let [uptime, _idle, started, id, _state] = Vec::from_iter(said.split_whitespace())[..]
         else {
             return None;
         };
         let (started, id): (u64, u32) = (started.parse().ok()?, id.parse().ok()?);
-        let mut known = held(&self.parts[part]).processes.clone().into_iter();
         // The kernel counts in hundredths of a second.
         let uptime = Duration::try_from_secs_f64(uptime.parse().ok()?).ok()?;
-        known
-            .all(|old| (old.id, old.started) != (id, started))
-            .then(|| uptime.saturating_sub(Duration::from_millis(started * 10)))
+        Some((
+            id,
+            started,
+            uptime.saturating_sub(Duration::from_millis(started * 10)),
+        ))
+    }
+
+    /// Polls the port of a part that is down, until its processes are watched again. A supervisor could hide a
+    /// crash in that time. A wrapper may also run the server twice by design, so this is doubt and no crash.
+    pub(in crate::nemesis) fn follow_restart(self: &Arc<Self>, part: usize) {
+        let witness = Arc::clone(self);
+        held(&self.followers).spawn(async move { witness.poll_port(part).await });
+    }
+
+    async fn poll_port(&self, part: usize) {
+        let first = held(&self.parts[part]).clone();
+        if !(first.serves && first.has_listened() && self.host(part).is_taken)
+            || self.service(part).may_restart
+        {
+            return;
+        }
+        let address = (self.host(part).address, self.listening_port(part));
+        let (mut opened, mut has_closed, mut wait) = (None, false, POLL.0);
+        loop {
+            let now = held(&self.parts[part]).clone();
+            if now.excuses != first.excuses
+                || now.is_harmed
+                || self.steps.load(Ordering::Relaxed) > 0
+            {
+                return;
+            }
+            if now.life != Life::Excused {
+                break;
+            }
+            match tokio::time::timeout(SILENCE.1, TcpStream::connect(address)).await {
+                Ok(Ok(_)) => {
+                    opened.get_or_insert_with(Instant::now);
+                    // Some servers block a host after many connections without a login.
+                    wait = (wait * 2).min(POLL.1);
+                }
+                Ok(Err(error)) => {
+                    has_closed |= opened.is_some() && error.kind() == ErrorKind::ConnectionRefused
+                }
+                Err(_) => {}
+            }
+            tokio::time::sleep(wait).await;
+        }
+        let Some(since) = opened.filter(|_| has_closed).map(|at| at.elapsed()) else {
+            return;
+        };
+        let listener = format!("port={:04X}{LISTENER}", address.1);
+        if self
+            .age(part, &listener)
+            .await
+            .is_none_or(|(.., age)| age < since)
+        {
+            held(&self.seen).unobserved = Some(format!(
+                "the process that listened on {} after its restart was replaced by another, so it may have crashed; \
+                 if that is by design, set may-restart",
+                self.name(part)
+            ));
+        }
     }
 
     /// What its port does, after waiting for a restart by design.
