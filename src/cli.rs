@@ -221,6 +221,7 @@ pub fn main() -> u8 {
             Ok(0)
         }
     };
+    crate::hosts::docker::project::remove_spare();
     console.release();
     let done = done.map(|code| {
         if UNPRINTED.get().is_some() {

@@ -5,6 +5,8 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
+use crate::settings::Pattern;
+
 // FILES: the name of each directory, and the text of that file; empty if it has none.
 include!(concat!(env!("OUT_DIR"), "/about.rs"));
 
@@ -26,6 +28,7 @@ pub(crate) struct Database {
     pub leaderless: bool,
     pub url: Urls,
     pub login: Login,
+    pub container: Container,
     isolation: Vec<Documented>,
     /// The database whose `isolation` also holds for this one.
     isolation_of: Option<String>,
@@ -58,6 +61,52 @@ pub(crate) struct Login {
     pub negotiates_tls: bool,
     /// The user may be given as `NAME:PASSWORD`.
     pub user_may_have_password: bool,
+}
+
+/// How it is recognized in a container, and how its usual images take their credentials. It needs a URL scheme.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct Container {
+    pub greeting: Option<Greeting>,
+    /// Beside another database it is that one's coordinator.
+    pub coordinates: bool,
+    /// They are tried in order, and then none.
+    pub logins: Vec<Credentials>,
+    /// Its clients name a user even without a password.
+    pub needs_user: bool,
+    /// The variables that name a database, and the one that is always there.
+    pub database_variables: Vec<String>,
+    pub database: Option<String>,
+}
+
+/// What a client sends first, and what only this server responds to it.
+#[derive(Debug, PartialEq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Greeting {
+    /// Each character is one byte.
+    request: String,
+    pub response: Pattern,
+}
+
+impl Eq for Greeting {}
+
+impl Greeting {
+    pub(crate) fn bytes(&self) -> Vec<u8> {
+        self.request
+            .chars()
+            .filter_map(|c| u8::try_from(c).ok())
+            .collect()
+    }
+}
+
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct Credentials {
+    /// `command` stands for a password on the container's command line.
+    pub password_variable: String,
+    pub user_variables: Vec<String>,
+    /// The user if none of them is set.
+    pub user: Option<String>,
 }
 
 /// A setting of a connection, by its name in libpq.

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use regex_lite::{Captures, Regex};
 use serde_json::Value as Data;
 
@@ -70,6 +71,61 @@ pub(crate) fn remember(value: &str) {
         let parts = inner.map(|part| part.as_str()).chain([value]);
         vault().all.extend(parts.map(str::to_owned));
     }
+}
+
+/// The same for the value of a variable, if its name or its form says that it is or has a secret.
+pub(crate) fn remember_variable(name: &str, value: &str) {
+    match KEY.is_match(name) && !["true", "false"].contains(&value) {
+        true => remember(value),
+        false => inline(value).for_each(remember),
+    }
+}
+
+fn inline(text: &str) -> impl Iterator<Item = &str> {
+    let found = INLINE
+        .captures_iter(text)
+        .filter_map(|found| Some(found.iter().flatten().last()?.as_str()));
+    found.filter(|value| !REFERENCE.is_match(value))
+}
+
+fn name_in_container(node: &str, variable: &str) -> String {
+    format!("SCHISM_SECRET_OF_{node}_{variable}")
+        .to_ascii_uppercase()
+        .replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+}
+
+/// Takes the secrets of a node's container. The first one in its command counts as that of the variable `command`.
+pub(crate) fn learn_from_container<'a>(
+    node: &str,
+    variables: impl Iterator<Item = (&'a str, &'a str)>,
+    command: &str,
+) {
+    let learn = |variable: &str, value: &str| {
+        // They are used in URLs.
+        let encoded = utf8_percent_encode(value, NON_ALPHANUMERIC).to_string();
+        vault()
+            .by_name
+            .insert(name_in_container(node, variable), encoded);
+    };
+    for (variable, value) in variables.filter(|(_, value)| !value.is_empty()) {
+        remember_variable(variable, value);
+        if KEY.is_match(variable) {
+            learn(variable, value);
+        }
+    }
+    remember_variable("", command);
+    inline(command)
+        .take(1)
+        .for_each(|value| learn("command", value));
+}
+
+/// The marker of such a secret, if there is one.
+pub(crate) fn of_container(node: &str, variable: &str) -> Option<String> {
+    let name = name_in_container(node, variable);
+    vault()
+        .by_name
+        .contains_key(&name)
+        .then(|| format!("<{name}>"))
 }
 
 /// Replaces the secrets in the settings of a system by markers.

@@ -13,6 +13,9 @@ use super::run::Common;
 use super::{Console, Refused};
 use crate::databases::{self, Setting};
 use crate::hosts::connect;
+use crate::hosts::containers::Workload;
+use crate::hosts::docker::compose;
+use crate::hosts::docker::engine::Inspected;
 use crate::hosts::inventory::{self, Host, SERVICE_NAME};
 
 use crate::settings::{self, Span};
@@ -126,7 +129,11 @@ pub(super) fn attach(
             .ok_or_else(|| Refused::usage("the URL has no host; write SCHEME://HOST"))?;
         url.hosts.push((host, port));
     }
+    let project = inventory
+        .and_then(inventory::group)
+        .filter(|group| group.compose.is_some());
     let hosts = inventory
+        .filter(|_| project.is_none())
         .map(inventory::load)
         .transpose()
         .map_err(|error| Refused::usage(format!("failed to {error}")))?;
@@ -139,16 +146,17 @@ pub(super) fn attach(
         .collect();
     let runtime = tokio::runtime::Runtime::new().map_err(Refused::failed)?;
     let members = runtime
-        .block_on(system.members(seeds, discovers))
+        .block_on(system.members(seeds, discovers && project.is_none()))
         .map_err(Refused::not_valid)?;
     members
         .missing
         .iter()
         .for_each(|missing| console.warn(&format!("left out {missing}")));
     let mut file = TrialFile::new(&system.name, SystemWord::BuiltIn(SystemName::Own));
-    file.hosts = match hosts {
-        Some(hosts) => on_hosts(&members.endpoints, &hosts).map_err(Refused::usage)?,
-        None => members
+    file.hosts = match (hosts, project) {
+        (_, Some(project)) => in_project(&mut system, project, &url).map_err(Refused::usage)?,
+        (Some(hosts), _) => on_hosts(&members.endpoints, &hosts).map_err(Refused::usage)?,
+        (None, None) => members
             .endpoints
             .iter()
             .map(|endpoint| without_host(endpoint, &members.endpoints, &url))
@@ -185,6 +193,43 @@ fn without_host((address, port): &Endpoint, all: &[Endpoint], url: &Url) -> Host
         host.address.clone_from(address);
     }
     host
+}
+
+/// The containers of a Compose project. The URL must lead to one of them, at its address or at a published port.
+fn in_project(system: &mut SystemFile, project: Workload, url: &Url) -> Result<Vec<Host>, String> {
+    let all = compose::containers(
+        project.compose.as_deref().unwrap_or(Path::new("")),
+        project.project.as_deref(),
+    )?;
+    let own_port = |container: &Inspected, (host, port): &(String, Option<u16>)| {
+        let port = port.unwrap_or(system.port);
+        let published = container
+            .published()
+            .find_map(|(outer, own)| (outer == port).then_some(own));
+        container
+            .names()
+            .contains(host)
+            .then_some(port)
+            .or(published)
+    };
+    let mut named = all.iter().filter_map(|container| {
+        Some((
+            container,
+            url.hosts
+                .iter()
+                .find_map(|host| own_port(container, host))?,
+        ))
+    });
+    let (container, port) = named.next().ok_or("the URL leads to no container of the inventory's project; name one's address or published port")?;
+    if project
+        .services
+        .iter()
+        .any(|service| service == container.service())
+    {
+        system.port = port;
+    }
+    system.group = Some(project);
+    system.take_containers()
 }
 
 /// The hosts of the members. The others of the inventory are not touched.

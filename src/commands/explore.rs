@@ -88,7 +88,10 @@ impl ExploreArgs {
 pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> {
     let plans = named(&args.what).or_else(|unknown| {
         image::plans_of(&args.what).map_err(|error| {
-            if args.what.ends_with(".toml") {
+            if [".toml", ".yaml", ".yml"]
+                .iter()
+                .any(|end| args.what.ends_with(end))
+            {
                 error.to_string()
             } else {
                 unknown

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::Refused;
-use crate::hosts::inventory::Host;
+use crate::hosts::docker::{self, compose};
+use crate::hosts::inventory::{Host, Via};
 use crate::hosts::remote::on_all;
 use crate::hosts::{connect, heal, inventory, lab};
 use crate::store;
@@ -15,18 +16,26 @@ use crate::trial::Scenario;
 /// Flags of `schism heal`.
 #[derive(Debug, Args)]
 pub(crate) struct HealArgs {
-    /// Trial files or directories of runs: their hosts are healed.
+    /// Trial files, Compose files or directories of runs: their hosts are healed.
     #[arg(value_name = "TRIAL|RUN", conflicts_with = "inventory")]
     pub trials: Vec<PathBuf>,
-    /// The hosts; those of the running lab if nothing is named.
+    /// The hosts. If nothing is named: those of the running lab, and the Compose projects of runs that were killed.
     #[arg(long)]
     pub inventory: Option<PathBuf>,
 }
 
-/// The hosts that trials name, each once, and the trials that deploy a system file.
+/// The hosts that trials name, each once, and the trials that deploy a system file. A Compose project of schism has
+/// no hosts to heal.
 fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Scenario>), Refused> {
     let (mut hosts, mut deployed) = (Vec::new(), Vec::new());
-    for trial in trials {
+    for trial in trials.iter().flat_map(|trial| {
+        Some(super::runs_in(trial))
+            .filter(|runs| !runs.is_empty())
+            .unwrap_or(vec![trial.clone()])
+    }) {
+        if compose::is_file(&trial) {
+            continue;
+        }
         let file = if trial.is_dir() {
             trial.join(store::PLAN)
         } else {
@@ -39,6 +48,9 @@ fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Scenario>), Refused> 
                 "{place} runs on hosts of a lab, which end with it: there is nothing to heal"
             )));
         }
+        if plan.project().is_some() {
+            continue;
+        }
         deployed.extend(plan.system.is(|system| system.deploy).then(|| plan.clone()));
         for host in plan.hosts(&[]) {
             if !hosts.contains(&host) {
@@ -49,6 +61,13 @@ fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Scenario>), Refused> 
     Ok((hosts, deployed))
 }
 
+fn leftovers(removed: usize) -> String {
+    match removed {
+        0 => "the engine has nothing of a run that was killed".to_owned(),
+        _ => format!("{} removed", crate::report::words::many(removed, "project")),
+    }
+}
+
 /// Heals all hosts, and says how many.
 pub(crate) fn run(args: &HealArgs) -> Result<String, Refused> {
     let (named, deployed) = of_trials(&args.trials)?;
@@ -56,12 +75,26 @@ pub(crate) fn run(args: &HealArgs) -> Result<String, Refused> {
         None if !args.trials.is_empty() => named,
         Some(file) => inventory::load(file)
             .map_err(|error| Refused::usage(format!("{}: {error}", file.display())))?,
-        None => lab::command::running_hosts().map_err(|error| {
-            Refused::usage(format!(
-                "failed to {error}; or name the hosts with --inventory"
-            ))
-        })?,
+        None => match lab::command::running_hosts() {
+            Ok(hosts) => hosts,
+            Err(error) => {
+                let removed = docker::heal::remove_abandoned()
+                    .ok()
+                    .filter(|removed| *removed > 0);
+                return removed.map(leftovers).ok_or_else(|| {
+                    Refused::usage(format!(
+                        "failed to {error}; or name the hosts with --inventory"
+                    ))
+                });
+            }
+        },
     };
+    if hosts.is_empty() || hosts.iter().any(|host| host.via == Via::Docker) {
+        let removed = docker::heal::remove_abandoned().map_err(Refused::not_valid)?;
+        if hosts.is_empty() {
+            return Ok(leftovers(removed));
+        }
+    }
     let nodes = connect::nodes(&hosts).map_err(Refused::usage)?;
     let runtime = tokio::runtime::Runtime::new()
         .map_err(|error| Refused::failed(format!("start the runtime: {error}")))?;

@@ -35,20 +35,15 @@ impl ImagesArgs {
     ///
     /// [`Refused`] if no place is named and there is no HOME.
     pub fn images(&self) -> Result<Images, Refused> {
-        let set = |name| std::env::var_os(name).filter(|value| !value.is_empty());
-        let cache = || {
-            let below_home = || Some(PathBuf::from(set("HOME")?).join(".cache"));
-            let cache = set("XDG_CACHE_HOME")
-                .map(PathBuf::from)
-                .or_else(below_home)?;
-            Some(cache.join("schism/images"))
-        };
-        let directory = self.images.clone().or_else(cache);
-        // The lab mounts them from another directory.
-        let directory = directory.map(|path| std::path::absolute(&path).unwrap_or(path));
-        directory.map(Images::new).ok_or_else(|| {
-            Refused::usage("there is no HOME to keep images below; name a directory with --images")
-        })
+        self.images
+            .clone()
+            .map(Images::at)
+            .or_else(Images::usual)
+            .ok_or_else(|| {
+                Refused::usage(
+                    "there is no HOME to keep images below; name a directory with --images",
+                )
+            })
     }
 }
 

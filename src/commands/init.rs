@@ -1,18 +1,19 @@
 //! `schism init`: the files of a system of the user's own, to be filled in.
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
 use super::image::ImagesArgs;
 use super::{Console, Refused};
+use crate::hosts::docker::{SERVICE, compose};
 use crate::settings;
 use crate::suggest;
 use crate::systems::attach::url::Url;
 use crate::systems::attach::{ATTACH, URL};
 use crate::systems::description::shipped::{files as shipped_files, shipped};
-use crate::systems::description::{Choice, Permission, Word};
+use crate::systems::description::{Choice, Permission, SystemFile, Word};
 use crate::trial::catalog;
 
 /// Flags of `schism init`.
@@ -22,9 +23,9 @@ pub(crate) struct InitArgs {
     #[arg(default_value = ".")]
     directory: PathBuf,
     /// How clients ask the system: a program in some language, or requests that the file
-    /// describes.
-    #[arg(long, default_value = "python")]
-    client: ClientKind,
+    /// describes. Default: python.
+    #[arg(long)]
+    client: Option<ClientKind>,
     /// For a cluster that runs already, and stays as it is. Without it schism runs the server, in a lab on
     /// this machine.
     #[arg(long, conflicts_with = "deploy")]
@@ -33,8 +34,8 @@ pub(crate) struct InitArgs {
     #[arg(long)]
     deploy: bool,
     /// Write the files of a shipped database instead, such as postgresql, with one of its trials. With a
-    /// connection URL they attach to that cluster.
-    #[arg(long, value_name = "DATABASE|URL", conflicts_with_all = ["client", "deploy", "attach"])]
+    /// connection URL they attach to that cluster. With a Compose file they have the roles of its services.
+    #[arg(long, value_name = "DATABASE|URL|FILE", conflicts_with_all = ["deploy", "attach"])]
     from: Option<String>,
     /// With a URL: the hosts of the cluster, so that trials can inject faults.
     #[arg(long, value_name = "FILE", requires = "from")]
@@ -42,8 +43,9 @@ pub(crate) struct InitArgs {
 }
 
 /// How clients ask.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum ClientKind {
+    #[default]
     Python,
     Go,
     Javascript,
@@ -51,6 +53,9 @@ enum ClientKind {
     Sql,
     Redis,
 }
+
+/// Names and texts.
+type Files = Vec<(&'static str, String)>;
 
 const ATTACHED: &str = include_str!("init/attached.toml");
 const DEPLOYED: &str = include_str!("init/deployed.toml");
@@ -106,7 +111,7 @@ impl ClientKind {
 }
 
 /// The files of a shipped database, and the shortest of its findings as a trial of those files.
-fn of_database(name: &str) -> Result<Vec<(&'static str, String)>, Refused> {
+fn of_database(name: &str) -> Result<Files, Refused> {
     let files = shipped_files(name).ok_or_else(|| {
         let names: Vec<&str> = shipped().map(|(name, _)| name).collect();
         Refused::usage(suggest::unknown("database", name, names))
@@ -128,11 +133,7 @@ fn of_database(name: &str) -> Result<Vec<(&'static str, String)>, Refused> {
 }
 
 /// The files of a drill, without the password.
-fn of_url(
-    url: &str,
-    args: &InitArgs,
-    console: &Console,
-) -> Result<Vec<(&'static str, String)>, Refused> {
+fn of_url(url: &str, args: &InitArgs, console: &Console) -> Result<Files, Refused> {
     let inventory = args
         .inventory
         .as_deref()
@@ -151,10 +152,7 @@ fn of_url(
         password: None,
         ..Url::parse(&own.chosen()[URL]).map_err(Refused::usage)?
     };
-    let text = url
-        .to_string()
-        .replace("%3CSCHISM_", "<SCHISM_")
-        .replace("%3E", ">");
+    let text = url.with_markers();
     own.options
         .insert(URL.into(), Choice::Free(Word::Text(text)));
     (own.hosts, own.allow, own.directory) =
@@ -173,11 +171,91 @@ fn of_url(
         .collect())
 }
 
-fn templates(args: &InitArgs) -> Vec<(&'static str, String)> {
+/// A system file with the roles that were seen, and a client to fill in unless a shipped one fits.
+fn of_compose(file: &Path, args: &InitArgs) -> Result<(Files, &'static str), Refused> {
+    let wrong = |why: String| Refused::usage(format!("{}: {why}", file.display()));
+    let file = file
+        .canonicalize()
+        .map_err(|error| wrong(error.to_string()))?;
+    let mut system = SystemFile {
+        directory: file.parent().unwrap_or(&file).to_owned(),
+        ..SystemFile::of_compose(&file)
+    };
+    let hosts = system.take_containers().map_err(wrong)?;
+    let services = |role: &str| {
+        let own = hosts.iter().filter(|host| system.carries(&host.name, role));
+        toml::Value::from(Vec::from_iter(
+            own.filter_map(|host| host.container.as_deref()?.strip_prefix(SERVICE)),
+        ))
+    };
+    let here = std::path::absolute(&args.directory).map_err(Refused::failed)?;
+    let shared = here
+        .components()
+        .zip(file.components())
+        .take_while(|(one, other)| one == other)
+        .count();
+    let path = here
+        .components()
+        .skip(shared)
+        .map(|_| Component::ParentDir)
+        .chain(file.components().skip(shared));
+    let mut text = format!(
+        "# docs/containers.md in the repository of schism describes these settings.\nname = {:?}\n\
+         deploy = true                    # each run starts a project of its own, and removes it\n\
+         port = {:<25} # where the nodes take clients\nhosts.compose = {}\nhosts.services = {}   # they hold the data\n",
+        system.name,
+        system.port,
+        toml::Value::from(PathBuf::from_iter(path).to_string_lossy().into_owned()),
+        services(system.data_role())
+    );
+    for jobs in system
+        .group
+        .iter()
+        .map(|group| group.jobs.clone())
+        .filter(|jobs| !jobs.is_empty())
+    {
+        text += &format!("hosts.jobs = {}\n", toml::Value::from(jobs));
+    }
+    for role in system
+        .roles
+        .iter()
+        .filter(|role| role.name != system.data_role())
+    {
+        let port = if role.port == 0 {
+            String::new()
+        } else {
+            format!(", port = {}", role.port)
+        };
+        text += &format!(
+            "role.{} = {{ on = {}{port} }}\n",
+            role.name,
+            services(&role.name)
+        );
+    }
+    if system.has_client() && args.client.is_none() {
+        return Ok((vec![("system.toml", text)], "Correct the roles if need be"));
+    }
+    let client = args.client.unwrap_or_default();
+    text += "\n# Exit status 0: this node leads; 1: it does not. For faults that hit the leader.\n\
+             # steps.leads = { here = true, run = \"curl -sf http://$ADDRESS:$PORT/leader || exit 1\" }\n\n";
+    let files = client
+        .files()
+        .iter()
+        .map(|(file, text)| (*file, (*text).to_owned()));
+    Ok((
+        [("system.toml", text + client.section())]
+            .into_iter()
+            .chain(files)
+            .collect(),
+        "Fill in the client",
+    ))
+}
+
+fn templates(args: &InitArgs) -> Files {
     let system = if args.attach { ATTACHED } else { DEPLOYED };
-    let system = format!("{system}\n{}", args.client.section());
+    let system = format!("{system}\n{}", args.client.unwrap_or_default().section());
     let files = [("system.toml", system.as_str()), ("trial.toml", TRIAL)];
-    let files = files.iter().chain(args.client.files());
+    let files = files.iter().chain(args.client.unwrap_or_default().files());
     files
         .map(|(file, text)| (*file, (*text).to_owned()))
         .collect()
@@ -186,6 +264,14 @@ fn templates(args: &InitArgs) -> Vec<(&'static str, String)> {
 /// Writes the files, and says what to do next.
 pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused> {
     let (files, next) = match &args.from {
+        Some(file) if compose::is_file(file.as_ref()) && !Url::is_meant(file) => {
+            of_compose(file.as_ref(), args)?
+        }
+        Some(_) if args.client.is_some() => {
+            return Err(Refused::usage(
+                "a shipped database has its client; remove --client",
+            ));
+        }
         Some(url) if Url::is_meant(url) => (
             of_url(url, args, console)?,
             "Set SCHISM_PASSWORD if there is one",
@@ -222,7 +308,11 @@ pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused>
          {program} run {}     test the system",
         names.join(", "),
         place("system.toml"),
-        place(args.from.as_ref().map_or("system.toml", |_| "trial.toml"))
+        place(if args.from.is_some() && names.contains(&"trial.toml") {
+            "trial.toml"
+        } else {
+            "system.toml"
+        })
     ))
 }
 

@@ -59,6 +59,10 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             .described()
             .expect("a file or a URL describes it");
         let nodes = connect::nodes(&plan.hosts(&lab)).map_err(Refused::not_valid)?;
+        let nodes = plan
+            .open_containers(nodes)
+            .await
+            .map_err(Refused::not_valid)?;
         let wrong = std::cell::Cell::new(0);
         let report = |mark, text: &str| {
             wrong.set(wrong.get() + usize::from(mark == Mark::Wrong));
@@ -80,7 +84,7 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             .map_err(Refused::failed)?
             .db;
         let cluster = Cluster { nodes, db };
-        probe(
+        let probed = probe(
             system,
             &cluster.nodes,
             &cluster,
@@ -88,8 +92,9 @@ pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
             depth,
             &report,
         )
-        .await
-        .map_err(Refused::failed)?;
+        .await;
+        drop(crate::hosts::docker::release(&cluster.nodes).await);
+        probed.map_err(Refused::failed)?;
         let wrong = wrong.get();
         console.print(&match wrong {
             0 if url.is_some() => "Nothing is wrong with this connection.".to_owned(),

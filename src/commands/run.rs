@@ -105,7 +105,7 @@ pub(crate) struct RunArgs {
     /// Count over the seeds how often each claim of each trial was violated.
     #[arg(long)]
     tally: bool,
-    /// Print what would happen to systems that are attached, and end.
+    /// Print what would happen to systems that are attached, or the roles of containers, and end.
     #[arg(long)]
     plan: bool,
     /// Let consecutive runs of one deployed system use the same cluster, while it stays healthy.
@@ -192,7 +192,11 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     let (mut plans, mut own_hosts) = (Vec::new(), String::new());
     for file in &args.trials.trials {
         let trials = args.trials.of(file, &args.common.images, console)?;
-        if trials.iter().any(|trial| !trial.uses_lab()) {
+        // What is done to containers ends with schism.
+        if trials
+            .iter()
+            .any(|trial| !trial.uses_lab() && !trial.in_docker())
+        {
             own_hosts += &format!(" {}", quote(&file.to_string_lossy()));
         }
         plans.extend(trials);
@@ -204,16 +208,20 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         plan.seed = args.seed.unwrap_or(plan.seed);
     }
     let attached: Vec<String> = plans.iter().filter_map(Scenario::intent).collect();
+    let mut projects = Vec::from_iter(plans.iter().filter_map(Scenario::project));
+    projects.dedup();
     if args.plan {
         let nothing = "these trials touch no system of yours: they bring their own".to_owned();
         console.print(
-            &attached
+            &projects
                 .into_iter()
+                .chain(attached)
                 .reduce(|all, one| all + "\n" + &one)
                 .unwrap_or(nothing),
         );
         return Ok(0);
     }
+    projects.iter().for_each(|roles| console.warn(roles));
     if !attached.is_empty() && !args.yes {
         ask(&attached, console)?;
     }

@@ -1,5 +1,6 @@
 //! The trials that `run` and `plan` are given: files, shipped names, or systems for the standard trials.
 
+use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -8,6 +9,7 @@ use super::image::{self, ImagesArgs};
 use super::options::OptionsArgs;
 use super::{Console, Refused};
 use crate::hosts::connect;
+use crate::hosts::docker::compose;
 use crate::hosts::inventory::Host;
 use crate::hosts::remote::quote;
 use crate::suites::standard::{self, Standard};
@@ -15,8 +17,8 @@ use crate::trial::{Scenario, catalog};
 
 #[derive(Debug, Args)]
 pub(crate) struct TrialArgs {
-    /// Trial files, or names from `schism list trials`. A system file, a database or a reference mode gets the
-    /// standard trials.
+    /// Trial files, or names from `schism list trials`. A system file, a Compose file, a database or a reference
+    /// mode gets the standard trials.
     #[arg(required = true)]
     pub(super) trials: Vec<PathBuf>,
     /// Only this standard trial, such as deposed-leader. Can be repeated.
@@ -42,6 +44,12 @@ impl TrialArgs {
             plan.validated(word)
                 .map_err(|error| Refused::usage(error.to_string()))
         };
+        if compose::is_file(word) && std::io::stderr().is_terminal() {
+            console.warn(&format!(
+                "starting {} to see what runs in it",
+                word.display()
+            ));
+        }
         let Some(base) = standard::system(word).map_err(Refused::usage)? else {
             let trials = catalog::load(word).map_err(|error| Refused::usage(error.to_string()))?;
             if !self.only.is_empty() {

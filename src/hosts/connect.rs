@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::hosts::Node;
 use crate::hosts::containers::{first_word, kubectl};
+use crate::hosts::docker::{SERVICE, engine};
 use crate::hosts::inventory::{Host, SERVICE_NAME, Via};
 use crate::hosts::remote::exec::Exec;
 use crate::hosts::remote::openssh::{self, OpenSsh};
@@ -147,10 +148,16 @@ pub(crate) fn resolve(host: &Host) -> Result<IpAddr, String> {
     let address = match (host.via, host.address.as_str()) {
         (Via::Local, "") => return Ok(Ipv4Addr::LOCALHOST.into()),
         (Via::Docker, "") => {
-            let format = "{{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}";
-            let container = host.container.as_deref().unwrap_or_default();
-            let asked = ["docker", "inspect", "-f", format, container];
-            first_word(&asked.map(str::to_owned)).map_err(unknown)?
+            // One that does not run has none. A run asks again when it begins.
+            let name = host
+                .container
+                .as_deref()
+                .filter(|name| !name.starts_with(SERVICE));
+            let found = engine::inspect(name.as_slice()).map_err(unknown)?;
+            let first = found
+                .iter()
+                .find_map(|container| Some(container.addresses().first()?.1));
+            return Ok(first.unwrap_or(Ipv4Addr::LOCALHOST.into()));
         }
         (Via::Kubectl, "") => {
             let pod = host.pod.as_deref().unwrap_or_default();

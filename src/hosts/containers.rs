@@ -6,6 +6,8 @@ use std::process::Command;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::docker::compose;
+use super::docker::engine::Inspected;
 use super::inventory::{Host, Via};
 pub use crate::compat::system::Group;
 
@@ -16,10 +18,13 @@ pub use crate::compat::system::Group;
 pub(crate) struct Workload {
     /// The Compose file.
     pub compose: Option<PathBuf>,
-    /// Its services. Each of their containers is a node.
+    /// Its services that hold the data. Default: those on which the database answers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    services: Vec<String>,
-    /// The name of its project.
+    pub services: Vec<String>,
+    /// Its services that must end before the load. Default: those that are seen to end.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub jobs: Vec<String>,
+    /// The name of its project, if that is attached.
     pub project: Option<String>,
     /// The StatefulSet whose pods are the nodes.
     pub statefulset: Option<String>,
@@ -31,12 +36,23 @@ pub(crate) struct Workload {
     context: Option<String>,
     /// The container in each pod.
     container: Option<String>,
-    /// An image with `nft` and `bash`, for partitions.
+    /// An image with `nft` and `bash`, for partitions of pods.
     #[serde(alias = "net_image")]
     net_image: Option<String>,
 }
 
+/// The exit status of a container that got SIGKILL.
+const KILLED: i32 = 137;
+
 impl Workload {
+    pub(crate) fn of_compose(file: PathBuf, jobs: Vec<String>) -> Self {
+        Self {
+            compose: Some(file),
+            jobs,
+            ..Self::default()
+        }
+    }
+
     /// The hosts of the group; a compose file is relative to `directory`.
     ///
     /// # Errors
@@ -44,46 +60,61 @@ impl Workload {
     /// Why they are not known, in words.
     pub(crate) fn hosts(&self, directory: &Path) -> Result<Vec<Host>, String> {
         match (&self.compose, &self.statefulset, &self.selector) {
-            (Some(file), None, None) if !self.services.is_empty() => {
-                let file = directory.join(file);
-                let service = |service: &String| self.service(&file, service);
-                Ok(self
-                    .services
-                    .iter()
-                    .map(service)
-                    .collect::<Result<Vec<_>, _>>()?
-                    .concat())
+            (Some(_), None, None) if !self.services.is_empty() => {
+                let all = self.containers(directory)?.into_iter();
+                Ok(all
+                    .filter(|(_, service)| self.services.contains(service))
+                    .map(|(host, _)| host)
+                    .collect())
             }
             (None, Some(set), None) | (None, None, Some(set)) => self.pods(set),
             _ => Err("hosts needs compose and services, statefulset or selector".into()),
         }
     }
 
-    /// By name, which outlasts `compose down`.
-    fn service(&self, file: &Path, service: &str) -> Result<Vec<Host>, String> {
-        let file = file.to_string_lossy();
-        let project = self.project.iter().flat_map(|project| ["-p", project]);
-        let asked = ["docker", "compose", "-f", &file]
-            .into_iter()
-            .chain(project)
-            .chain(["ps", "-q", service]);
-        let ids = printed_words(&Vec::from_iter(asked.map(str::to_owned)));
-        let ids = ids.map_err(|cause| format!("the service {service} does not run: {cause}"))?;
-        let name = |id: &String| {
-            first_word(&["docker", "inspect", "-f", "{{.Name}}", id].map(str::to_owned))
+    /// The containers of a Compose project that runs, each with its service; first those of `services`. They are known
+    /// by name, which outlasts `compose down`.
+    pub(crate) fn containers(&self, directory: &Path) -> Result<Vec<(Host, String)>, String> {
+        let file = directory.join(self.compose.as_deref().unwrap_or(Path::new("")));
+        let mut all = compose::containers(&file, self.project.as_deref())?;
+        let place = |container: &Inspected| {
+            self.services
+                .iter()
+                .position(|service| service == container.service())
         };
-        let mut names = ids.iter().map(name).collect::<Result<Vec<_>, _>>()?;
-        names.sort();
-        let hosts = names
+        // A fault may have left one down.
+        all.retain(|one| {
+            place(one).is_some()
+                || one.has_own_network() && (one.is_up() || one.state.exit_code == KILLED)
+        });
+        all.sort_by_key(|container| place(container).unwrap_or(usize::MAX));
+        let missing = self
+            .services
             .iter()
-            .map(|name| name.trim_start_matches('/'))
-            .map(|name| Host {
+            .find(|service| all.iter().all(|container| container.service() != *service));
+        if missing.is_some() || all.is_empty() {
+            let what = missing.map_or("its project".to_owned(), |service| {
+                format!("the service {service}")
+            });
+            return Err(format!(
+                "{what} does not run; start it, correct hosts.project, or write deploy = true to have schism start a project of its own"
+            ));
+        }
+        Ok(Vec::from_iter(all.iter().map(|container| {
+            let (name, service) = (container.name(), container.service());
+            let is_alone = all
+                .iter()
+                .filter(|other| other.service() == service)
+                .count()
+                == 1;
+            let host = Host {
                 via: Via::Docker,
                 container: Some(name.to_owned()),
                 namespace: None,
-                ..self.host(if ids.len() == 1 { service } else { name })
-            });
-        Ok(hosts.collect())
+                ..self.host(if is_alone { service } else { name })
+            };
+            (host, service.to_owned())
+        })))
     }
 
     fn pods(&self, set: &str) -> Result<Vec<Host>, String> {

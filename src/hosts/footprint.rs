@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::databases;
 use crate::hosts::remote::{Command, on_all, quote};
-use crate::hosts::{Db, DbError, Node};
+use crate::hosts::{Db, DbError, Node, docker};
 
 /// Where everything of schism lies on a host.
 pub const HOME: &str = "/var/lib/schism";
@@ -405,6 +405,16 @@ fn who_listens(port: &str) -> String {
 ///
 /// [`DbError`] with what could not be removed; all else was.
 pub async fn remove(node: &Node) -> Result<(), DbError> {
+    if let Some(container) = &node.docker {
+        // The rules of a sidecar end with it.
+        return docker::heal::revive(container)
+            .await
+            .map_err(|cause| DbError::System {
+                doing: "heal".to_owned(),
+                node: node.name.to_string(),
+                cause,
+            });
+    }
     if !node.is_taken {
         let command =
             Command::shell(format!("{REMOVE_CHAINS}{REMOVE_ALL}remove_rules")).timeout(TIMEOUT);
@@ -423,7 +433,7 @@ async fn as_root(node: &Node, script: String) -> Result<String, DbError> {
 }
 
 /// The address of this machine from which it reaches another one; nothing is sent.
-fn address_towards(other: IpAddr) -> Option<IpAddr> {
+pub(super) fn address_towards(other: IpAddr) -> Option<IpAddr> {
     let any: IpAddr = match other {
         IpAddr::V4(_) => [0, 0, 0, 0].into(),
         IpAddr::V6(_) => [0_u16; 8].into(),

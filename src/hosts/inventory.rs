@@ -21,6 +21,7 @@ use schemars::JsonSchema;
 use serde::de::{self, value::MapAccessDeserializer};
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::hosts::containers::Workload;
 use crate::hosts::remote::ssh::{Auth, Endpoint, Trust};
 use crate::settings;
 
@@ -33,6 +34,8 @@ pub(crate) const SERVICE_NAME: &str = "service_name";
 struct Inventory {
     #[serde(default)]
     host: Vec<Host>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hosts: Option<Workload>,
 }
 
 /// One host and how to log in to it.
@@ -100,7 +103,7 @@ pub struct Host {
     /// The context of `kubectl`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
-    /// An image with `nft` and `bash`, for partitions of containers and pods.
+    /// An image with `nft` and `bash`, for partitions of pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(alias = "net-image")]
     pub net_image: Option<String>,
@@ -229,9 +232,27 @@ pub fn load(path: &Path) -> Result<Vec<Host>, InventoryError> {
         path: path.to_owned(),
         cause,
     })?;
+    if let Some(group) = group(path) {
+        let found = group.hosts(Path::new(""));
+        hosts.extend(found.map_err(|cause| InventoryError::Parse {
+            path: path.to_owned(),
+            cause,
+        })?);
+    }
     resolve(&mut hosts, path.parent().unwrap_or(Path::new(".")));
     check(&hosts)?;
     Ok(hosts)
+}
+
+/// What a file has as `hosts`, with the absolute path of its Compose file.
+pub(crate) fn group(path: &Path) -> Option<Workload> {
+    let mut group = settings::read::<Inventory>(&fs::read_to_string(path).ok()?)
+        .ok()?
+        .hosts?;
+    group.compose = group
+        .compose
+        .and_then(|file| std::path::absolute(path.parent()?.join(file)).ok());
+    Some(group)
 }
 
 fn parse(text: &str) -> Result<Vec<Host>, String> {
@@ -247,6 +268,7 @@ fn parse(text: &str) -> Result<Vec<Host>, String> {
 pub fn render(hosts: &[Host]) -> String {
     let inventory = Inventory {
         host: hosts.to_vec(),
+        hosts: None,
     };
     settings::write(&inventory)
 }

@@ -6,6 +6,7 @@ pub(crate) mod attached;
 pub mod connect;
 pub mod containers;
 pub mod daemon;
+pub(crate) mod docker;
 pub mod doctor;
 pub(crate) mod facts;
 pub mod footprint;
@@ -74,6 +75,11 @@ impl Node {
             keeper: None,
             vars: BTreeMap::new(),
         }
+    }
+
+    /// Its container, once a run has it.
+    pub(crate) fn container(&self) -> Option<&docker::Container> {
+        self.remote.container()
     }
 }
 

@@ -1,5 +1,6 @@
 //! The TCP sockets of processes on a host, from `/proc`.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 #[derive(Debug, PartialEq, Eq)]
@@ -35,6 +36,16 @@ pub(crate) fn parse(line: &str) -> Option<Socket> {
             _ => State::Other,
         },
     })
+}
+
+/// The peers of the connections that did not come in on a listening port.
+pub(crate) fn outgoing(all: &[Socket]) -> impl Iterator<Item = SocketAddr> {
+    let listening = all.iter().filter(|socket| socket.state == State::Listening);
+    let listening = BTreeSet::from_iter(listening.map(|socket| socket.local.port()));
+    let opened = all.iter().filter(move |socket| {
+        socket.state == State::Connected && !listening.contains(&socket.local.port())
+    });
+    opened.map(|socket| socket.peer)
 }
 
 /// Its words have the host's byte order.

@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use super::NemesisError;
-use super::net::run;
+use super::net::{on_sidecar, run};
 use crate::hosts::Cluster;
 use crate::hosts::remote::{Command, on_all};
 
-/// Prints the address of the login's client, then the host's own. Containers may lack `ip`.
+/// Prints the address of the login's client, then the host's own. Pods may lack `ip`.
 const LIST: &str = r#"
 echo "${SSH_CONNECTION%% *}"
 grep -B1 '/32 host LOCAL' /proc/net/fib_trie || exit 1
@@ -19,7 +19,14 @@ sed 's/ .*//; s/..../&:/g; s/:$//' /proc/net/if_inet6 2>/dev/null || true
 pub(super) async fn of(cluster: &Cluster, fault: &str) -> Result<Vec<Vec<IpAddr>>, NemesisError> {
     let list = Command::shell(LIST);
     let listed = on_all(&cluster.nodes, async |node| {
-        Ok::<_, NemesisError>((node.address, run(node, &list, fault).await?))
+        let Some(container) = node.container() else {
+            return Ok::<_, NemesisError>((node.address, run(node, &list, fault).await?));
+        };
+        let all = on_sidecar(node, fault, container.addresses()).await?;
+        Ok((
+            container.address(),
+            all.iter().map(|address| format!("\n{address}")).collect(),
+        ))
     });
     Ok(exclusive(&listed.await?))
 }

@@ -1,29 +1,27 @@
 //! Network partitions and their proof. Each host gets an nftables table of schism, so that healing
 //! removes only rules of schism.
 
+mod firewall;
 mod iptables;
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+pub(super) use self::firewall::removed;
+use self::firewall::{Group, Listing};
 use super::partition::Grudge;
 use super::{NemesisError, addresses};
+use crate::hosts::docker::sidecar::Packets;
 use crate::hosts::footprint::{CUTS, LOSS};
 use crate::hosts::remote::{Command, on_all};
 use crate::hosts::{Cluster, Node};
 
-/// How many seconds the first probe waits for an answer, and the later ones. A local network answers
+/// How long the first probe waits for an answer, and the later ones. A local network answers
 /// within a millisecond.
-const PROBE: [&str; 2] = ["0.1", "0.4"];
+const PROBE: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(400)];
 /// How long a connection that should be possible may fail.
 const PROBE_LIMIT: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Packets from some nodes: the name of their counter, the nodes, a further condition, and what
-/// becomes of them.
-type Group = (&'static str, Vec<usize>, String, &'static str);
 
 /// The counter of dropped packets that were not probes.
 const OF_SYSTEM: &str = "system";
@@ -35,83 +33,30 @@ fn rules(cluster: &Cluster, grudge: &Grudge, node: usize) -> Vec<Group> {
     let counted: Vec<usize> = (0..cluster.nodes.len())
         .filter(|other| !grudge.receives(*other, node) && grudge.receives(node, *other))
         .collect();
-    let no_probe = "meta l4proto { tcp, udp } th dport != @probes th sport != @probes";
     let mut groups = vec![
-        (OF_SYSTEM, dropped.clone(), no_probe.to_owned(), ""),
-        ("arrived", dropped.clone(), String::new(), ""),
-        ("dropped", dropped, String::new(), "drop"),
-        ("counted", counted, String::new(), ""),
+        Group {
+            packets: Packets::Except(firewall::probe_ports(cluster)),
+            ..Group::counting(OF_SYSTEM, &dropped)
+        },
+        Group::counting("arrived", &dropped),
+        Group {
+            drops: true,
+            ..Group::counting("dropped", &dropped)
+        },
+        Group::counting("counted", &counted),
     ];
-    groups.retain(|(_, nodes, ..)| !nodes.is_empty());
+    groups.retain(|group| !group.nodes.is_empty());
     groups
 }
 
-/// A table for what arrives from some nodes, also if the host only forwards it to a container. After
-/// `limit` it holds for no address any more.
-fn table(
-    cluster: &Cluster,
-    addresses: &[Vec<IpAddr>],
-    name: &str,
-    groups: &[Group],
-    limit: Duration,
-) -> String {
-    if groups.is_empty() {
-        return removed(name);
-    }
-    let seconds = limit.as_secs() + 1;
-    let ports = probe_ports(cluster);
-    let mut sets =
-        format!("  set probes {{\n    type inet_service; elements = {{ {ports} }}\n  }}\n");
-    let (mut counts, mut drops) = (String::new(), String::new());
-    for (group, nodes, condition, verdict) in groups {
-        for (family, kind, is_this) in FAMILIES {
-            let addresses: Vec<String> = nodes
-                .iter()
-                .flat_map(|n| addresses[*n].iter().copied())
-                .filter(is_this)
-                .map(|address| format!("{address} timeout {seconds}s"))
-                .collect();
-            if !addresses.is_empty() {
-                let elements = addresses.join(", ");
-                let set = format!("{group}_{family}");
-                sets += &format!(
-                    "  set {set} {{\n    type {kind}; flags timeout; elements = {{ {elements} }}\n  }}\n"
-                );
-                let chain = if verdict.is_empty() {
-                    &mut counts
-                } else {
-                    &mut drops
-                };
-                *chain += &format!("    {family} saddr @{set} {condition} counter {verdict}\n");
-            }
-        }
-    }
-    // All tables count before any drops, and a loss comes before a partition, so each can be proven
-    // beside the others. All of it comes before destination NAT, and is one transaction.
-    let priority = if name == LOSS { -115 } else { -110 };
-    let chains = [("count", -120, counts), ("input", priority, drops)].map(|(chain, priority, rules)| {
-    format!(
-        "  chain {chain} {{\n    type filter hook prerouting priority {priority}; policy accept;\n    \
-         iif lo accept\n{rules}  }}\n"
-    )
-});
-    format!(
-        "{}table {name} {{\n{sets}{}}}\n",
-        removed(name),
-        chains.concat()
-    )
-}
-
-/// Other faults are proven by packets to the discard port.
-fn probe_ports(cluster: &Cluster) -> String {
-    let ports = cluster.nodes.iter().map(|node| node.ssh_port).chain([9]);
-    let ports: BTreeSet<String> = ports.map(|port| port.to_string()).collect();
-    Vec::from_iter(ports).join(",")
-}
-
-/// Removes a table, also where there is none: it is made first.
-pub(super) fn removed(table: &str) -> String {
-    format!("table {table}\ndelete table {table}\n")
+/// Whether packets can pass between two nodes without a fault. Containers may have no network in common, and an
+/// attached one that is down has none.
+fn are_linked(one: &Node, other: &Node) -> bool {
+    let has_way = |from: &Node, to| {
+        from.container()
+            .is_none_or(|container| !container.ways_to(to).is_empty())
+    };
+    has_way(one, other) && has_way(other, one)
 }
 
 /// Has a node lose so many percent of the packets that come from the others, or from those that are named, until
@@ -143,20 +88,37 @@ pub(super) async fn start_loss(
     let is_meant = |n: &usize| from.is_empty() || from.contains(&cluster.nodes[*n].name);
     let others = (0..cluster.nodes.len()).filter(|n| *n != node);
     let others: Vec<usize> = others.filter(is_meant).collect();
-    let lost = format!("numgen random mod 100 <= {}", percent.saturating_sub(1));
     let groups = [
-        ("sent", others.clone(), String::new(), ""),
-        ("lost", others.clone(), lost, "drop"),
+        Group::counting("sent", &others),
+        Group {
+            packets: Packets::Percent(percent),
+            drops: true,
+            ..Group::counting("lost", &others)
+        },
     ];
     let addresses = addresses::of(cluster, "lose packets").await?;
-    let rules = table(cluster, &addresses, LOSS, &groups, limit);
-    let command = Command::args(["nft", "-f", "-"]).stdin(rules);
-    run(&cluster.nodes[node], &command, "lose packets").await?;
+    firewall::install(
+        (cluster, node),
+        LOSS,
+        &groups,
+        &addresses,
+        limit,
+        "lose packets",
+    )
+    .await?;
     Ok(others)
 }
 
 /// Sends packets to the discard port.
 pub(super) async fn send_probes(from: &Node, to: &Node, packets: u64) -> Result<(), NemesisError> {
+    if let Some(container) = from.container() {
+        return on_sidecar(
+            from,
+            "send test packets",
+            container.send_probes(to, packets),
+        )
+        .await;
+    }
     let send = format!(
         "exec bash -c 'for one in $(seq {packets}); do echo >/dev/udp/{}/9; done; true' 2>/dev/null",
         to.address
@@ -179,8 +141,8 @@ pub(super) async fn prove_loss(
     // Another fault can hold them back.
     for sender in senders.iter().cycle() {
         send_probes(&cluster.nodes[*sender], receiver, packets - sent).await?;
-        let listed = run(receiver, &listing(LOSS), "lose packets").await?;
-        [lost, sent] = ["lost", "sent"].map(|group| self::packets(&listed, group));
+        let listed = firewall::list(receiver, LOSS, "lose packets").await?;
+        [lost, sent] = ["lost", "sent"].map(|group| listed.packets(group));
         if sent >= packets || begun.elapsed() > PROBE_LIMIT / 2 {
             break;
         }
@@ -202,9 +164,7 @@ pub(super) async fn prove_loss(
 /// [`NemesisError::Host`] when a command fails, and [`NemesisError::EndedEarly`] when nothing was lost any more.
 pub async fn lose_no_more(cluster: &Cluster, node: usize) -> Result<String, NemesisError> {
     let node = &cluster.nodes[node];
-    let listed = run(node, &removal(LOSS), "no-loss").await;
-    // What is over has no addresses left.
-    if !listed?.contains("expires") {
+    if !firewall::remove(node, LOSS, "no-loss").await?.holds(None) {
         return Err(NemesisError::EndedEarly {
             fault: "loss",
             evidence: format!("{} lost no packets any more when it was to end", node.name),
@@ -212,25 +172,6 @@ pub async fn lose_no_more(cluster: &Cluster, node: usize) -> Result<String, Neme
     }
     Ok(format!("{} loses none", node.name))
 }
-
-/// Lists a table and removes it, if it is there.
-fn removal(table: &str) -> Command {
-    let nft = format!("nft list table {table} 2>/dev/null; exec nft -f -");
-    Command::shell(iptables::unless(&nft, &iptables::remove(table))).stdin(removed(table))
-}
-
-fn listing(table: &str) -> Command {
-    Command::shell(iptables::unless(
-        &format!("exec nft list table {table}"),
-        &iptables::list(table),
-    ))
-}
-
-type IsFamily = fn(&IpAddr) -> bool;
-const FAMILIES: [(&str, &str, IsFamily); 2] = [
-    ("ip", "ipv4_addr", IpAddr::is_ipv4),
-    ("ip6", "ipv6_addr", IpAddr::is_ipv6),
-];
 
 /// Drops packets as the grudge says, on all nodes at once, and proves it: nodes that are cut cannot
 /// connect, the others still can, and in a one-way cut the counters show which side receives.
@@ -299,16 +240,15 @@ impl<'a> Cut<'a> {
         let addresses = addresses::of(cluster, "partition").await?;
         let started = on_all(&self.nodes, async |node| {
             let groups = rules(cluster, self.grudge, *node);
-            let fallback = iptables::install(
+            firewall::install(
+                (cluster, *node),
                 &self.table,
                 &groups,
                 &addresses,
-                &probe_ports(cluster),
                 limit,
-            );
-            let command = Command::shell(iptables::unless("exec nft -f -", &fallback));
-            let command = command.stdin(table(cluster, &addresses, &self.table, &groups, limit));
-            run(&cluster.nodes[*node], &command, "partition").await
+                "partition",
+            )
+            .await
         });
         started.await.map(drop)
     }
@@ -319,30 +259,29 @@ impl<'a> Cut<'a> {
             .listings()
             .await?
             .iter()
-            .map(|table| packets(table, OF_SYSTEM))
+            .map(|table| table.packets(OF_SYSTEM))
             .sum())
     }
 
-    async fn listings(&self) -> Result<Vec<String>, NemesisError> {
-        let (nodes, list) = (self.with_rules(), listing(&self.table));
-        on_all(&nodes, |node| {
-            run(&self.cluster.nodes[*node], &list, "partition")
+    async fn listings(&self) -> Result<Vec<Listing>, NemesisError> {
+        on_all(&self.with_rules(), |node| {
+            firewall::list(&self.cluster.nodes[*node], &self.table, "partition")
         })
         .await
     }
 
     /// Returns how many of the system's own packets were dropped. Hosts that have rebooted lost their rules.
     pub(super) async fn end(&self, rebooted: &[usize]) -> Result<u64, NemesisError> {
-        let (nodes, command) = (&self.cluster.nodes, removal(&self.table));
-        let tables = on_all(nodes, |node| run(node, &command, "heal")).await?;
+        let nodes = &self.cluster.nodes;
+        let tables = on_all(nodes, |node| firewall::remove(node, &self.table, "heal")).await?;
         let is_open = |(node, dropped): &(&usize, &Vec<usize>)| {
             !rebooted.contains(node)
                 && dropped
                     .iter()
-                    .any(|other| !drops(&tables[**node], nodes[*other].address))
+                    .any(|other| !tables[**node].holds(Some(nodes[*other].address)))
         };
         match self.grudge.drops.iter().find(is_open) {
-            None => Ok(tables.iter().map(|table| packets(table, OF_SYSTEM)).sum()),
+            None => Ok(tables.iter().map(|table| table.packets(OF_SYSTEM)).sum()),
             Some((node, _)) => Err(NemesisError::EndedEarly {
                 fault: "partition",
                 evidence: format!(
@@ -383,23 +322,23 @@ impl<'a> Cut<'a> {
                 }
             }
         };
-        // In containers the probes used the system's own port, whose packets count from now on.
+        // In pods the probes used the system's own port, whose packets count from now on.
         let flush =
             Command::args(["nft", "-f", "-"]).stdin(format!("flush set {} probes\n", self.table));
-        let mut containers = self.with_rules();
-        containers.retain(|node| !self.cluster.nodes[*node].is_taken);
-        on_all(&containers, |node| {
-            run(&self.cluster.nodes[*node], &flush, fault)
-        })
-        .await?;
+        let mut pods = self.with_rules();
+        pods.retain(|node| {
+            !self.cluster.nodes[*node].is_taken && self.cluster.nodes[*node].container().is_none()
+        });
+        on_all(&pods, |node| run(&self.cluster.nodes[*node], &flush, fault)).await?;
         Ok(format!("{cut} connections refused to form, {open} formed"))
     }
 
-    async fn compare(&self, fault: &str, wait: &str) -> Result<Seen, NemesisError> {
+    async fn compare(&self, fault: &str, wait: Duration) -> Result<Seen, NemesisError> {
         let (cluster, grudge, is_alone) = (self.cluster, self.grudge, (self.is_alone)());
         let seen = on_all(&self.nodes, async |from| {
             let mut others = self.nodes.clone();
             others.retain(|to| to != from && (is_alone || !grudge.connected(*from, *to)));
+            others.retain(|to| are_linked(&cluster.nodes[*from], &cluster.nodes[*to]));
             probe(cluster, *from, others, wait, fault).await
         });
         let (mut cut, mut open, mut silent) = (0, 0, None);
@@ -430,7 +369,13 @@ impl<'a> Cut<'a> {
         let must_count = |group| group != OF_SYSTEM && (group != "dropped" || (self.is_alone)());
         let unused = nodes.iter().zip(tables).find(|(node, table)| {
             let mut rules = rules(cluster, self.grudge, **node).into_iter();
-            rules.any(|(group, ..)| must_count(group) && packets(table, group) == 0)
+            let is_linked =
+                |other: &usize| are_linked(&cluster.nodes[**node], &cluster.nodes[*other]);
+            rules.any(|group| {
+                must_count(group.name)
+                    && table.packets(group.name) == 0
+                    && group.nodes.iter().any(is_linked)
+            })
         });
         Ok(unused.map(|(node, _)| {
             format!(
@@ -446,12 +391,6 @@ impl<'a> Cut<'a> {
             .filter(|node| !rules(self.cluster, self.grudge, *node).is_empty())
             .collect()
     }
-}
-
-/// Whether a listing has the address in a set; one whose time is over is in none.
-fn drops(table: &str, address: IpAddr) -> bool {
-    let mut words = table.split([' ', ',', '\t', '\n']);
-    words.any(|word| word.parse() == Ok(address))
 }
 
 /// Proves that all nodes reach each other.
@@ -481,6 +420,38 @@ pub(super) async fn run(
         })
 }
 
+pub(super) async fn on_sidecar<T>(
+    node: &Node,
+    fault: &str,
+    work: impl Future<Output = Result<T, String>>,
+) -> Result<T, NemesisError> {
+    work.await.map_err(|why| NemesisError::Host {
+        fault: fault.to_owned(),
+        cause: format!("on {}, {why}", node.name),
+    })
+}
+
+/// Refuses partitions of containers that reach each other through their machine, whose packets no rule can tell apart.
+pub(crate) async fn prove_direct(cluster: &Cluster) -> Result<(), NemesisError> {
+    for (node, container) in cluster
+        .nodes
+        .iter()
+        .filter_map(|node| Some((node, node.container()?)))
+    {
+        if let Some(peer) = on_sidecar(node, "partition", container.peer_behind_gateway()).await? {
+            let cause = format!(
+                "{} is connected to {peer}, a gateway or a published port, which a partition cannot cut; have it use the name and the port of that service",
+                node.name
+            );
+            return Err(NemesisError::Host {
+                fault: "partition".to_owned(),
+                cause,
+            });
+        }
+    }
+    Ok(())
+}
+
 /// What the probes saw.
 enum Seen {
     /// As many pairs cut, and as many open, as the grudge says.
@@ -491,26 +462,28 @@ enum Seen {
     Reached(String),
 }
 
-/// How many packets the rules of a group have counted, from a listing.
-fn packets(table: &str, group: &str) -> u64 {
-    let set = format!("@{group}_");
-    let rules = table.lines().filter(|line| line.contains(&set));
-    let after = rules.filter_map(|rule| rule.split("counter packets ").nth(1));
-    after
-        .filter_map(|rest| rest.split_whitespace().next()?.parse::<u64>().ok())
-        .sum()
-}
-
 /// Which other nodes a TCP connection from this node reaches.
 async fn probe(
     cluster: &Cluster,
     from: usize,
     others: Vec<usize>,
-    wait: &str,
+    wait: Duration,
     fault: &str,
 ) -> Result<Vec<(usize, bool)>, NemesisError> {
     if others.is_empty() {
         return Ok(Vec::new());
+    }
+    let (node, seconds) = (&cluster.nodes[from], wait.as_secs_f64());
+    if let Some(container) = node.container() {
+        let reaches = async |to: &usize| {
+            Ok((
+                *to,
+                container
+                    .reaches(&container.ways_to(&cluster.nodes[*to]), wait)
+                    .await?,
+            ))
+        };
+        return on_sidecar(node, fault, on_all(&others, reaches)).await;
     }
     let tries: String = others
         .iter()
@@ -525,7 +498,7 @@ async fn probe(
     // timer.
     let script = format!(
         "{tries}\
-         (sleep {wait}; for try in $tries; do kill ${{try#*:}}; done) >/dev/null & timer=$!\n\
+         (sleep {seconds}; for try in $tries; do kill ${{try#*:}}; done) >/dev/null & timer=$!\n\
          for try in $tries; do\n  \
            wait ${{try#*:}} && echo ${{try%:*}} up || echo ${{try%:*}} cut\n\
          done 2>/dev/null\n\
@@ -552,29 +525,4 @@ async fn probe(
             }
         })
         .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_listing_says_whom_a_host_drops() {
-        let table = "set dropped_ip {\n\t\telements = { 10.0.0.2 timeout 3s expires 2s960ms, \
-                     10.0.0.13 timeout 3s expires 2s }\n}";
-        let dropped = |address: [u8; 4]| drops(table, address.into());
-        assert!(dropped([10, 0, 0, 2]) && dropped([10, 0, 0, 13]));
-        assert!(!dropped([10, 0, 0, 1]) && !dropped([10, 0, 0, 3]));
-    }
-
-    #[test]
-    fn counters_are_read() {
-        let table = "ip saddr @dropped_ip counter packets 12 bytes 720 drop\n\
-                     ip6 saddr @dropped_ip6 counter packets 3 bytes 9 drop\n\
-                     ip saddr @counted_ip counter packets 0 bytes 0\n";
-        assert_eq!(
-            ["dropped", "counted"].map(|group| packets(table, group)),
-            [15, 0]
-        );
-    }
 }

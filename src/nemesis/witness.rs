@@ -4,6 +4,7 @@
 //! behind a wrapper, or if the system file names the wrong one. Both are known by id and start time, so
 //! that a restart by a supervisor shows.
 
+mod containers;
 mod strangers;
 mod supervisors;
 
@@ -252,7 +253,8 @@ impl Witness {
             let service = self.service(*part);
             let is_known = !watched.processes.is_empty() && !service.may_restart;
             // Its supervisor decides when it runs, and the settling shows whether it came back.
-            let is_managed = service.is_supervised && service.has_siblings;
+            let is_managed = service.is_supervised && service.has_siblings
+                || service.may_restart && service.port == 0;
             if watched.life != Life::Running || watched.is_harmed || is_known || is_managed {
                 return;
             }
@@ -321,8 +323,9 @@ impl Witness {
     pub(super) async fn watch(&self, part: usize) {
         let (db, host, service) = (&self.cluster.db, self.host(part), self.service(part));
         let (mut script, excuses) = (String::new(), held(&self.parts[part]).excuses);
-        let main = self.control(part).filter(|_| host.docker.is_none());
-        let find = main.map(|processes| processes.daemon(host).find());
+        let find = self
+            .control(part)
+            .map(|processes| processes.daemon(host).find());
         if let Some(find) = &find {
             script += &format!("({find}state $pid) 2>/dev/null\n");
         }
@@ -336,9 +339,12 @@ impl Witness {
         }
         // A cluster that allows no fault and names no process may have no login.
         let has_shell = db.takes_hosts() || db.processes().is_some();
-        let processes = match has_shell && !script.is_empty() {
-            true => self.states(part, &script).await.unwrap_or_default(),
-            false => Vec::new(),
+        let processes = match host.container() {
+            Some(container) => containers::processes(container).await.unwrap_or_default(),
+            None if has_shell && !script.is_empty() => {
+                self.states(part, &script).await.unwrap_or_default()
+            }
+            None => Vec::new(),
         };
         let mut watched = held(&self.parts[part]);
         if watched.excuses == excuses {
@@ -396,8 +402,11 @@ impl Witness {
             } else {
                 format!(" ({name})")
             };
-            self.note_crash(part, format!("process {id}{name} is gone"))
-                .await;
+            let how = match self.host(part).container() {
+                Some(container) => containers::crash(container).await,
+                None => format!("process {id}{name} is gone"),
+            };
+            self.note_crash(part, how).await;
         }
         ended.is_some()
     }
@@ -478,6 +487,16 @@ impl Witness {
         if self.services.fatal.is_empty() {
             return Vec::new();
         }
+        if let Some(container) = self
+            .host(part)
+            .container()
+            .filter(|_| self.logs_of(part).is_empty())
+        {
+            return self.fatal_output(container).await.unwrap_or_else(|why| {
+                held(&self.seen).unobserved = Some(why);
+                Vec::new()
+            });
+        }
         let logs = Vec::from_iter(self.logs_of(part).iter().map(|log| quote(log))).join(" ");
         let script = format!(
             "grep -ahE -e {} /dev/null {logs} | cut -c 1-300",
@@ -522,7 +541,12 @@ impl Witness {
                 let tail = format!("tail -n {LOG_LINES} {} | cut -c 1-300", quote(log));
                 self.run(part, tail).await.unwrap_or_default()
             }
-            None => String::new(),
+            None => match self.host(part).container() {
+                Some(container) => containers::last_lines(container, LOG_LINES)
+                    .await
+                    .join("\n"),
+                None => String::new(),
+            },
         };
         held(&self.seen).crashes.push(Crash {
             node: self.name(part).to_owned(),
@@ -538,7 +562,10 @@ impl Witness {
             return Ok(known);
         }
         let script = format!("for one in {}; do state $one; done", self.ids(part));
-        let mut alive = self.states(part, &script).await?;
+        let mut alive = match self.host(part).container() {
+            Some(container) => containers::processes(container).await?,
+            None => self.states(part, &script).await?,
+        };
         alive.retain(|one| {
             known
                 .iter()
@@ -572,7 +599,11 @@ impl Witness {
     }
 
     async fn knock(&self, part: usize, wait: Duration) -> Port {
-        let address = (self.host(part).address, self.listening_port(part));
+        let relay = self
+            .host(part)
+            .container()
+            .and_then(|container| container.relay());
+        let address = relay.unwrap_or((self.host(part).address, self.listening_port(part)).into());
         let begun = Instant::now();
         let mut stream = match tokio::time::timeout(wait, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => stream,

@@ -53,8 +53,20 @@ pub(super) fn short_lines(all: &Situations) -> String {
             &format!("{missed}; the page has the remedies"),
         )
     });
-    all.with(Reach::Reached)
-        .map(|one| line("reached", &sentence(one)))
+    let kept = all.leader_kept_ms.map(|ms| {
+        let seconds = std::time::Duration::from_millis(ms).as_secs_f64();
+        line(
+            "no failover",
+            &format!(
+                "no other node acknowledged a write while the leader was away for {seconds:.1} s"
+            ),
+        )
+    });
+    kept.into_iter()
+        .chain(
+            all.with(Reach::Reached)
+                .map(|one| line("reached", &sentence(one))),
+        )
         .chain(missed)
         .collect()
 }

@@ -9,7 +9,7 @@ use checkers::Verdict;
 use super::{RunContext, record};
 use crate::hosts::footprint::Run;
 use crate::hosts::remote::on_all;
-use crate::hosts::{DbError, Node};
+use crate::hosts::{DbError, Node, docker};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::scheduler::record::Record;
 use crate::report::verdict::RunVerdict;
@@ -25,8 +25,8 @@ pub(crate) struct Episodes {
     /// The time within episodes, without setting up and judging.
     pub tested: Duration,
     run: Run,
-    /// The trial that started the cluster, if one runs.
-    started_by: Option<Scenario>,
+    /// The trial that started the cluster, if one runs, and its nodes.
+    started_by: Option<(Scenario, Vec<Node>)>,
     /// How many runs that cluster has had, by trial and seed.
     runs: BTreeMap<(String, u64), usize>,
 }
@@ -54,7 +54,7 @@ impl Episodes {
 
     pub(crate) fn can_run(&self, plan: &Scenario) -> bool {
         Self::suit(plan)
-            && self.started_by.as_ref().is_some_and(|first| {
+            && self.started_by.as_ref().is_some_and(|(first, _)| {
                 (&first.system, &first.lab_image, &first.nodes)
                     == (&plan.system, &plan.lab_image, &plan.nodes)
             })
@@ -85,7 +85,10 @@ impl Episodes {
             None => Tenure::First,
         };
         *earlier += 1;
-        let nodes = self.nodes_of(plan);
+        let nodes = match &self.started_by {
+            Some((_, nodes)) if plan.in_docker() => nodes.clone(),
+            _ => self.nodes_of(plan),
+        };
         let record = block_on(record(
             plan,
             nodes,
@@ -95,8 +98,8 @@ impl Episodes {
         ))?;
         self.tested += record.tested;
         // Hosts that another run holds must not be wiped.
-        if tenure == Tenure::First && record.has_hosts {
-            self.started_by = Some(plan.clone());
+        if let Some(nodes) = record.nodes.clone().filter(|_| tenure == Tenure::First) {
+            self.started_by = Some((plan.clone(), nodes));
         }
         let has_fired = || {
             Recording::File(directory.join(HISTORY))
@@ -143,10 +146,10 @@ impl Episodes {
     /// The next episode starts a new cluster.
     pub(crate) fn wipe(&mut self) {
         self.runs.clear();
-        let Some(plan) = self.started_by.take() else {
+        let Some((plan, nodes)) = self.started_by.take() else {
             return;
         };
-        let nodes = &self.nodes_of(&plan);
+        let nodes = &nodes;
         let wiped: Result<(), DbError> = block_on(async {
             let db = plan
                 .build(
@@ -162,6 +165,7 @@ impl Episodes {
             }
             wiped.map(drop)
         });
+        drop(block_on(docker::release(nodes)));
         if let Err(error) = wiped {
             tracing::warn!("failed to {error}");
         }

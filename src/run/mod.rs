@@ -31,7 +31,7 @@ use checkers::history::Value;
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
 use crate::hosts::remote::{Command, on_all, quote};
-use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent};
+use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent, docker};
 use crate::nemesis::backend::Roles;
 use crate::nemesis::effects::Kind;
 use crate::nemesis::on_hosts::OnHosts;
@@ -98,8 +98,8 @@ struct Record {
     hosts: BTreeMap<String, HostFacts>,
     /// From the start of the load to the end of the final reads.
     tested: Duration,
-    /// Whether it got the hosts.
-    has_hosts: bool,
+    /// The nodes, if it got them.
+    nodes: Option<Vec<Node>>,
 }
 
 async fn record(
@@ -114,9 +114,23 @@ async fn record(
     let mut display = Display::new(context.progress, &plan.name);
     let began = store::utc_time(SystemTime::now());
     let (mut version, mut hosts) = (None, BTreeMap::new());
-    let (mut tested, mut has_hosts) = (Duration::ZERO, false);
+    let (mut tested, mut taken) = (Duration::ZERO, None);
     let routes = Arc::<Directory>::default();
-    let system = plan.build(&nodes, &context.node_binary, tenure, Arc::clone(&routes));
+    let opened = match tenure.is_new() && plan.in_docker() {
+        true => {
+            display.phase("containers");
+            plan.open_containers(nodes).await
+        }
+        false => Ok(nodes),
+    };
+    let nodes = opened.clone().unwrap_or_default();
+    let system = opened.map_err(|cause| DbError::System {
+        doing: "get the containers".to_owned(),
+        node: "the engine".to_owned(),
+        cause,
+    });
+    let system = system
+        .and_then(|nodes| plan.build(&nodes, &context.node_binary, tenure, Arc::clone(&routes)));
     let system = system.and_then(|system| {
         system
             .db
@@ -130,7 +144,10 @@ async fn record(
             ..Recorded::default()
         },
         Ok(System { db, clients }) => {
-            let cluster = Arc::new(Cluster { nodes, db });
+            let cluster = Arc::new(Cluster {
+                nodes: nodes.clone(),
+                db,
+            });
 
             let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.services()));
             let roles = Roles(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
@@ -148,15 +165,16 @@ async fn record(
                 has_partitions: plan.has_fault(Kind::Partition),
                 has_disks: plan.needs_disks(),
                 moves_clocks: plan.has_fault(Kind::Clock),
-                shares_clock: plan.uses_lab() || plan.has_only_endpoints(),
-                has_hosts: !plan.has_only_endpoints(),
+                shares_clock: plan.uses_lab() || plan.has_only_endpoints() || plan.in_docker(),
+                has_hosts: !plan.has_only_endpoints() && !plan.in_docker(),
+                has_loss: plan.has_fault(Kind::Loss),
                 offsets: None,
                 needs_agent: plan.needs_agent(),
                 has_concurrent_faults: plan.has_concurrent_faults(),
             };
             let stop = &context.stop;
             let recorded = phases::run(plan, &mut testbed, &mut recorder, &mut display, stop).await;
-            has_hosts = testbed.is_in_place;
+            taken = testbed.is_in_place.then(|| nodes.clone());
             tested = testbed.ready_at.map(|at| at.elapsed()).unwrap_or_default();
             testbed.witness.end();
             display.phase("collect logs");
@@ -167,6 +185,9 @@ async fn record(
             recorded
         }
     };
+    if tenure == Tenure::Whole || tenure == Tenure::First && taken.is_none() {
+        drop(docker::release(&nodes).await);
+    }
     display.phase("judge");
     let (_, written) = recorder.finish();
     let unwritten = written.err().map(|error| format!("failed to {error}"));
@@ -178,7 +199,7 @@ async fn record(
         version,
         hosts,
         tested,
-        has_hosts,
+        nodes: taken,
     })
 }
 
@@ -250,9 +271,10 @@ struct HostTestbed {
     is_in_place: bool,
     /// What the hosts run, by name.
     facts: BTreeMap<String, HostFacts>,
-    /// Whether the nodes are more than endpoints.
+    /// Whether the nodes are more than endpoints and containers.
     has_hosts: bool,
     has_partitions: bool,
+    has_loss: bool,
     /// Whether hosts have disks, which can lose what was not synced.
     has_disks: bool,
     moves_clocks: bool,
@@ -309,11 +331,14 @@ impl Testbed for HostTestbed {
             let synced = on_all(nodes, async |node| node.remote.run(&sync).await).await;
             synced.map_err(DbError::from)?;
         }
-        if self.has_partitions && !self.are_taken() {
-            // In containers only the system itself listens.
+        if (self.has_partitions || self.has_loss) && !self.are_taken() {
+            // In pods only the system itself listens. Containers get their sidecars.
             net::prove_open(&self.cluster).await?;
         }
-        if self.has_concurrent_faults {
+        if self.has_partitions {
+            net::prove_direct(&self.cluster).await?;
+        }
+        if self.has_concurrent_faults && self.has_hosts {
             // A login would take longer than the fault that waits for it.
             let (sessions, hold) = (
                 Vec::from_iter(nodes.iter().flat_map(|node| [node; 5])),
@@ -345,7 +370,7 @@ impl Testbed for HostTestbed {
         if !self.is_in_place || !self.cluster.db.takes_hosts() {
             return Ok(Value::Nil);
         }
-        // Each fault has healed itself. Containers have no tools for probes unless a partition needs them.
+        // Each fault has healed itself. Pods have no tools for probes unless a partition needs them.
         let proof = match self.are_taken() || self.has_partitions {
             true => net::prove_open(&self.cluster).await?,
             false => "the network was not changed".to_owned(),

@@ -56,6 +56,9 @@ pub(super) const ERRORS: &[(&str, bool)] = &[
     ("the client program ended", false),
 ];
 
+/// The variable of a container with each `host:port` by which its peers may name it.
+const ALIASES: &str = "aliases";
+
 /// How much of a deployed cluster's life a run covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tenure {
@@ -358,8 +361,12 @@ impl SystemFile {
     }
 
     pub(super) fn target(&self, node: &Node) -> Target {
-        let ip = node.address.to_string();
-        Target {
+        let (ip, port) = (
+            node.address.to_string(),
+            node.service_port
+                .unwrap_or_else(|| self.port_of(&node.name)),
+        );
+        let mut target = Target {
             name: node.name.to_string(),
             address: node
                 .vars
@@ -370,15 +377,28 @@ impl SystemFile {
             ip,
             access: Access::default(),
             proxy: false,
-            port: node
-                .service_port
-                .unwrap_or_else(|| self.port_of(&node.name)),
+            port,
+            behind_relay: None,
             vars: node
                 .vars
                 .iter()
                 .map(|(name, value)| (name.clone(), secrets::reveal(value)))
                 .collect(),
+        };
+        if let Some(container) = node.container() {
+            let aliases = container
+                .names()
+                .into_iter()
+                .map(|name| format!("{name}:{port}"));
+            target
+                .vars
+                .insert(ALIASES.to_owned(), Vec::from_iter(aliases).join(" "));
+            if let Some(relay) = container.relay() {
+                (target.address, target.port, target.behind_relay) =
+                    (relay.ip().to_string(), relay.port(), Some(port));
+            }
         }
+        target
     }
 }
 

@@ -1,7 +1,7 @@
 //! The systems that can be tested: the `reference` nodes, and those that a file describes.
 //!
 //! Of the latter, `description` is the file, `operator` runs its steps and `clients` its requests; `described` puts
-//! them together. `attach` makes a description from a URL, and `probe` tests one.
+//! them together. `attach` makes a description from a URL, `recognize` from a Compose project, and `probe` tests one.
 
 mod arguments;
 pub(crate) mod attach;
@@ -14,6 +14,7 @@ mod http;
 pub(crate) mod layout;
 mod operator;
 pub(crate) mod probe;
+mod recognize;
 pub mod reference;
 pub mod routing;
 pub(crate) mod shards;

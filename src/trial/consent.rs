@@ -44,7 +44,8 @@ impl Scenario {
                 .iter()
                 .filter(|occurrence| occurrence.entry == entry)
                 .count();
-            let mut sentences = described(fault, times, faults.len() > 1).into_iter();
+            let mut sentences =
+                described(fault, times, faults.len() > 1, self.in_docker()).into_iter();
             lines.extend(
                 sentences
                     .next()
@@ -238,10 +239,6 @@ impl Scenario {
         })
     }
 
-    fn in_docker(&self) -> bool {
-        self.hosts(&[]).iter().any(|host| host.via == Via::Docker)
-    }
-
     fn permits(&self, own: &SystemFile, fault: &Fault) -> Result<(), String> {
         let kind = fault.kind();
         let target = fault.target.as_ref().unwrap_or(&Target::Random);
@@ -272,6 +269,16 @@ impl Scenario {
         if fault.promote_after.is_some() && own.steps.promote.is_none() {
             return Err(format!("promote-after needs the step promote of {name}"));
         }
+        if self.in_docker() {
+            super::containers::check(fault)?;
+        }
+        // To a container, a stop does less than a kill.
+        let is_mild = fault.effect.kind() == Kind::Stop && self.in_docker();
+        let permission = fault
+            .effect
+            .kind()
+            .permission()
+            .or(is_mild.then_some(Permission::Kill));
         match fault.effect {
             Effect::Partition(_)
             | Effect::Loss(_)
@@ -285,13 +292,8 @@ impl Scenario {
             }
             Effect::Partition(_) | Effect::Loss(_) if self.hosts(&[]).iter().any(lacks_tools) => {
                 return Err(format!(
-                    "the {kind} of the containers of {name} needs net_image at each host: an image with \
+                    "the {kind} of the pods of {name} needs net_image at each host: an image with \
                      nft and bash"
-                ));
-            }
-            Effect::Stop(_) | Effect::DiskSlow(_) if self.in_docker() => {
-                return Err(format!(
-                    "the {kind} cannot be done to containers; use kill or pause"
                 ));
             }
             _ if fault.effect.nature().needs_process
@@ -311,7 +313,7 @@ impl Scenario {
                 ));
             }
             Effect::Repeat(_) => return Err(format!("the fault {kind} cannot be done to {name}")),
-            _ if own.deploy || fault.effect.kind().permission().is_some() => {}
+            _ if own.deploy || permission.is_some() => {}
             _ => {
                 return Err(format!(
                     "the fault {kind} is only for nodes that schism deploys, and {name} is attached"
@@ -324,7 +326,7 @@ impl Scenario {
         let hits_most =
             target.hits_most(self.group_of(fault).len()) || self.names_majority(own, target);
         let needed = [
-            fault.effect.kind().permission(),
+            permission,
             fault.promote_after.map(|_| Permission::Promote),
             hits_most.then_some(Permission::Majority),
         ];
@@ -342,10 +344,14 @@ impl Scenario {
 }
 
 /// What a fault does and how often, in short lines.
-fn described(fault: &Fault, times: usize, has_others: bool) -> Vec<String> {
+fn described(fault: &Fault, times: usize, has_others: bool, in_docker: bool) -> Vec<String> {
     let (target, lasts) = (fault.whom(), fault.lasts);
-    let lease = format!("if schism is killed, the host ends that {MARGIN:?} later by itself");
+    let lease = match in_docker {
+        true => "if schism is killed, that ends at once".to_owned(),
+        false => format!("if schism is killed, the host ends that {MARGIN:?} later by itself"),
+    };
     let process = match fault.effect.process() {
+        None if in_docker => "its container".to_owned(),
         None => "its process".to_owned(),
         Some(ALL) => "each of its processes".to_owned(),
         Some(name) => format!("its process {name}"),
@@ -365,7 +371,11 @@ fn described(fault: &Fault, times: usize, has_others: bool) -> Vec<String> {
         ],
         Effect::Kill(_) => vec![
             format!("{target}: {process} is killed, and started after {lasts:?}"),
-            "if schism itself is killed meanwhile, start it yourself".into(),
+            if in_docker {
+                lease
+            } else {
+                "if schism itself is killed meanwhile, start it yourself".into()
+            },
         ],
         Effect::Failover(failover) => vec![
             match &failover.run {
@@ -402,7 +412,7 @@ fn described(fault: &Fault, times: usize, has_others: bool) -> Vec<String> {
     lines
 }
 
-/// Whether nothing can change the network of a container or pod.
+/// Whether nothing can change the network of a pod.
 fn lacks_tools(host: &Host) -> bool {
-    matches!(host.via, Via::Docker | Via::Kubectl) && host.net_image.is_none()
+    host.via == Via::Kubectl && host.net_image.is_none()
 }

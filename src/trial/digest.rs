@@ -75,7 +75,10 @@ impl Scenario {
             .into_iter()
             .flat_map(|image| image.directory.into_iter().chain(image.program));
         match self.system.described() {
-            Some(system) => of_image.chain(files_of(system)).collect(),
+            Some(system) => of_image
+                .chain(files_of(system))
+                .chain(system.compose_file())
+                .collect(),
             None => of_image.chain([node.to_owned()]).collect(),
         }
     }

@@ -129,6 +129,7 @@ impl TryFrom<String> for SystemWord {
         if Path::new(&word)
             .extension()
             .is_some_and(|extension| extension == "toml")
+            || crate::hosts::docker::compose::is_file(word.as_ref())
         {
             return Ok(Self::File(word.into()));
         }

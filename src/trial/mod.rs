@@ -6,6 +6,7 @@
 pub(crate) mod catalog;
 pub mod claim;
 mod consent;
+pub(crate) mod containers;
 pub(crate) mod digest;
 pub(crate) mod evidence;
 pub(crate) mod expect;

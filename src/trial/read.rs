@@ -8,6 +8,7 @@ use super::file::{SystemWord, TrialFile};
 
 use super::{PlanError, Scenario};
 use crate::compat::older;
+use crate::hosts::docker::compose;
 use crate::settings::{self, Wrong};
 use crate::systems::description::SystemFile;
 use crate::systems::description::shipped::shipped;
@@ -71,6 +72,9 @@ impl Scenario {
 }
 
 pub(super) fn system(path: &Path) -> Result<SystemFile, PlanError> {
+    if compose::is_file(path) {
+        return text(path).map(|_| SystemFile::of_compose(path));
+    }
     let mut system = ordered(&text(path)?, path)?;
     system.group.iter_mut().for_each(older::separate);
     Ok(system)
@@ -101,12 +105,13 @@ fn document(text: &str) -> toml::Value {
 pub(crate) fn is_system_file(path: &Path) -> bool {
     let text = text(path).unwrap_or_default();
     let Ok(file) = text.parse::<toml::Table>() else {
-        return false;
+        return compose::is_file(path);
     };
-    !file.contains_key("system")
-        && ["client", "port", "process", "role", "steps"]
-            .iter()
-            .any(|key| file.contains_key(*key))
+    compose::is_file(path)
+        || !file.contains_key("system")
+            && ["client", "hosts", "port", "process", "role", "steps"]
+                .iter()
+                .any(|key| file.contains_key(*key))
 }
 
 /// An error names the line, and what was probably meant.

@@ -277,7 +277,20 @@ fn locate(system: &mut SystemFile, file: &Path) -> Result<Vec<Host>, String> {
         .map_err(|error| error.to_string())?;
     system.locate_images();
     let mut hosts = std::mem::take(&mut system.hosts);
-    if let Some(group) = system.group.take() {
+    if let Some(compose) = system
+        .group
+        .as_ref()
+        .and_then(|group| group.compose.clone())
+    {
+        hosts.extend(system.take_containers()?);
+        if !system.has_client() {
+            return Err(format!(
+                "no database that schism knows answers on port {}; `schism init DIRECTORY --from {}` writes a system file that needs only its client",
+                system.port,
+                compose.display()
+            ));
+        }
+    } else if let Some(group) = system.group.take() {
         hosts.extend(group.hosts(&system.directory)?);
     }
     system.imply()?;

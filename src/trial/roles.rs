@@ -218,7 +218,7 @@ impl Scenario {
                         process: name,
                         port: role.port,
                         logs,
-                        may_restart: may_restart || process.may_restart,
+                        may_restart: may_restart || process.may_restart || role.is_bystander(),
                         is_supervised: process.may_restart,
                         has_siblings: role.processes.len() > 1,
                         is_foreign: process.run.is_none(),

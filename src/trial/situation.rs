@@ -151,6 +151,9 @@ pub(crate) struct Situations {
     /// For how long a leader was away without any other node acknowledging a write, if that was the longest bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub no_failover_ms: Option<u64>,
+    /// The same for any shorter time, of one run of a described system in which nothing failed over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leader_kept_ms: Option<u64>,
 }
 
 impl Situations {

@@ -102,7 +102,8 @@ pub(crate) fn main() -> Option<u8> {
     OWN_BINARY.get_or_init(|| std::env::current_exe().unwrap_or_default());
     #[cfg(target_os = "linux")]
     if std::env::args_os().nth(1)? == "agent" {
-        return Some(host::main());
+        let word = std::env::args().nth(2).unwrap_or_default();
+        return super::docker::sidecar::server::main(&word).or_else(|| Some(host::main()));
     }
     None
 }
@@ -193,7 +194,7 @@ pub(crate) async fn install(node: &Node) -> Result<(), DbError> {
     }
 }
 
-fn binary() -> PathBuf {
+pub(super) fn binary() -> PathBuf {
     let on_path = || {
         let path = std::env::var_os("PATH")?;
         std::env::split_paths(&path)

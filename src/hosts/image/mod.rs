@@ -271,6 +271,24 @@ pub struct Listed {
 }
 
 impl Images {
+    /// Where the environment says, or else in the user's cache.
+    pub(crate) fn usual() -> Option<Self> {
+        let set = |name| {
+            std::env::var_os(name)
+                .filter(|value| !value.is_empty())
+                .map(PathBuf::from)
+        };
+        let cache = set("XDG_CACHE_HOME").or_else(|| Some(set("HOME")?.join(".cache")));
+        set("SCHISM_IMAGES")
+            .or(cache.map(|cache| cache.join("schism/images")))
+            .map(Self::at)
+    }
+
+    /// The lab mounts them from another directory.
+    pub(crate) fn at(directory: PathBuf) -> Self {
+        Self::new(std::path::absolute(&directory).unwrap_or(directory))
+    }
+
     /// Those in `directory`, which need not exist.
     #[must_use]
     pub fn new(directory: PathBuf) -> Self {

@@ -224,6 +224,11 @@ pub trait Remote: Send + Sync {
 
     /// Fetches a file.
     fn download<'a>(&'a self, from: &'a str, to: &'a Path) -> Pending<'a, ()>;
+
+    #[doc(hidden)]
+    fn container(&self) -> Option<&super::docker::Container> {
+        None
+    }
 }
 
 /// Does the same on all nodes at once, and waits for all of them even if one fails.

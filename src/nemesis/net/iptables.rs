@@ -28,17 +28,19 @@ pub(super) fn install(
         ["tcp", "udp"].map(|protocol| format!("-p {protocol} -m multiport ! --ports {probes}"));
     for (tool, is_ipv4) in [("iptables", true), ("ip6tables", false)] {
         let mut rules = [String::new(), String::new()];
-        for (group, nodes, _, verdict) in groups {
+        for Group {
+            name: group,
+            nodes,
+            drops,
+            ..
+        } in groups
+        {
             let conditions = if *group == OF_SYSTEM {
                 &not_probes[..]
             } else {
                 &[String::new()]
             };
-            let (at, target) = if verdict.is_empty() {
-                (0, "")
-            } else {
-                (1, "-j DROP")
-            };
+            let (at, target) = if !drops { (0, "") } else { (1, "-j DROP") };
             for address in nodes
                 .iter()
                 .flat_map(|node| &addresses[*node])

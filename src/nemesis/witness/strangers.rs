@@ -1,21 +1,23 @@
 //! Hosts that the system file does not name. A partition does not cut a node off from them.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::{Witness, held};
-use crate::hosts::sockets::{self, State};
+use crate::hosts::sockets::{self, Socket};
 use crate::nemesis::addresses;
 
 impl Witness {
-    /// Records the connections that an isolated node has opened to hosts outside the cluster.
-    pub(in crate::nemesis) async fn note_strangers(&self, node: usize) {
+    /// The sockets of a node's processes; none where they are not known.
+    async fn sockets(&self, node: usize) -> Vec<Socket> {
         let part = self.parts(node)[0];
+        if let Some(container) = self.host(part).container() {
+            return container.sockets().await.unwrap_or_default();
+        }
         let Some(control) = self
             .control(part)
             .filter(|_| self.host(part).is_taken && self.cluster.db.roles().is_some())
         else {
-            return;
+            return Vec::new();
         };
         // Other programs of the host are not the system's.
         let others = self
@@ -34,6 +36,12 @@ impl Witness {
             .run(part, sockets::of(&processes))
             .await
             .unwrap_or_default();
+        said.lines().filter_map(sockets::parse).collect()
+    }
+
+    /// Records the connections that an isolated node has opened to hosts outside the cluster.
+    pub(in crate::nemesis) async fn note_strangers(&self, node: usize) {
+        let (part, all) = (self.parts(node)[0], self.sockets(node).await);
         let is_foreign = |peer: &SocketAddr| {
             !peer.ip().is_loopback()
                 && self
@@ -42,7 +50,7 @@ impl Witness {
                     .iter()
                     .all(|node| node.address != peer.ip())
         };
-        let peers = Vec::from_iter(outgoing(&said).filter(is_foreign));
+        let peers = Vec::from_iter(sockets::outgoing(&all).filter(is_foreign));
         if peers.is_empty() {
             return;
         }
@@ -62,18 +70,4 @@ impl Witness {
             }
         }
     }
-}
-
-/// The peers of the connections that did not come in on a listening port.
-fn outgoing(table: &str) -> impl Iterator<Item = SocketAddr> {
-    let all = Vec::from_iter(table.lines().filter_map(sockets::parse));
-    let listening = BTreeSet::from_iter(
-        all.iter()
-            .filter(|socket| socket.state == State::Listening)
-            .map(|socket| socket.local.port()),
-    );
-    let opened = all.into_iter().filter(move |socket| {
-        socket.state == State::Connected && !listening.contains(&socket.local.port())
-    });
-    opened.map(|socket| socket.peer)
 }

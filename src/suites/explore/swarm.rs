@@ -19,7 +19,7 @@ use crate::suites::promises::Promises;
 use crate::report::verdict::RunVerdict;
 use crate::systems::description::Exploring;
 use crate::systems::description::process::ALL;
-use crate::trial::Scenario;
+use crate::trial::{Scenario, containers};
 use crate::{settings, suggest};
 
 /// What every replicated system should survive, with how often it is drawn.
@@ -95,8 +95,12 @@ impl Swarm {
             .into_iter()
             .filter(|kind| facts.survives.iter().any(|other| other == kind));
         let mut kinds = Vec::from_iter(KINDS.into_iter().chain(harsher.map(|kind| (kind, 3))));
+        let is_refused = |kind: &str| {
+            settings::of_data(kind.into()).is_ok_and(|kind| containers::obstacle(kind).is_some())
+        };
         kinds.retain(|(kind, _)| {
             (*kind != "action" || !facts.actions.is_empty())
+                && !(is_refused(kind) && base.in_docker())
                 && (system.deploy || system.allow.iter().any(|word| word.to_string() == *kind))
         });
         Ok(Self {

@@ -29,6 +29,7 @@ pub(super) fn files(base: &Scenario) -> Vec<Scenario> {
     let (data, others): (Vec<_>, Vec<_>) = system
         .roles()
         .into_iter()
+        .filter(|role| !role.is_bystander())
         .partition(|role| role.name == system.data_role());
     let mut all = Vec::new();
     for file in built_in("standard/parts/")

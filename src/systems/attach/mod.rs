@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use serde_json::Value as Data;
 
+use crate::databases::Database;
 use crate::hosts::footprint::nonce;
 use crate::hosts::remote::ask_all;
 use crate::systems::attach::access::Access;
@@ -94,6 +95,11 @@ impl SystemFile {
         self.options.contains_key(URL) && self.describes_itself()
     }
 
+    /// The shipped database of its URL.
+    pub(crate) fn database(&self) -> Option<&'static Database> {
+        Some(Url::parse(&self.options.get(URL)?.chosen()).ok()?.system)
+    }
+
     /// Whether the client says who leads.
     pub(super) fn describes_itself(&self) -> bool {
         self.steps.leads.as_ref().is_some_and(Step::is_by_client)
@@ -161,7 +167,7 @@ impl SystemFile {
         })
     }
 
-    async fn describe(
+    pub(super) async fn describe(
         &self,
         mut endpoints: Vec<Endpoint>,
         limit: Duration,

@@ -34,6 +34,13 @@ impl Url {
         word.contains("://")
     }
 
+    /// Its text, in which the marker of a secret stays one.
+    pub(crate) fn with_markers(&self) -> String {
+        self.to_string()
+            .replace("%3CSCHISM_", "<SCHISM_")
+            .replace("%3E", ">")
+    }
+
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let (scheme, rest) = text
             .trim()

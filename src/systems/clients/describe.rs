@@ -26,6 +26,8 @@ pub(crate) struct Description {
     pub lacks_data: bool,
     /// Several nodes lead by design.
     pub equals: bool,
+    /// The name of its shard, if there are several.
+    pub shard: Option<String>,
     pub version: Option<String>,
     /// Where it listens itself. Behind a proxy that is not where it was asked.
     pub address: Option<String>,
@@ -37,6 +39,13 @@ pub(crate) struct Description {
     pub settings: BTreeMap<String, String>,
     /// How to prevent a loss that these settings allow.
     pub advice: Vec<String>,
+}
+
+impl Description {
+    /// Whether it is a replica, whichever keys it has.
+    pub(crate) fn holds_data(&self) -> bool {
+        !self.lacks_data || self.shard.is_some()
+    }
 }
 
 impl Step {

@@ -240,6 +240,9 @@ pub(crate) struct Target {
     #[serde(skip)]
     pub(crate) access: crate::systems::attach::access::Access,
     pub(crate) port: u16,
+    /// The server's own port, if `port` is that of a relay.
+    #[serde(skip)]
+    pub(crate) behind_relay: Option<u16>,
     /// Whether it is a proxy, and holds no data.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) proxy: bool,

@@ -42,7 +42,7 @@ pub(crate) const READ_THE_LEADER: &str =
 /// A system of the user's own: how to steer its nodes, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-#[schemars(title = "System file", extend("required" = ["name", "client"], "anyOf" = [{"required": ["port"]}, {"required": ["role"]}]))]
+#[schemars(title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["hosts"]}]))]
 pub(crate) struct SystemFile {
     /// What reports call it.
     pub name: String,
@@ -119,7 +119,7 @@ pub(crate) struct SystemFile {
     /// Its hosts. They become those of the trial.
     #[serde(rename = "host", skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<Host>,
-    /// Its hosts, by the name of what runs them.
+    /// Its hosts, by the name of what runs them. With `compose` and `deploy`, each run starts a project of its own.
     #[serde(rename = "hosts")]
     pub group: Option<Workload>,
     /// A file with its hosts, relative to this one.

@@ -18,6 +18,9 @@ const OF_ANY_ROLE: [&str; 7] = [
     "wipe", "install", "start", "ready", "form", "leads", "settled",
 ];
 
+/// The role of containers that are not known to be part of the system. Partitions cut them off, too.
+pub(crate) const OTHER: &str = "other";
+
 /// Nodes that run the same software, such as the database, its coordinator or a proxy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -75,6 +78,11 @@ impl Role {
         self.processes.iter().any(|process| process.run.is_some())
     }
 
+    /// Whether no fault is aimed at it, and its end is no crash.
+    pub(crate) fn is_bystander(&self) -> bool {
+        self.name == OTHER && self.processes.is_empty()
+    }
+
     /// The working directory of its commands.
     pub(crate) fn directory(&self) -> String {
         match &*self.name {
@@ -121,12 +129,12 @@ impl Role {
         self.logs.splice(..0, outputs);
     }
 
-    fn check(&self, is_deployed: bool) -> Result<(), String> {
+    fn check(&self, is_deployed: bool, by_compose: bool) -> Result<(), String> {
         if self.nodes == Some(0) {
             return Err("nodes is 0; give at least 1".into());
         }
         process::check(self)?;
-        self.steps.check(is_deployed, self.runs())?;
+        self.steps.check(is_deployed, self.runs() || by_compose)?;
         match is_deployed || self.upload.is_empty() {
             true => Ok(()),
             false => Err(super::steps::only_deployed("upload")),
@@ -323,7 +331,8 @@ impl SystemFile {
                     format!("role.{name}: {why}")
                 }
             };
-            role.check(self.deploy).map_err(within)?;
+            role.check(self.deploy, self.compose_file().is_some())
+                .map_err(within)?;
             if !self.roles.is_empty() {
                 self.check_place(role).map_err(within)?;
             }

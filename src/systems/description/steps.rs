@@ -70,7 +70,7 @@ pub(super) fn only_deployed(what: &str) -> String {
 }
 
 impl Steps {
-    /// `runs` says whether there is a `process.run`.
+    /// `runs` says whether schism starts the servers without them.
     pub(super) fn check(&self, is_deployed: bool, runs: bool) -> Result<(), String> {
         for (name, step) in [("start", &self.start), ("wipe", &self.wipe)] {
             if is_deployed && step.is_none() && !runs {
@@ -95,8 +95,8 @@ impl Steps {
             .into_iter()
             .flatten()
             .filter(|(_, step)| step["run"] == BY_CLIENT);
-        if let Some((name, _)) =
-            by_client.find(|(name, _)| !["leads", "prepare", "finish"].contains(&name.as_str()))
+        if let Some((name, _)) = by_client
+            .find(|(name, _)| !["leads", "shard", "prepare", "finish"].contains(&name.as_str()))
         {
             return Err(format!(
                 "the client cannot take the step {name}; write a shell command"
@@ -117,7 +117,7 @@ impl Steps {
 #[serde(remote = "Self", deny_unknown_fields)]
 #[schemars(!remote, extend("type" = ["string", "object"]))]
 pub struct Step {
-    /// The command, for `/bin/sh`. For `leads`, `prepare` and `finish`, `@client` has the client do it.
+    /// The command, for `/bin/sh`. For `leads`, `shard`, `prepare` and `finish`, `@client` has the client do it.
     pub run: String,
     /// The user that runs it. Default: the login user.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -72,6 +72,13 @@ impl Operator {
             return Err(error);
         }
         held(&self.known).is_prepared = true;
+        if options.deploy && options.describes_itself() {
+            let server = self.shared.describe(leader, true, STEP_LIMIT).await.ok();
+            server
+                .and_then(|server| server.version)
+                .into_iter()
+                .for_each(|version| drop(self.version.set(version)));
+        }
         if options.deploy || !options.describes_itself() {
             held(&self.known).epochs.insert(node.name.to_string());
             return Ok(());

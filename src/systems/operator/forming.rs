@@ -191,8 +191,40 @@ impl Operator {
             let limit = stage.ready_limit().max(limit);
             self.await_settled(nodes, limit).await;
             self.await_replication(limit).await?;
+            self.await_watchers(limit).await?;
         }
         self.prove_settings(&nodes[leader]).await
+    }
+
+    /// A coordinator that speaks the client's protocol, as Sentinel does, can only promote the replicas that it knows.
+    async fn await_watchers(&self, limit: Duration) -> Result<(), DbError> {
+        let (options, data) = (&self.shared.options, self.shared.data);
+        if !options.describes_itself() || options.client.redis.is_none() {
+            return Ok(());
+        }
+        for node in self.shared.nodes[data..]
+            .iter()
+            .filter(|node| node.port != 0)
+        {
+            let knows_all = until(limit, || async {
+                let (found, _) = options
+                    .describe(vec![(node.address.clone(), node.port)], EVERY)
+                    .await?;
+                match found
+                    .iter()
+                    .find(|(_, server)| !server.holds_data() && server.members.len() < data)
+                {
+                    Some((_, server)) => {
+                        Err(format!("it knows {} of {data} nodes", server.members.len()))
+                    }
+                    None => Ok(()),
+                }
+            });
+            knows_all
+                .await
+                .map_err(|why| wrong("find it ready", &node.name, why))?;
+        }
+        Ok(())
     }
 
     /// A step `settled` of an earlier release need not hold before the load, so this is no error.
@@ -216,7 +248,7 @@ impl Operator {
         }
     }
 
-    /// With a proxy or shards, ready nodes do not show that the cluster serves. So each shard takes a write, which
+    /// With a proxy, shards or containers, ready nodes do not show that the cluster serves. So each shard takes a write, which
     /// its replicas must show.
     async fn await_replication(&self, limit: Duration) -> Result<(), DbError> {
         let shared = &self.shared;
@@ -227,9 +259,9 @@ impl Operator {
                 .iter()
                 .all(|f| speaks.iter().any(|word| word == *f))
         });
-        let Some((write, read)) =
-            pair.filter(|_| shared.roles.len() > 1 || shared.options.steps.shard.is_some())
-        else {
+        let Some((write, read)) = pair.filter(|_| {
+            shared.roles.len() > 1 || shared.options.steps.shard.is_some() || self.has_containers
+        }) else {
             return Ok(());
         };
         for (shard, group) in self.groups().into_iter().enumerate() {

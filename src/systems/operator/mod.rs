@@ -331,6 +331,15 @@ impl Operator {
     /// What was added to the logs of a node since the run began.
     async fn logs(&self, node: &Node) -> Vec<Kept> {
         let mut kept = Vec::new();
+        if let Some(container) = node.container() {
+            match container.log(None).await {
+                Ok(log) => kept.push((
+                    format!("nodes/{}/container.log", node.name),
+                    log.bytes().take(LOG_LIMIT).collect(),
+                )),
+                Err(why) => tracing::warn!("failed to keep the log of {}: {why}", node.name),
+            }
+        }
         for file in &self.log_names(node) {
             let key = (node.name.to_string(), file.clone());
             let from = held(&self.begun).get(&key).copied().unwrap_or(0);

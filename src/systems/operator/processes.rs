@@ -1,19 +1,14 @@
 //! Killing, pausing and starting one process of a role.
 
-use std::collections::BTreeMap;
-use std::process::Stdio;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
-
-use tokio::process::Child;
 
 use super::held;
 use super::server::{Server, pid_file};
 use super::stage::Stage;
 use crate::hosts::daemon::{Daemon, Found};
 use crate::hosts::footprint::{HOME, UNPRIVILEGED};
-use crate::hosts::remote::exec::Exec;
-use crate::hosts::remote::{Command, Remote, quote};
+use crate::hosts::remote::quote;
 use crate::hosts::{Chosen, DbError, Job, Node, Processes};
 use crate::systems::description::Step;
 use crate::systems::description::process::Process;
@@ -23,8 +18,6 @@ use crate::systems::host::{until, wrong};
 pub(super) struct Control {
     pub stage: Stage,
     pub process: Process,
-    /// What ends the pause of a container if schism does not, by node.
-    timers: Mutex<BTreeMap<String, Child>>,
     /// For each node. The processes of a role share the step `start`, which runs once at a time.
     starts: Arc<Vec<tokio::sync::Mutex<()>>>,
 }
@@ -44,27 +37,14 @@ impl Stage {
         Vec::from_iter(processes.into_iter().map(|process| Control {
             stage: self.clone(),
             process,
-            timers: Mutex::default(),
+
             starts: Arc::clone(&starts),
         }))
     }
 }
 
-/// Does something to a container, `$0` in the text, and proves that it is in that state then.
-async fn docker(node: &Node, name: &str, text: &str, state: &str) -> Result<String, DbError> {
-    let script = format!(
-        "{text} >/dev/null || exit\n\
-         for try in 1 2 3 4 5 6 7 8 9 10; do\n\
-         said=$(docker inspect -f '{{{{.State.Status}}}}' \"$0\") || exit\n\
-         [ \"$said\" != {state} ] || {{ echo \"container $0 is $said\"; exit 0; }}\n\
-         sleep 0.2\ndone\n\
-         echo \"container $0 is $said, not {state}\" >&2; exit 7\n"
-    );
-    let here = Exec::new(&node.name, Vec::new());
-    let done = here
-        .run(&Command::args(["sh", "-c", &script, name]))
-        .await?;
-    Ok(done.stdout.trim().to_owned())
+fn by_engine<T>(doing: &str, node: &Node, done: Result<T, String>) -> Result<T, DbError> {
+    done.map_err(|why| wrong(doing, &node.name, why))
 }
 
 impl Processes for Control {
@@ -89,8 +69,8 @@ impl Processes for Control {
 
     fn find<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
-            match &node.docker {
-                Some(name) => docker(node, name, "true", "running").await,
+            match node.container() {
+                Some(container) => by_engine("find it", node, container.is("running").await),
                 None => self.daemon(node).identify(node).await,
             }
         })
@@ -104,8 +84,8 @@ impl Processes for Control {
 
     fn kill<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
-            match &node.docker {
-                Some(name) => docker(node, name, "docker kill -s KILL \"$0\"", "exited").await,
+            match node.container() {
+                Some(container) => by_engine("kill it", node, container.end(None).await),
                 None => self.daemon(node).kill(node).await,
             }
         })
@@ -113,59 +93,27 @@ impl Processes for Control {
 
     fn pause<'a>(&'a self, node: &'a Node, limit: Duration) -> Job<'a, String> {
         Box::pin(async move {
-            let Some(name) = &node.docker else {
-                return self.daemon(node).pause(node, limit).await;
-            };
-            // This machine ends the pause, also when schism is gone.
-            let later = format!("sleep {}; docker unpause \"$0\"", limit.as_secs_f64());
-            let mut timer = tokio::process::Command::new("setsid");
-            timer.args(["sh", "-c", &later, name]);
-            timer
-                .stdin(Stdio::null())
-                .stdout(Stdio::null())
-                .stderr(Stdio::null());
-            let timer = timer.spawn().map_err(|error| {
-                wrong(
-                    "start the shell that ends its pause",
-                    &node.name,
-                    error.to_string(),
-                )
-            })?;
-            held(&self.timers).insert(node.name.to_string(), timer);
-            docker(node, name, "docker pause \"$0\"", "paused").await
+            match node.container() {
+                Some(container) => by_engine("pause it", node, container.pause().await),
+                None => self.daemon(node).pause(node, limit).await,
+            }
         })
     }
 
     fn resume<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
-            let Some(name) = &node.docker else {
-                return self.daemon(node).resume(node).await;
-            };
-            let resumed = docker(node, name, "docker unpause \"$0\"", "running").await;
-            let resumed = match resumed {
-                // On a slow engine the timer comes first. The pause has had its time then.
-                Err(_)
-                    if held(&self.timers)
-                        .get_mut(&*node.name)
-                        .is_some_and(|timer| matches!(timer.try_wait(), Ok(Some(_)))) =>
-                {
-                    self.find(node).await?
-                }
-                resumed => resumed?,
-            };
-            // It would end a later pause.
-            if let Some(mut timer) = held(&self.timers).remove(&*node.name) {
-                drop(timer.start_kill());
+            match node.container() {
+                Some(container) => by_engine("resume it", node, container.resume().await),
+                None => self.daemon(node).resume(node).await,
             }
-            Ok(resumed)
         })
     }
 
     fn start<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move {
             let (stage, process, role) = (&self.stage, &self.process, self.stage.role());
-            if let Some(name) = &node.docker {
-                docker(node, name, "docker start \"$0\"", "running").await?;
+            if let Some(container) = node.container() {
+                by_engine("start it", node, container.start().await)?;
             }
             if process.run.is_some() {
                 Server {

@@ -114,7 +114,15 @@ impl Placer {
 
     /// A shard may be named after its leader.
     async fn learn_aliases(&self) {
-        let Some(step) = &self.stage.shared.options.steps.shard else {
+        let Some(step) = self
+            .stage
+            .shared
+            .options
+            .steps
+            .shard
+            .as_ref()
+            .filter(|step| !step.is_by_client())
+        else {
             return;
         };
         let said = ask_all(&self.nodes, |node| {

@@ -4,9 +4,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
+use tokio::net::TcpStream;
 
 use super::pace::Pace;
 use super::{EVERY, GUARD_LIMIT, INSTALL_LIMIT, STEP_LIMIT, cause, held, server};
+use crate::hosts::docker::Container;
 use crate::hosts::footprint::MARK;
 use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, quote};
 use crate::hosts::{DbError, Node, local};
@@ -102,7 +104,11 @@ impl Stage {
                 .chain(roles.iter().map(|role| &*role.name));
             let is_first = names.find(|name| has(node, name)) == Some(&role.name);
             Target {
-                port: if is_first { node.port } else { role.port },
+                port: if is_first {
+                    node.behind_relay.unwrap_or(node.port)
+                } else {
+                    role.port
+                },
                 ..node.clone()
             }
         }))
@@ -127,6 +133,15 @@ impl Stage {
         let Some(step) = step else {
             return Ok(String::new());
         };
+        if step.is_by_client() && name == "shard" {
+            let server = self
+                .shared
+                .describe(self.position(node), false, STEP_LIMIT)
+                .await;
+            return server
+                .map(|server| server.shard.unwrap_or_default())
+                .map_err(|why| wrong("find the shard", &node.name, why));
+        }
         if step.is_by_client() {
             let (at, limit) = (self.position(node), step.timeout.unwrap_or(STEP_LIMIT));
             let doing = if name == "prepare" {
@@ -182,7 +197,13 @@ impl Stage {
     /// How long a node may take until it is ready.
     pub(super) fn ready_limit(&self) -> Duration {
         let ready = self.role().steps.ready.as_ref();
-        ready.and_then(|ready| ready.timeout).unwrap_or(STEP_LIMIT)
+        // Nobody has told schism how long the servers of a Compose file take.
+        let usual = if self.shared.options.group.is_some() {
+            STEP_LIMIT * 4
+        } else {
+            STEP_LIMIT
+        };
+        ready.and_then(|ready| ready.timeout).unwrap_or(usual)
     }
 
     pub(super) fn position(&self, node: &Node) -> usize {
@@ -196,7 +217,20 @@ impl Stage {
     /// What the text can use: each a variable that is exported, also to programs that pass no
     /// environment on, since it is part of the text.
     pub(super) fn variables(&self, node: &Node, leader: Option<&Target>) -> String {
-        let targets = self.members(self.role());
+        // A container can get another address when it starts.
+        let now = |target: Target| match node
+            .container()
+            .filter(|_| target.behind_relay.is_some())
+            .and_then(|own| own.address_of(&target.name))
+        {
+            Some(address) => Target {
+                ip: address.to_string(),
+                ..target
+            },
+            None => target,
+        };
+        let members = |role: &Role| Vec::from_iter(self.members(role).into_iter().map(now));
+        let targets = members(self.role());
         let at = targets
             .iter()
             .position(|target| target.name == *node.name)
@@ -226,7 +260,7 @@ impl Stage {
         }
         if let Some(leader) = leader {
             variables.push(("LEADER", leader.name.clone()));
-            variables.push(("LEADER_ADDRESS", leader.ip.clone()));
+            variables.push(("LEADER_ADDRESS", now(leader.clone()).ip));
         }
         let mut options = self.shared.options.chosen();
         options.extend(self.changed(node));
@@ -240,7 +274,7 @@ impl Stage {
             .roles
             .iter()
             .filter(|role| !role.name.is_empty());
-        let named = named.map(|role| (variable(&role.name) + "_", self.members(role)));
+        let named = named.map(|role| (variable(&role.name) + "_", members(role)));
         let groups = [(String::new(), targets.clone())].into_iter().chain(named);
         let groups = groups.flat_map(|(prefix, members)| {
             let mut set = vec![
@@ -459,9 +493,20 @@ impl Stage {
         if *port == 0 {
             return Ok(());
         }
-        let connecting = tokio::net::TcpStream::connect((address.as_str(), *port));
+        let connecting = async {
+            match node
+                .container()
+                .filter(|container| container.relay().is_some())
+            {
+                Some(container) => container.connect(*port).await.map(|stream| stream.close()),
+                None => TcpStream::connect((address.as_str(), *port))
+                    .await
+                    .map(drop)
+                    .map_err(|error| error.to_string()),
+            }
+        };
         match tokio::time::timeout(EVERY, connecting).await {
-            Ok(Ok(_)) => Ok(()),
+            Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(format!("port {port}: {error}")),
             Err(_) => Err(format!("port {port}: no answer")),
         }
@@ -473,6 +518,17 @@ impl Stage {
             let answers = self.answers(node).await;
             if let Err(ended) = self.check_servers(node).await {
                 return Ok(Err(ended));
+            }
+            if let Some(container) = node
+                .container()
+                .filter(|_| answers.is_err() && !self.role().is_bystander())
+                && container.is("exited").await.is_ok()
+            {
+                return Ok(Err(wrong(
+                    "find it ready",
+                    &node.name,
+                    format!("its container has exited{}", container.last_words()),
+                )));
             }
             answers.map(Ok)
         });
@@ -489,7 +545,10 @@ impl Stage {
     /// The end of a log, for an error message.
     pub(super) async fn last_words(&self, node: &Node, log: Option<&String>) -> String {
         let Some(log) = log else {
-            return String::new();
+            return node
+                .container()
+                .map(Container::last_words)
+                .unwrap_or_default();
         };
         let tail = format!(
             "tail -n 50 {} | grep -a . | tail -n 5 | cut -c 1-300",

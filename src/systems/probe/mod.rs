@@ -177,9 +177,13 @@ impl<'a> Setting<'a> {
         let mut relays = Vec::new();
         if !self.is_direct && can_be_relayed(self.own) {
             for (node, target) in nodes.iter().zip(&mut targets) {
-                let relay = Relay::open(SocketAddr::new(node.address, target.port))
-                    .await
-                    .map_err(no_socket)?;
+                let relay = Relay::open(
+                    node.container()
+                        .and_then(|container| container.relay())
+                        .unwrap_or(SocketAddr::new(node.address, target.port)),
+                )
+                .await
+                .map_err(no_socket)?;
                 (target.address, target.port) = ("127.0.0.1".into(), relay.port);
                 relays.push(relay);
             }

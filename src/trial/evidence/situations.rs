@@ -138,13 +138,21 @@ pub(super) fn of(
     let failovers = leaders
         .clone()
         .filter_map(|outage| Some(course.failover(outage)?.ended - outage.from));
-    let absences = leaders
-        .map(|outage| outage.to - outage.from)
-        .filter(|time| *time >= LONGEST_FAILOVER);
+    let (failover, absence) = (
+        failovers.max(),
+        leaders.map(|outage| outage.to - outage.from).max(),
+    );
+    let (ms, is_described) = (
+        |time: Nanos| time / 1_000_000,
+        plan.system.described().is_some(),
+    );
     let mut situations = Situations {
         list: list.collect(),
-        failover_ms: failovers.max().map(|time| time / 1_000_000),
-        no_failover_ms: absences.max().map(|time| time / 1_000_000),
+        failover_ms: failover.map(ms),
+        no_failover_ms: absence.filter(|time| *time >= LONGEST_FAILOVER).map(ms),
+        leader_kept_ms: absence
+            .filter(|time| *time < LONGEST_FAILOVER && failover.is_none() && is_described)
+            .map(ms),
     };
     situations.excuse();
     situations

@@ -143,11 +143,16 @@ impl Swarm {
             .map(SystemFile::roles)
             .unwrap_or_default();
         let (layout, mut parts) = (plan.layout(), vec![None, None]);
-        parts.extend(roles.iter().flat_map(|role| {
-            role.process_names()
-                .into_iter()
-                .map(move |name| Some((role, name)))
-        }));
+        parts.extend(
+            roles
+                .iter()
+                .filter(|role| !role.is_bystander())
+                .flat_map(|role| {
+                    role.process_names()
+                        .into_iter()
+                        .map(move |name| Some((role, name)))
+                }),
+        );
         let mut others = vec![None];
         others.extend(
             layout
@@ -470,7 +475,11 @@ impl Swarm {
         let Some(kind) = self.kind(&["kill", "kill", "stop", "pause"], rng) else {
             return;
         };
-        let when = match self.templates.rare(rng).filter(|_| rng.random_ratio(3, 4)) {
+        let when = match self
+            .templates
+            .rare(rng)
+            .filter(|_| rng.random_ratio(3, 4) && !plan.in_docker())
+        {
             Some((template, causes)) => {
                 plan.faults = causes.to_vec();
                 let ends = causes

@@ -87,10 +87,9 @@ pub(super) async fn server(
         },
         Some("cluster") => {
             (server.equals, server.lacks_data) = (true, true);
-            server.members = text(&link.ask(&["CLUSTER", "NODES"]).await?)
-                .lines()
-                .filter_map(member)
-                .collect();
+            let nodes = link.ask(&["CLUSTER", "NODES"]).await?;
+            server.members = text(&nodes).lines().filter_map(member).collect();
+            server.shard = text(&nodes).lines().find_map(own_shard);
             for key in request
                 .value
                 .get("keys")
@@ -179,6 +178,16 @@ fn member(line: &str) -> Option<String> {
             .filter(|name| !name.is_empty())
             .unwrap_or(ip)
     ))
+}
+
+/// The id of its primary, from `ID ADDRESS myself,… PRIMARY …`.
+fn own_shard(line: &str) -> Option<String> {
+    match Vec::from_iter(line.split(' '))[..] {
+        [id, _, flags, primary, ..] if flags.starts_with("myself") => {
+            Some(if primary == "-" { id } else { primary }.to_owned())
+        }
+        _ => None,
+    }
 }
 
 /// From `ip=IP,port=PORT,…`.

@@ -1,0 +1,247 @@
+//! What a project mounts in place of the user's volumes and files.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::{Map, Value as Data, json};
+
+/// The paths that the image of each service declares as volumes.
+pub(in super::super) type Volumes = BTreeMap<String, Vec<String>>;
+
+/// A larger directory is not copied for each run.
+const MOST_BYTES: u64 = 1 << 30;
+
+struct Mount {
+    source: String,
+    target: String,
+    is_read_only: bool,
+}
+
+impl Mount {
+    /// None if it has no source, and so nothing of the user's.
+    fn of(written: &Data) -> Option<Self> {
+        let (source, target, is_read_only) = match written {
+            Data::String(text) => {
+                let mut parts = text.split(':');
+                (
+                    parts.next()?,
+                    parts.next()?,
+                    parts.any(|flags| flags.split(',').any(|flag| flag == "ro")),
+                )
+            }
+            _ => (
+                written["source"].as_str()?,
+                written["target"].as_str()?,
+                written["read_only"] == true,
+            ),
+        };
+        Some(Self {
+            source: source.replace("$$", "$"),
+            target: target.trim_end_matches('/').to_owned(),
+            is_read_only,
+        })
+    }
+
+    fn is_bind(&self) -> bool {
+        self.source.starts_with(['/', '.', '~'])
+    }
+}
+
+pub(super) struct Mounts<'a> {
+    model: &'a Data,
+    declared: &'a Volumes,
+    copies: &'a Path,
+    /// What stands for each path that a service writes to: a volume, or a copy.
+    replaced: BTreeMap<String, Data>,
+}
+
+fn mounts(service: &Data) -> impl Iterator<Item = Mount> {
+    service["volumes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Mount::of)
+}
+
+impl<'a> Mounts<'a> {
+    pub(super) fn new(model: &'a Data, declared: &'a Volumes, copies: &'a Path) -> Self {
+        Self {
+            model,
+            declared,
+            copies,
+            replaced: BTreeMap::new(),
+        }
+    }
+
+    /// The first service that can write to a source, and its mount.
+    fn writer(&self, source: &str) -> Option<(&'a String, Mount)> {
+        super::services(self.model).find_map(|(name, service)| {
+            Some((
+                name,
+                mounts(service).find(|mount| mount.source == source && !mount.is_read_only)?,
+            ))
+        })
+    }
+
+    pub(super) fn replace(
+        &mut self,
+        name: &str,
+        service: &mut Map<String, Data>,
+    ) -> Result<(), String> {
+        for written in service
+            .get_mut("volumes")
+            .and_then(Data::as_array_mut)
+            .into_iter()
+            .flatten()
+        {
+            let Some(mount) = Mount::of(written).filter(Mount::is_bind) else {
+                continue;
+            };
+            let source = Path::new(&mount.source);
+            if source.exists() && !source.is_dir() && !source.is_file() {
+                return Err(format!(
+                    "the service {name} mounts {}, through which it could change things outside its project; remove that service or that mount",
+                    mount.source
+                ));
+            }
+            // The engine would create a source that is missing.
+            let missing = (!source.exists())
+                .then(|| Mount::of(written).map(|mount| (name, mount)))
+                .flatten();
+            let Some((writer, first)) = self
+                .writer(&mount.source)
+                .map(|(writer, mount)| (&**writer, mount))
+                .or(missing)
+            else {
+                continue;
+            };
+            if !self.replaced.contains_key(&mount.source) {
+                let other = self.stand_in(writer, &first).map_err(|why| format!("the service {writer} can write to {}, and schism cannot work on a copy: {why}; mount it with :ro, or use a volume", mount.source))?;
+                self.replaced.insert(mount.source.clone(), other);
+            }
+            *written = self.replaced[&mount.source].clone();
+            (written["target"], written["read_only"]) =
+                (mount.target.into(), mount.is_read_only.into());
+        }
+        Ok(())
+    }
+
+    /// Data begins empty, but for the files that the service's settings name. All else is copied.
+    fn stand_in(&self, service: &str, mount: &Mount) -> Result<Data, String> {
+        let (source, name) = (
+            Path::new(&mount.source),
+            format!("schism-mount-{}", self.replaced.len()),
+        );
+        let (copy, volume) = (
+            self.copies.join(&name),
+            json!({"type": "volume", "source": name}),
+        );
+        let Ok(source) = source.canonicalize() else {
+            return Ok(volume);
+        };
+        let settings = &self.model["services"][service];
+        let settings = json!([
+            settings["command"],
+            settings["entrypoint"],
+            settings["environment"]
+        ])
+        .to_string();
+        let is_named = |file: &PathBuf| {
+            file.is_file()
+                && settings.contains(&*file.file_name().unwrap_or_default().to_string_lossy())
+        };
+        if source.is_dir() && self.holds_data(service, &mount.target) {
+            let named = Vec::from_iter(entries(&source).filter(is_named));
+            if named.is_empty() {
+                return Ok(volume);
+            }
+            let made = fs::create_dir(&copy)
+                .and_then(|()| fs::set_permissions(&copy, fs::Permissions::from_mode(0o777)));
+            made.map_err(|error| error.to_string())?;
+            named.iter().try_for_each(|file| copy_to(file, &copy))?;
+        } else {
+            let mut left = MOST_BYTES;
+            fits(&source, &mut left).ok_or("it has more than 1 GB")?;
+            copy_to(&source, &copy)?;
+        }
+        Ok(json!({"type": "bind", "source": copy.to_string_lossy().replace('$', "$$")}))
+    }
+
+    fn holds_data(&self, service: &str, target: &str) -> bool {
+        let mut declared = self
+            .declared
+            .get(service)
+            .into_iter()
+            .flatten()
+            .map(Path::new);
+        let last = target.rsplit('/').next().unwrap_or_default();
+        !["conf", "init", "script", "cert"]
+            .iter()
+            .any(|word| last.contains(word))
+            && (declared
+                .any(|volume| volume.starts_with(target) || Path::new(target).starts_with(volume))
+                || target.starts_with("/var/lib/")
+                || last.contains("data"))
+    }
+
+    /// The volumes of the project. All are new, but for an external one that nothing writes to.
+    pub(super) fn volumes(&self, labels: &Data) -> Map<String, Data> {
+        let of_file =
+            self.model["volumes"]
+                .as_object()
+                .into_iter()
+                .flatten()
+                .map(|(name, volume)| {
+                    let is_external = volume["external"] == true || volume["external"].is_object();
+                    match is_external && self.writer(name).is_none() {
+                        true => (name.clone(), volume.clone()),
+                        false => (name.clone(), json!({"labels": labels})),
+                    }
+                });
+        let added = self
+            .replaced
+            .values()
+            .filter(|mount| mount["type"] == "volume")
+            .filter_map(|mount| mount["source"].as_str());
+        of_file
+            .chain(added.map(|name| (name.to_owned(), json!({"labels": labels}))))
+            .collect()
+    }
+}
+
+fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+}
+
+fn fits(path: &Path, left: &mut u64) -> Option<()> {
+    let Ok(file) = path.symlink_metadata() else {
+        return Some(());
+    };
+    *left = left.checked_sub(file.len())?;
+    match file.is_dir() {
+        true => entries(path).try_for_each(|inner| fits(&inner, left)),
+        false => Some(()),
+    }
+}
+
+/// With its modes, and its owners where that is allowed.
+fn copy_to(from: &Path, to: &Path) -> Result<(), String> {
+    let output = Command::new("cp")
+        .arg("-a")
+        .args([from, to])
+        .output()
+        .map_err(|error| error.to_string())?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    output
+        .status
+        .success()
+        .then_some(())
+        .ok_or_else(|| said.lines().next().unwrap_or_default().to_owned())
+}

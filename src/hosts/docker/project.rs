@@ -1,0 +1,425 @@
+//! A Compose project of schism's own: it starts from empty data, and is removed with all that it has.
+
+use std::collections::BTreeMap;
+use std::io::{Read, Seek, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use serde_json::{Value as Data, json};
+use sha2::{Digest, Sha256};
+
+use super::engine::{self, Inspected};
+use super::fleet::held;
+use super::guardian::Guardian;
+pub(crate) use super::isolate::Unit;
+use super::isolate::{self, LABEL, Place, Volumes};
+use super::{compose, sidecar};
+use crate::hosts::footprint::nonce;
+
+/// How long the services may take to become healthy, and the jobs to end.
+const START_LIMIT: Duration = Duration::from_secs(300);
+/// A service that the engine has restarted so often does not start.
+const RESTARTS: u32 = 8;
+
+/// Removes the project `$1` and its directory `$2`, with the help of the image `$3` if containers own files there.
+/// Fails if something is left.
+const REMOVE: &str = r#"
+label=label=schism.project=$1
+for try in 1 2 3 4 5; do
+  containers=$(docker ps -aq --filter $label) || exit
+  [ -z "$containers" ] || docker rm -fv $containers
+  networks=$(docker network ls -q --filter $label) && volumes=$(docker volume ls -q --filter $label) || exit
+  [ -z "$networks" ] || docker network rm $networks
+  [ -z "$volumes" ] || docker volume rm $volumes
+  if [ -z "$containers$networks$volumes" ]; then
+    rm -rf "$2" || { docker run --rm --network none -v "$2:/schism-copies" "$3" /schism agent clear && rm -rf "$2"; }
+    exit
+  fi
+  [ $try = 1 ] || sleep 1
+done
+exit 1
+"#;
+
+/// The files that this process has read.
+static FILES: Mutex<BTreeMap<PathBuf, Arc<File>>> = Mutex::new(BTreeMap::new());
+/// A project that has only been looked at. The next run of its file takes it.
+static SPARE: Mutex<Option<Project>> = Mutex::new(None);
+
+/// A Compose file whose images are there.
+#[derive(Debug)]
+struct File {
+    path: PathBuf,
+    model: Data,
+    volumes: Volumes,
+}
+
+impl File {
+    fn read(path: &Path) -> Result<Arc<Self>, String> {
+        if let Some(file) = held(&FILES).get(path) {
+            return Ok(Arc::clone(file));
+        }
+        engine::call(&["version"])?;
+        let model = compose::model(path)?;
+        isolate::check(&model)?;
+        if isolate::units(&model)
+            .iter()
+            .filter(|unit| unit.can_be_node)
+            .count()
+            < 2
+        {
+            return Err("it has fewer than two containers that could be nodes, so nothing is replicated; add the replicas as services".into());
+        }
+        let mut file = Self {
+            path: path.to_owned(),
+            model,
+            volumes: Volumes::new(),
+        };
+        file.build()?;
+        file.fetch()?;
+        Ok(Arc::clone(
+            held(&FILES)
+                .entry(path.to_owned())
+                .or_insert(Arc::new(file)),
+        ))
+    }
+
+    fn services(&mut self) -> impl Iterator<Item = (&String, &mut Data)> {
+        self.model["services"].as_object_mut().into_iter().flatten()
+    }
+
+    /// Builds images under tags of schism, so that the user's tags stay as they are.
+    fn build(&mut self) -> Result<(), String> {
+        let prefix = format!(
+            "schism-build-{}",
+            short_hash(self.path.as_os_str().as_encoded_bytes())
+        );
+        let (mut built, mut tags) = (serde_json::Map::new(), BTreeMap::new());
+        for (name, service) in self
+            .services()
+            .filter(|(_, service)| !service["build"].is_null())
+        {
+            let tag = format!("{prefix}-{}", name.to_lowercase());
+            tags.extend(
+                service["image"]
+                    .as_str()
+                    .map(|own| (own.to_owned(), tag.clone())),
+            );
+            service["image"] = tag.into();
+            service["build"]
+                .as_object_mut()
+                .map(|build| build.remove("tags"));
+            built.insert(
+                name.clone(),
+                json!({"build": service["build"], "image": service["image"]}),
+            );
+        }
+        for (_, service) in self.services() {
+            if let Some(tag) = service["image"].as_str().and_then(|own| tags.get(own)) {
+                service["image"] = tag.clone().into();
+            }
+        }
+        if built.is_empty() {
+            return Ok(());
+        }
+        let done = self.compose(
+            &prefix,
+            &json!({"services": built}),
+            &["build"],
+            Stdio::null(),
+            None,
+        );
+        done.map_err(|why| format!("an image cannot be built: {why}"))
+    }
+
+    /// Pulls the images that are missing, and notes their volumes.
+    fn fetch(&mut self) -> Result<(), String> {
+        let (mut known, mut volumes) = (BTreeMap::<String, Vec<String>>::new(), Volumes::new());
+        for (name, service) in self.services() {
+            let image = service["image"].as_str().unwrap_or_default();
+            let declared =
+                || engine::call(&["image", "inspect", "-f", "{{json .Config}}", "--", image]);
+            if !known.contains_key(image) {
+                let found = declared().or_else(|_| match service["pull_policy"] == "never" {
+                    true => Err("its pull_policy is never".to_owned()),
+                    false => engine::call(&["pull", "-q", "--", image]).and_then(|_| declared()),
+                });
+                let found = found.map_err(|why| format!("the image {image} of the service {name} is missing, and {why}; pull or build it"))?;
+                let found: Data = serde_json::from_str(&found).unwrap_or_default();
+                known.insert(
+                    image.to_owned(),
+                    found["Volumes"]
+                        .as_object()
+                        .into_iter()
+                        .flat_map(|all| all.keys().cloned())
+                        .collect(),
+                );
+            }
+            volumes.insert(name.clone(), known[image].clone());
+        }
+        self.volumes = volumes;
+        Ok(())
+    }
+
+    /// Runs Compose on a model. That has secrets, so it gets no name on the disk.
+    fn compose(
+        &self,
+        project: &str,
+        model: &Data,
+        words: &[&str],
+        output: Stdio,
+        limit: Option<Duration>,
+    ) -> Result<(), String> {
+        let mut command = compose::program()?;
+        command
+            .args(["-p", project, "-f", "-", "--project-directory"])
+            .arg(self.path.parent().unwrap_or(Path::new(".")));
+        let run = || {
+            let (begun, mut errors) = (Instant::now(), tempfile::tempfile()?);
+            let mut child = command
+                .args(words)
+                .stdin(Stdio::piped())
+                .stdout(output)
+                .stderr(errors.try_clone()?)
+                .spawn()?;
+            drop(command);
+            // If it ends early, it says why.
+            drop(
+                child
+                    .stdin
+                    .take()
+                    .map(|mut input| input.write_all(model.to_string().as_bytes())),
+            );
+            let status = loop {
+                match child.try_wait()? {
+                    Some(status) => break status,
+                    None if limit.is_some_and(|limit| begun.elapsed() > limit) => child.kill()?,
+                    None => std::thread::sleep(Duration::from_millis(20)),
+                }
+            };
+            let mut said = Vec::new();
+            errors
+                .rewind()
+                .and_then(|()| errors.read_to_end(&mut said))?;
+            std::io::Result::Ok(
+                status
+                    .success()
+                    .then_some(())
+                    .ok_or_else(|| compose::complaint(&said)),
+            )
+        };
+        run().map_err(|error| format!("cannot run Compose: {error}"))?
+    }
+
+    /// What Compose calls the project.
+    fn name(&self) -> String {
+        let of_directory = self
+            .path
+            .parent()
+            .and_then(Path::file_name)
+            .unwrap_or_default()
+            .to_string_lossy()
+            .to_lowercase();
+        let name = self.model["name"]
+            .as_str()
+            .map(str::to_owned)
+            .or_else(|| std::env::var("COMPOSE_PROJECT_NAME").ok());
+        name.unwrap_or(of_directory.replace(
+            |c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c),
+            "",
+        ))
+    }
+}
+
+pub(super) fn short_hash(bytes: &[u8]) -> String {
+    String::from_iter(
+        Sha256::digest(bytes)[..4]
+            .iter()
+            .map(|byte| format!("{byte:02x}")),
+    )
+}
+
+/// How the names of this machine's projects begin. The id of their process follows.
+pub(super) fn name_prefix() -> String {
+    format!(
+        "schism-{}-",
+        short_hash(rustix::system::uname().nodename().to_bytes())
+    )
+}
+
+fn copies(project: &str) -> PathBuf {
+    std::env::temp_dir().join(project)
+}
+
+/// What removes a project.
+pub(super) fn guardian(project: &str, image: &str) -> Result<Guardian, String> {
+    Guardian::new(
+        REMOVE,
+        &[project, &copies(project).to_string_lossy(), image],
+    )
+}
+
+/// It is removed when it is dropped, or when schism is killed.
+#[derive(Debug)]
+pub(crate) struct Project {
+    file: Arc<File>,
+    name: String,
+    guardian: Guardian,
+}
+
+impl Drop for Project {
+    fn drop(&mut self) {
+        if !self.guardian.run() {
+            tracing::warn!(
+                "the project {} was not removed whole; run `schism heal`",
+                self.name
+            );
+        }
+    }
+}
+
+impl Project {
+    /// Returns when every container is healthy, or has ended as a job does.
+    pub(crate) fn start(path: &Path) -> Result<Self, String> {
+        if let Some(spare) = held(&SPARE).take().filter(|spare| spare.file.path == path) {
+            return Ok(spare);
+        }
+        let (file, image) = (File::read(path)?, sidecar::image::provide()?);
+        let name = format!("{}{}-{}", name_prefix(), std::process::id(), &nonce()[..6]);
+        let project = Self {
+            guardian: guardian(&name, &image)?,
+            file,
+            name,
+        };
+        let (
+            Self {
+                file,
+                name,
+                guardian,
+            },
+            copies,
+        ) = (&project, copies(&project.name));
+        let made = std::fs::DirBuilder::new().mode(0o700).create(&copies);
+        made.map_err(|error| format!("cannot make {}: {error}", copies.display()))?;
+        let place = Place {
+            project: name,
+            original: &file.name(),
+            sidecar_image: &image,
+            copies: &copies,
+        };
+        let model = isolate::isolated(&file.model, &file.volumes, &place)?;
+        if let Err(why) = file.compose(
+            name,
+            &model,
+            &["up", "-d"],
+            guardian.output(),
+            Some(START_LIMIT),
+        ) {
+            project.containers()?;
+            return Err(match why.contains("overlap") {
+                true => "another project has the subnet that this file fixes; stop that one, or remove the subnet".to_owned(),
+                false => format!("Compose did not start it: {why}"),
+            });
+        }
+        project.await_all("become healthy", |_, container| {
+            let is_healthy = container
+                .state
+                .health
+                .as_ref()
+                .is_none_or(|health| ["healthy", ""].contains(&&*health.status));
+            container.is_done() || container.is_up() && is_healthy
+        })?;
+        Ok(project)
+    }
+
+    /// Keeps it for the next [`start`](Self::start) of its file.
+    pub(crate) fn spare(self) {
+        *held(&SPARE) = Some(self);
+    }
+
+    pub(crate) fn units(&self) -> Vec<Unit> {
+        isolate::units(&self.file.model)
+    }
+
+    /// Its containers with their holders, by service. An error names one that has failed.
+    pub(super) fn containers(&self) -> Result<BTreeMap<String, Inspected>, String> {
+        let all = engine::labelled(&format!("{LABEL}={}", self.name))?;
+        match all.iter().find_map(failure) {
+            Some(sentence) => Err(sentence),
+            None => Ok(all
+                .into_iter()
+                .map(|container| (container.service().to_owned(), container))
+                .collect()),
+        }
+    }
+
+    /// Waits for the end of all containers that are neither among the nodes nor beside one.
+    pub(super) fn await_jobs(&self, nodes: &[&str]) -> Result<BTreeMap<String, Inspected>, String> {
+        self.await_all("end, as a job does,", |unit, container| {
+            unit.is_guest || nodes.contains(&&*unit.name) || container.is_done()
+        })
+    }
+
+    fn await_all(
+        &self,
+        doing: &str,
+        is_there: impl Fn(&Unit, &Inspected) -> bool,
+    ) -> Result<BTreeMap<String, Inspected>, String> {
+        let (begun, units) = (Instant::now(), self.units());
+        loop {
+            let all = self.containers()?;
+            let late = units.iter().find_map(|unit| {
+                all.get(&unit.name)
+                    .filter(|container| !is_there(unit, container))
+            });
+            match late {
+                None => return Ok(all),
+                Some(late) if begun.elapsed() > START_LIMIT => {
+                    return Err(format!(
+                        "the service {} did not {doing} within {} s{}",
+                        late.service(),
+                        START_LIMIT.as_secs(),
+                        engine::last_words(late.name())
+                    ));
+                }
+                Some(_) => std::thread::sleep(Duration::from_millis(250)),
+            }
+        }
+    }
+}
+
+/// What is wrong with a container that should start.
+pub(crate) fn failure(container: &Inspected) -> Option<String> {
+    let state = &container.state;
+    let check = state
+        .health
+        .iter()
+        .filter(|health| health.status == "unhealthy" && container.is_up())
+        .find_map(|health| health.log.last());
+    let what = match check {
+        Some(check) => match check.output.lines().rfind(|line| !line.trim().is_empty()) {
+            Some(line) => format!(
+                "is unhealthy: its check says {:?}",
+                crate::secrets::scrub(line.trim())
+            ),
+            None => "is unhealthy".to_owned(),
+        },
+        None if state.status == "exited" && state.exit_code != 0 => {
+            format!("failed with exit status {}", state.exit_code)
+        }
+        None if container.restart_count >= RESTARTS => "exits again and again".to_owned(),
+        None => return None,
+    };
+    Some(format!(
+        "the service {} {what}{}",
+        container.service(),
+        engine::last_words(container.name())
+    ))
+}
+
+/// Removes the project that no run has taken.
+pub(crate) fn remove_spare() {
+    held(&SPARE).take();
+}

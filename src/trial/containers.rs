@@ -1,0 +1,111 @@
+//! What a scenario needs of Docker, and what cannot be done there.
+
+use super::Scenario;
+use crate::hosts::Node;
+use crate::hosts::docker::{self, Opening};
+use crate::hosts::inventory::{SERVICE_NAME, Via};
+use crate::nemesis::effects::Kind;
+use crate::nemesis::fault::Fault;
+use crate::systems::description::SystemFile;
+
+impl Scenario {
+    pub(crate) fn in_docker(&self) -> bool {
+        self.hosts(&[]).iter().any(|host| host.via == Via::Docker)
+    }
+
+    /// The nodes with their containers in reach, until [`docker::release`]. It starts those of a Compose file.
+    pub(crate) async fn open_containers(&self, nodes: Vec<Node>) -> Result<Vec<Node>, String> {
+        let file = self.system.described().and_then(SystemFile::compose_file);
+        let addressed = self
+            .hosts(&[])
+            .into_iter()
+            .filter(|host| !host.address.is_empty() || host.vars.contains_key(SERVICE_NAME));
+        let opening = Opening {
+            file: file.as_deref(),
+            restarts: self.has_fault(Kind::Kill) || self.has_fault(Kind::Stop),
+            addressed: addressed.map(|host| host.name).collect(),
+            leaves_jobs: false,
+        };
+        docker::open(nodes, &opening).await
+    }
+
+    /// The role of each container, if runs start them.
+    pub(crate) fn project(&self) -> Option<String> {
+        let system = self.system.described()?;
+        let (file, hosts) = (system.compose_file()?, self.hosts(&[]));
+        let mut roles = system.roles();
+        roles.sort_by_key(|role| role.name != system.data_role());
+        let mut lines = vec![format!(
+            "Each run starts {} as a project of its own, and removes it.",
+            file.file_name()?.display()
+        )];
+        for role in roles {
+            let names = Vec::from_iter(
+                hosts
+                    .iter()
+                    .map(|host| &*host.name)
+                    .filter(|name| system.carries(name, &role.name)),
+            )
+            .join(", ");
+            let server = system
+                .database()
+                .filter(|_| role.name == system.data_role());
+            let server = server.map_or(String::new(), |database| {
+                format!("{} on ", database.title())
+            });
+            let port = if role.port == 0 {
+                String::new()
+            } else {
+                format!(": {server}port {}", role.port)
+            };
+            let name = if role.name.is_empty() {
+                "data"
+            } else {
+                &role.name
+            };
+            lines.push(format!("  {name:<12} {names}{port}"));
+        }
+        let jobs = system
+            .group
+            .iter()
+            .map(|group| group.jobs.join(", "))
+            .filter(|jobs| !jobs.is_empty());
+        lines.extend(jobs.map(|jobs| format!("  {:<12} {jobs}", "job")));
+        Some(lines.join("\n"))
+    }
+}
+
+/// Why a kind of fault cannot be done to containers.
+pub(crate) fn obstacle(kind: Kind) -> Option<&'static str> {
+    Some(match kind {
+        Kind::Partition
+        | Kind::Loss
+        | Kind::Kill
+        | Kind::Stop
+        | Kind::Pause
+        | Kind::Failover
+        | Kind::Command
+        | Kind::Action
+        | Kind::Repeat => return None,
+        Kind::Clock => "they share the clock of the engine's machine",
+        Kind::Damage
+        | Kind::DiskError
+        | Kind::DiskFull
+        | Kind::DiskOld
+        | Kind::DiskReadOnly
+        | Kind::DiskSlow
+        | Kind::PowerLoss => "they share the disk of the engine's machine",
+        Kind::Leave => "the engine cannot take a node's data away and keep its container",
+        Kind::Reset | Kind::Slow | Kind::Throttle | Kind::Unreachable => {
+            "the sidecar only drops packets between nodes"
+        }
+    })
+}
+
+pub(super) fn check(fault: &Fault) -> Result<(), String> {
+    match obstacle(fault.effect.kind()) {
+        Some(why) => Err(format!("the fault {} cannot be done to containers, since {why}; use partition, loss, kill, stop or pause", fault.kind())),
+        None if fault.watches_logs() => Err("a log line cannot trigger a fault on containers, since schism runs nothing in them; use another trigger".to_owned()),
+        None => Ok(()),
+    }
+}
