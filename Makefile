@@ -25,7 +25,7 @@ lint:
 	scripts/lint
 
 # These tests mostly wait for their hosts, so what computes runs beside them, at a lower priority.
-ON_HOSTS = conformance databases drills end_to_end faults installed lab operators oracle own_system page power remote sentinel server slurm
+ON_HOSTS = conformance containers databases drills end_to_end faults installed lab operators oracle own_system page power remote sentinel server slurm
 TESTS = $(basename $(notdir $(wildcard tests/*.rs */tests/*.rs) $(patsubst %/main.rs,%,$(wildcard tests/*/main.rs */tests/*/main.rs))))
 # Tests that need root, or the published histories, are reported as ignored without them.
 AS_ROOT = $(if $(filter 0,$(shell id -u)),--include-ignored)
@@ -100,6 +100,7 @@ soak: setup soak-harness
 soak-harness:
 	@scripts/setup tests
 	SCHISM_ORACLE_SEEDS=1..200 cargo test --workspace --test oracle -- --nocapture ledger
+	SCHISM_ORACLE_SEEDS=1..20 cargo test --workspace --test containers -- ledger
 	set -e; for seed in $$(seq 10); do SCHISM_SEED=$$seed cargo test --workspace --test sentinel; done
 
 # Every reader, and the way from bytes to a verdict, against nonsense; needs a nightly compiler.

@@ -197,10 +197,10 @@ fn nothing_happens_to_an_attached_system_without_its_owner_s_word() {
     has(&place.run(64, "run trial.toml"), &["schism cannot ask"]);
 }
 
-/// No machine of the tests has an engine: what stands for Docker and kubectl knows exactly the command
-/// lines that are used, and carries them out on the hosts of a lab.
+/// No machine of the tests has Kubernetes: what stands for kubectl knows exactly the command lines that are used, and
+/// carries them out on the hosts of a lab.
 #[test]
-fn containers_and_pods_are_nodes() {
+fn pods_are_nodes() {
     let place = Place::new("own-containers");
     copy_kv(&place);
     let system = std::fs::read_to_string(place.0.join("kv/kv.toml")).expect("the example has it");
@@ -210,14 +210,9 @@ fn containers_and_pods_are_nodes() {
     let load = "[load]\nworkload = \"register\"\nclients = 4\nrate = 200\ntime = \"4s\"\nrecovery = \"2s\"\n";
     let both = [
         (
-            "docker",
-            "hosts = { compose = \"compose.yaml\", project = \"shop\", services = [\"scaled\"], net-image = \"tools\" }",
-            ["partition", "pause", "kill"].as_slice(),
-        ),
-        (
             "labels",
             "hosts = { selector = \"app=kv\", namespace = \"db\", container = \"store\", net-image = \"tools\" }",
-            &["partition"],
+            ["partition"].as_slice(),
         ),
         (
             "kubectl",
@@ -250,14 +245,7 @@ fn containers_and_pods_are_nodes() {
     lab.arg(place.0.join("all.sh")).arg(&place.0);
     let said = output(0, &mut lab);
     let parts: Vec<&str> = said.split("== exit ").collect();
-    has(
-        parts[0],
-        &[
-            "docker, seed 1",
-            "partition, heal, pause, resume, kill, start, heal: 7 of 7 proven",
-        ],
-    );
-    for (part, name) in [(1, "labels, seed 1"), (2, "kubectl, seed 1")] {
+    for (part, name) in [(0, "labels, seed 1"), (1, "kubectl, seed 1")] {
         has(parts[part], &[name, "partition, heal, heal: 3 of 3 proven"]);
     }
 }
