@@ -127,9 +127,9 @@ client.redis = {{ add = ["SADD", "{{key}}", "{{value}}"], read-set = ["SMEMBERS"
         schism(0, f"drill redis://{address} --inventory hosts.toml --plan", own["replica"], own["sentinel"], "partitioned")
         schism(1, "run trial.toml --yes", "acknowledged writes were lost")
     rows = list(csv.DictReader(run(SCHISM, "ledger", "runs/latest").splitlines()))
-    acknowledged = {row["value"] for row in rows if row["fate"] in ("lost", "kept")}
+    acknowledged = {row["value"] for row in rows if row["fate"] in ("lost", "present")}
     lost = {row["value"] for row in rows if row["fate"] == "lost"}
-    assert lost and lost == acknowledged - set(Path("left").read_text().split()), {row["fate"] for row in rows}
+    assert lost and lost < acknowledged and lost == acknowledged - set(Path("left").read_text().split()), {row["fate"] for row in rows}
 
 
 def test_all_faults_overlap_on_two_networks_where_clients_need_the_sidecars():
