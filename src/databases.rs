@@ -45,6 +45,10 @@ pub(crate) struct Urls {
     pub parameters: Vec<String>,
     /// Any other parameter goes to the driver.
     pub driver_checks_parameters: bool,
+    /// Other names of parameters.
+    pub renamed: BTreeMap<String, String>,
+    /// Parameters that have no bearing on a run, each with a regular expression for the values for which that holds.
+    pub ignored: BTreeMap<String, Pattern>,
     /// The host is no name in DNS.
     pub host_is_region: bool,
 }
@@ -55,12 +59,28 @@ pub(crate) struct Urls {
 pub(crate) struct Login {
     /// The environment variables that fill in what a URL lacks.
     pub variables: BTreeMap<Setting, String>,
+    /// The same for other parameters, by their names.
+    pub parameter_variables: BTreeMap<String, String>,
+    pub option_file: Option<OptionFile>,
     /// The default files, below the home directory.
     pub files: BTreeMap<Setting, String>,
     /// The server says whether it has TLS, so the default is to prefer it.
     pub negotiates_tls: bool,
     /// The user may be given as `NAME:PASSWORD`.
     pub user_may_have_password: bool,
+}
+
+/// An INI file with parameters. It comes after the URL, and before the variables.
+#[derive(Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct OptionFile {
+    /// Below the home directory, unless `variable` names another.
+    pub file: String,
+    pub variable: Option<String>,
+    /// Those that are read unless the parameter or the variable names one.
+    pub sections: Vec<String>,
+    pub section_parameter: Option<String>,
+    pub section_variable: Option<String>,
 }
 
 /// How it is recognized in a container, and how its usual images take their credentials. It needs a URL scheme.
@@ -80,15 +100,13 @@ pub(crate) struct Container {
 }
 
 /// What a client sends first, and what only this server responds to it.
-#[derive(Debug, PartialEq, Deserialize)]
+#[derive(Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Greeting {
     /// Each character is one byte.
     request: String,
     pub response: Pattern,
 }
-
-impl Eq for Greeting {}
 
 impl Greeting {
     pub(crate) fn bytes(&self) -> Vec<u8> {

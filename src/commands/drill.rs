@@ -1,5 +1,7 @@
 //! `schism drill`: what a failover costs a cluster that is named by a URL.
 
+pub(super) mod finish;
+
 use std::net::ToSocketAddrs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,7 +13,7 @@ use serde_json::json;
 use super::image::{self, ImagesArgs};
 use super::run::Common;
 use super::{Console, Refused};
-use crate::databases::{self, Setting};
+use crate::databases;
 use crate::hosts::connect;
 use crate::hosts::containers::Workload;
 use crate::hosts::docker::compose;
@@ -20,7 +22,7 @@ use crate::hosts::inventory::{self, Host, SERVICE_NAME};
 
 use crate::settings::{self, Span};
 use crate::systems::attach::url::Url;
-use crate::systems::attach::{Endpoint, KEEP};
+use crate::systems::attach::{Endpoint, KEEP, Members};
 use crate::systems::description::{SystemFile, Word};
 use crate::trial::file::{SystemWord, TrialFile};
 use crate::trial::scenario::Purpose;
@@ -34,8 +36,15 @@ const WARM_UP: Duration = Duration::from_secs(5);
 pub(crate) struct DrillArgs {
     /// The cluster: postgresql://, mysql://, redis://, rediss://, mongodb://, etcd://, etcds://,
     /// cassandra://, kafka:// or dynamodb://.
-    #[arg(env = "SCHISM_URL", hide_env_values = true)]
-    url: String,
+    #[arg(
+        env = "SCHISM_URL",
+        hide_env_values = true,
+        required_unless_present = "finish"
+    )]
+    url: Option<String>,
+    /// Read back what an earlier drill could not, print its loss, and remove its data.
+    #[arg(long, value_name = "RUN")]
+    pub(crate) finish: Option<PathBuf>,
     /// A shell command that causes the failover. Without it schism waits while you do.
     #[arg(long, value_name = "COMMAND")]
     failover: Option<String>,
@@ -45,6 +54,12 @@ pub(crate) struct DrillArgs {
     /// How long the failover may take.
     #[arg(long, default_value = "2m", value_parser = parse_duration)]
     timeout: Duration,
+    /// How long it waits for one primary that serves, after the load.
+    #[arg(long, default_value = "1m", value_parser = parse_duration)]
+    recovery: Duration,
+    /// With shards, it chooses whose primary is to fail.
+    #[arg(long, default_value_t = 1, env = "SCHISM_SEED")]
+    seed: u64,
     /// Operations a second.
     #[arg(long, default_value_t = 100)]
     rate: u32,
@@ -68,16 +83,27 @@ pub(crate) struct DrillArgs {
 }
 
 impl DrillArgs {
-    pub(crate) fn trial(&self, console: &Console) -> Result<Scenario, Refused> {
-        let mut plan = attach(
-            &self.url,
+    /// The trial, and what it tells its user beforehand.
+    pub(crate) fn trial(&self, console: &Console) -> Result<(Scenario, String), Refused> {
+        let url = self.url.as_deref().unwrap_or_default();
+        let (mut plan, members) = attach(
+            url,
             self.inventory.as_deref(),
             !self.no_discovery,
             &self.common.images,
             console,
         )?;
-        (plan.name, plan.purpose) = (format!("drill-{}", plan.system.name()), Purpose::Drill);
+        if let Some(why) = members.dead_end() {
+            return Err(Refused::not_valid(why));
+        }
+        let product = members
+            .servers
+            .iter()
+            .find_map(|(_, server)| server.product.as_deref());
+        let product = product.unwrap_or(plan.system.name()).to_owned();
+        (plan.name, plan.purpose) = (format!("drill-{product}"), Purpose::Drill);
         (plan.load.time, plan.load.rate) = (self.time, Some(self.rate));
+        (plan.load.recovery, plan.seed) = (Some(Span(self.recovery)), self.seed);
         plan.choose([(KEEP.to_owned(), Word::Truth(self.keep))].into())
             .map_err(Refused::usage)?;
         let (at, text) = (WARM_UP.min(self.time / 4), |time| {
@@ -106,29 +132,35 @@ impl DrillArgs {
                     .filter_map(|fault| fault.effect.kind().permission()),
             );
         }
-        checked(plan)
+        let plan = checked(plan)?;
+        let intent = plan
+            .intent()
+            .unwrap_or_default()
+            .replacen(plan.system.name(), &product, 1);
+        let (first, rest) = intent.split_once('\n').unwrap_or_default();
+        let topology = members
+            .topology()
+            .into_iter()
+            .map(|(label, text)| format!("  {label:<8} {text}\n"));
+        Ok((
+            plan,
+            format!("{first}\n{}{rest}", String::from_iter(topology)),
+        ))
     }
 }
 
-/// A trial without faults of the cluster behind a URL. It logs in to find the members, and writes nothing.
+/// A trial without faults of the cluster behind a URL. It logs in to find the members, writes nothing, and refuses
+/// a cluster that a write could harm.
 pub(super) fn attach(
     url: &str,
     inventory: Option<&Path>,
     discovers: bool,
     images: &ImagesArgs,
     console: &Console,
-) -> Result<Scenario, Refused> {
-    let mut url = Url::parse(url).map_err(Refused::usage)?;
-    let login = &url.system.login;
-    let port = login
-        .variable(Setting::Port)
-        .and_then(|port| port.parse().ok());
-    if url.hosts.is_empty() {
-        let host = login
-            .variable(Setting::Host)
-            .ok_or_else(|| Refused::usage("the URL has no host; write SCHEME://HOST"))?;
-        url.hosts.push((host, port));
-    }
+) -> Result<(Scenario, Members), Refused> {
+    let url = Url::parse(url)
+        .and_then(Url::completed)
+        .map_err(Refused::usage)?;
     let project = inventory
         .and_then(inventory::group)
         .filter(|group| group.compose.is_some());
@@ -142,7 +174,7 @@ pub(super) fn attach(
     let seeds = url
         .hosts
         .iter()
-        .map(|(host, own)| (host.clone(), own.or(port).unwrap_or(system.port)))
+        .map(|(host, own)| (host.clone(), own.unwrap_or(system.port)))
         .collect();
     let runtime = tokio::runtime::Runtime::new().map_err(Refused::failed)?;
     let members = runtime
@@ -152,24 +184,26 @@ pub(super) fn attach(
         .missing
         .iter()
         .for_each(|missing| console.warn(&format!("left out {missing}")));
+    if let Some(why) = members.refusal(&system) {
+        return Err(Refused::not_valid(why));
+    }
+    let endpoints = Vec::from_iter(members.servers.iter().map(|(endpoint, _)| endpoint.clone()));
     let mut file = TrialFile::new(&system.name, SystemWord::BuiltIn(SystemName::Own));
     file.hosts = match (hosts, project) {
         (_, Some(project)) => in_project(&mut system, project, &url).map_err(Refused::usage)?,
-        (Some(hosts), _) => on_hosts(&members.endpoints, &hosts).map_err(Refused::usage)?,
-        (None, None) => members
-            .endpoints
+        (Some(hosts), _) => on_hosts(&endpoints, &hosts).map_err(Refused::usage)?,
+        (None, None) => endpoints
             .iter()
-            .map(|endpoint| without_host(endpoint, &members.endpoints, &url))
+            .map(|endpoint| without_host(endpoint, &endpoints, &url))
             .collect(),
     };
     file.own = Some(system);
     let load = &mut file.load;
     (load.workload, load.clients, load.rate) = ("set".into(), 8, Some(100));
     (load.timeout, load.recovery) = (Duration::from_secs(2), Some(Span(Duration::from_secs(60))));
-    checked(
-        Scenario::resolve(file, Path::new(""))
-            .map_err(|error| Refused::usage(error.to_string()))?,
-    )
+    let plan = Scenario::resolve(file, Path::new(""))
+        .map_err(|error| Refused::usage(error.to_string()))?;
+    Ok((checked(plan)?, members))
 }
 
 fn checked(plan: Scenario) -> Result<Scenario, Refused> {

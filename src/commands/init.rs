@@ -140,7 +140,7 @@ fn of_url(url: &str, args: &InitArgs, console: &Console) -> Result<Files, Refuse
         .map(std::path::absolute)
         .transpose()
         .map_err(Refused::failed)?;
-    let plan = super::drill::attach(
+    let (plan, _) = super::drill::attach(
         url,
         inventory.as_deref(),
         true,

@@ -58,13 +58,16 @@ impl LevelsArgs {
         );
         let is_file = matches!(word, Ok(SystemWord::File(_))) && !is_url;
         let mut plan = match word {
-            _ if is_url => super::drill::attach(
-                &self.system,
-                None,
-                true,
-                &super::image::ImagesArgs::of_environment(),
-                console,
-            )?,
+            _ if is_url => {
+                super::drill::attach(
+                    &self.system,
+                    None,
+                    true,
+                    &super::image::ImagesArgs::of_environment(),
+                    console,
+                )?
+                .0
+            }
             Ok(word) => {
                 Scenario::of_system(word).map_err(|error| Refused::usage(error.to_string()))?
             }

@@ -41,7 +41,7 @@ pub(crate) struct ProbeArgs {
 pub(crate) fn run(args: &ProbeArgs, console: &Console) -> Result<u8, Refused> {
     let url = args.system.to_str().filter(|word| Url::is_meant(word));
     let mut plans = [match url {
-        Some(url) => super::drill::attach(url, None, true, &args.images, console)?,
+        Some(url) => super::drill::attach(url, None, true, &args.images, console)?.0,
         None => Scenario::of_system_file(&args.system)
             .map_err(|error| Refused::usage(error.to_string()))?,
     }];

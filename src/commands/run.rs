@@ -258,8 +258,10 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
 
 /// Runs a drill.
 pub(crate) fn drill(args: &super::drill::DrillArgs, console: &Console) -> Result<u8, Refused> {
-    let plan = args.trial(console)?;
-    let intent = plan.intent().unwrap_or_default();
+    if let Some(run) = &args.finish {
+        return super::drill::finish::run(run, &args.common.images, console);
+    }
+    let (plan, intent) = args.trial(console)?;
     if args.plan {
         console.print(&intent);
         return Ok(0);

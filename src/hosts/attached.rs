@@ -4,10 +4,24 @@ use std::path::Path;
 
 use super::{DbError, Job, Node};
 
+/// What is known just before a failover.
+pub struct WarmedUp {
+    /// The replicas that lack writes.
+    pub behind: Vec<String>,
+    /// The leader's own address, if its node is a proxy.
+    pub behind_proxy: Option<String>,
+}
+
 /// An attached system.
 pub trait Attached: Send + Sync {
     /// From now on, what is put into the system is first noted in this directory.
     fn record_in(&self, directory: &Path) -> Result<(), DbError>;
+
+    /// Fails unless the load's writes can be read back. `leader` is the node that is to fail.
+    fn warm_up<'a>(&'a self, nodes: &'a [Node], leader: usize) -> Job<'a, WarmedUp>;
+
+    /// The run's data could not be read back, and must stay for that.
+    fn keep_data(&self);
 
     /// What shows a failover or a restart since the load began, or since the last one.
     fn has_failed_over<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, Option<String>>;

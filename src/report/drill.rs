@@ -11,8 +11,10 @@ use serde_json::{Value, json};
 use super::table::thousands;
 use super::verdict::RunVerdict;
 use super::words::micros;
+use crate::settings::is_default;
+use crate::systems::clients::NO_TABLE;
 use crate::trial::claim::Claim;
-use crate::trial::evidence::Observed;
+use crate::trial::evidence::{Observed, eviction};
 
 /// Its entry among the figures of a verdict.
 pub(super) const DRILL: &str = "drill";
@@ -32,6 +34,63 @@ struct Figures {
     stale_reads: i64,
     settings: Value,
     advice: Value,
+    /// The missing writes that evictions can explain. They do not count as lost.
+    #[serde(skip_serializing_if = "is_default")]
+    evicted: i64,
+    /// The same for each shard. The times above are those of the worst.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    shards: Vec<Figures>,
+}
+
+/// A write that a primary responded to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Write {
+    Kept,
+    Lost,
+    /// The primary lacked the table.
+    Refused,
+}
+
+impl Figures {
+    fn of(writes: &[(Nanos, Write)], (begun, ended): (Nanos, Nanos)) -> Self {
+        let times = |wanted: fn(Write) -> bool| {
+            writes
+                .iter()
+                .filter(move |(_, write)| wanted(*write))
+                .map(|(time, _)| *time)
+        };
+        let longest_gap = |wanted| {
+            let mut times: Vec<Nanos> = times(wanted).chain([ended]).collect();
+            times.sort_unstable();
+            let gaps = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
+            gaps.max().unwrap_or((ended - begun, ended))
+        };
+        let (lost, outage) = (times(|write| write == Write::Lost), longest_gap(|_| true));
+        let (first, last) = (lost.clone().min(), lost.clone().max());
+        let us = |time: Nanos| (time / 1000).cast_signed();
+        Self {
+            acknowledged: times(|write| write != Write::Refused).count() as i64,
+            lost: lost.count() as i64,
+            first_lost_us: first.map(|first| us(first - begun)),
+            rpo_us: first.zip(last).map_or(0, |(first, last)| us(last - first)),
+            rto_us: us(outage.0),
+            rto_is_lower_bound: outage.1 == ended,
+            without_lasting_write_us: us(longest_gap(|write| write == Write::Kept).0),
+            ..Self::default()
+        }
+    }
+
+    fn rto(&self) -> String {
+        format!(
+            "{}{}",
+            if self.rto_is_lower_bound {
+                "at least "
+            } else {
+                ""
+            },
+            micros(self.rto_us)
+        )
+    }
 }
 
 /// None unless the load ran to its end.
@@ -45,48 +104,53 @@ pub(super) fn figures(calls: &Calls) -> Option<Value> {
                 .time,
         )
     };
-    let (begun, ended) = (phase("load")?, phase("heal")?);
-    let ledger = checkers::loss::ledger(calls);
-    let lost: BTreeSet<u32> = ledger.lost().filter_map(|row| row.call).collect();
-    let writes = succeeded(calls, "add");
-    let writes: Vec<(Nanos, bool)> = writes
-        .map(|call| (calls.time(calls.ends[call as usize]), lost.contains(&call)))
-        .collect();
-    let times = |wanted: fn(bool) -> bool| {
-        writes
-            .iter()
-            .filter(move |(_, is_lost)| wanted(*is_lost))
-            .map(|(time, _)| *time)
-    };
-    let longest_gap = |wanted| {
-        let mut times: Vec<Nanos> = times(wanted).chain([ended]).collect();
-        times.sort_unstable();
-        times
-            .windows(2)
-            .map(|pair| (pair[1] - pair[0], pair[1]))
-            .max()
-            .unwrap_or((ended - begun, ended))
-    };
-    let (first, last) = (
-        times(|is_lost| is_lost).min(),
-        times(|is_lost| is_lost).max(),
+    let (load, observed) = ((phase("load")?, phase("heal")?), Observed::of(calls)?);
+    let (durability, layout) = (
+        observed.seen.durability?,
+        observed.layout.unwrap_or_default(),
     );
-    let (durability, outage) = (Observed::of(calls)?.seen.durability?, longest_gap(|_| true));
-    let us = |time: Nanos| (time / 1000).cast_signed();
-    let count = |count: usize| count as i64;
-    Some(json!(Figures {
-        acknowledged: count(writes.len()),
-        lost: count(lost.len()),
-        first_lost_us: first.map(|first| us(first - begun)),
-        rpo_us: first.zip(last).map_or(0, |(first, last)| us(last - first)),
-        rto_us: us(outage.0),
-        rto_is_lower_bound: outage.1 == ended,
-        without_lasting_write_us: us(longest_gap(|is_lost| !is_lost).0),
-        reads: count(succeeded(calls, "read-set").count()),
-        stale_reads: count(stale_reads(calls, &lost)),
+    let missing: BTreeSet<u32> = checkers::loss::ledger(calls)
+        .lost()
+        .filter_map(|row| row.call)
+        .collect();
+    let evicted = eviction::of(calls)
+        .map(|(_, writes)| writes)
+        .unwrap_or_default();
+    let write = |call: u32| match calls.is_ok(call) {
+        true if missing.contains(&call) && !evicted.contains(&call) => Some(Write::Lost),
+        true => Some(Write::Kept),
+        false => (calls.ops(call).1?.error.as_deref() == Some(NO_TABLE)).then_some(Write::Refused),
+    };
+    let of_shard = |shard: Option<usize>| {
+        let adds = (0..)
+            .take(calls.len())
+            .filter(|call| calls.name(*call) == "add");
+        let adds =
+            adds.filter(|call| shard.is_none() || layout.group_of_call(calls, *call) == shard);
+        Figures::of(
+            &Vec::from_iter(adds.filter_map(|call| Some((calls.ended(call)?, write(call)?)))),
+            load,
+        )
+    };
+    let mut figures = Figures {
+        reads: succeeded(calls, "read-set").count() as i64,
+        stale_reads: stale_reads(calls, &missing) as i64,
         settings: durability["settings"].clone(),
         advice: durability["advice"].clone(),
-    }))
+        evicted: evicted.len() as i64,
+        shards: (0..layout.shards.len()).map(Some).map(of_shard).collect(),
+        ..of_shard(None)
+    };
+    if let Some(worst) = figures.shards.iter().max_by_key(|shard| shard.rto_us) {
+        (figures.rto_us, figures.rto_is_lower_bound) = (worst.rto_us, worst.rto_is_lower_bound);
+        figures.rpo_us = figures.shards.iter().map(|shard| shard.rpo_us).max()?;
+        figures.without_lasting_write_us = figures
+            .shards
+            .iter()
+            .map(|shard| shard.without_lasting_write_us)
+            .max()?;
+    }
+    Some(json!(figures))
 }
 
 fn succeeded(calls: &Calls, f: &str) -> impl Iterator<Item = u32> {
@@ -138,6 +202,10 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
     answers.push((
         "RPO",
         match (has_lost, held(Claim::NO_LOST_WRITES)) {
+            (true, _) if figures.lost == figures.acknowledged => format!(
+                "total loss: {0} of {0} acknowledged writes lost, and perhaps yours from before the drill",
+                thousands(figures.lost)
+            ),
             (true, _) => format!(
                 "{} of {} acknowledged writes lost, in a window of {} from {} into the load",
                 thousands(figures.lost),
@@ -158,12 +226,7 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
             }
         },
     ));
-    let at_least = if figures.rto_is_lower_bound {
-        "at least "
-    } else {
-        ""
-    };
-    let lasting = has_lost.then(|| {
+    let lasting = (has_lost && figures.lost < figures.acknowledged).then(|| {
         format!(
             ", {} without one that lasted",
             micros(figures.without_lasting_write_us)
@@ -172,11 +235,41 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
     answers.push((
         "RTO",
         format!(
-            "{at_least}{} without an acknowledged write{}",
-            micros(figures.rto_us),
+            "{} without an acknowledged write{}{}",
+            figures.rto(),
+            if figures.shards.len() > 1 {
+                " on the worst shard"
+            } else {
+                ""
+            },
             lasting.unwrap_or_default()
         ),
     ));
+    let shards = (1..)
+        .zip(&figures.shards)
+        .filter(|_| figures.shards.len() > 1)
+        .map(|(number, shard)| {
+            format!(
+                "{number}: {} of {} lost, RTO {}",
+                thousands(shard.lost),
+                thousands(shard.acknowledged),
+                shard.rto()
+            )
+        });
+    answers.extend(
+        std::iter::once("shards")
+            .chain(std::iter::repeat(""))
+            .zip(shards),
+    );
+    if figures.evicted > 0 {
+        answers.push((
+            "evicted",
+            format!(
+                "{} missing writes were on keys that may have been evicted, and do not count",
+                thousands(figures.evicted)
+            ),
+        ));
+    }
     answers.push((
         "stale reads",
         format!(

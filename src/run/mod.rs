@@ -50,7 +50,7 @@ use crate::run::real_time::RealTime;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
 use crate::systems::System;
 use crate::systems::client::{AnyConnect, Connect};
-use crate::systems::clients::left::{LEFT, UNFINISHED};
+use crate::systems::clients::left::{LEFT, UNFINISHED, UNREAD};
 use crate::systems::clients::statements::Statements;
 use crate::systems::described::Tenure;
 use crate::systems::routing::Directory;
@@ -241,7 +241,9 @@ impl Record {
             format!("{program} check {place}"),
             format!("{program} run {place}/{PLAN}"),
         ];
-        if directory.join(LEFT).exists() || directory.join(UNFINISHED).exists() {
+        if directory.join(UNREAD).exists() {
+            verdict.notes.push(format!("its data could not be read back, and stays; when there is a primary, run: {program} drill --finish {place}"));
+        } else if directory.join(LEFT).exists() || directory.join(UNFINISHED).exists() {
             verdict.notes.push(format!(
             "its data, such as the keys in {LEFT}, is still on the system; `schism clean` removes it"
         ));
@@ -407,6 +409,14 @@ impl Observable for HostTestbed {
 
     fn reads_locally(&self, f: &str) -> bool {
         self.clients.reads_locally(f)
+    }
+
+    fn keep_data(&self) {
+        self.cluster
+            .db
+            .attached()
+            .into_iter()
+            .for_each(|system| system.keep_data());
     }
 
     async fn seen(&mut self) -> Seen {

@@ -90,6 +90,9 @@ pub(crate) trait Observable: Testbed {
     /// See [`Connect::reads_locally`](crate::systems::client::Connect::reads_locally).
     fn reads_locally(&self, f: &str) -> bool;
 
+    /// The data could not be read back, and must stay for that.
+    fn keep_data(&self) {}
+
     /// Looks at the nodes a last time; returns all that was seen of them.
     async fn seen(&mut self) -> Seen;
 }

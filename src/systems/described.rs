@@ -5,13 +5,15 @@
 //! seed and the name of the trial decide the prefix, and with it the shard of each key. An attached system, which was
 //! there before the run, keeps nothing of it, and nothing else of its is touched.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
+use checkers::history::Value;
 use sha2::{Digest, Sha256};
 
 use super::attach::{self, access::Access};
-use super::clients::left::UNFINISHED;
+use super::clients::left::{UNFINISHED, UNREAD};
 use super::clients::program::{self, Programs, Surroundings};
 use super::clients::redis::READ_AT_REPLICAS;
 use super::clients::request::{Names, OPERATIONS};
@@ -277,6 +279,7 @@ impl SystemFile {
 
             programs,
             left: Default::default(),
+            evictions: Default::default(),
             trouble,
         }))
     }
@@ -402,13 +405,16 @@ impl SystemFile {
     }
 }
 
-/// Removes what the run in `directory` left on an attached system; returns how many keys that were.
-pub(crate) async fn clean(
+/// What the run in `directory` worked with, and whether its step `finish` is still to be run.
+async fn resume(
     options: &SystemFile,
     nodes: &[Node],
     directory: &Path,
-) -> Result<usize, DbError> {
-    let prefix = std::fs::read_to_string(directory.join(UNFINISHED)).unwrap_or_default();
+) -> Result<(Arc<Shared>, Operator, bool), DbError> {
+    let read = |file| std::fs::read_to_string(directory.join(file)).ok();
+    let prefix = read(UNFINISHED)
+        .or_else(|| read(UNREAD))
+        .unwrap_or_default();
     let run = prefix
         .split('-')
         .nth(1)
@@ -417,15 +423,55 @@ pub(crate) async fn clean(
     let shared = options.share(targets, ONE_CLIENT, run.unwrap_or(&nonce()), Arc::default())?;
     let operator = Operator::new(Arc::clone(&shared), Arc::default(), nodes);
     operator.record_in(directory)?;
-    let keys = shared.left.keys().len();
     operator.begin().await?;
-    let cleaned = operator
-        .clean_up(&nodes[..shared.data], run.is_some())
-        .await;
+    Ok((shared, operator, run.is_some()))
+}
+
+/// Removes what the run in `directory` left on an attached system; returns how many keys that were.
+pub(crate) async fn clean(
+    options: &SystemFile,
+    nodes: &[Node],
+    directory: &Path,
+) -> Result<usize, DbError> {
+    let (shared, operator, finishes) = resume(options, nodes, directory).await?;
+    let keys = shared.left.keys().len();
+    let cleaned = operator.clean_up(&nodes[..shared.data], finishes).await;
     if let Some(programs) = &shared.programs {
         programs.end().await;
     }
     cleaned.map(|()| keys)
+}
+
+/// The sets that the run in `directory` left, as the present primary has them, by their keys in the history.
+pub(crate) async fn read_back(
+    options: &SystemFile,
+    nodes: &[Node],
+    directory: &Path,
+) -> Result<BTreeMap<String, BTreeSet<Value>>, DbError> {
+    let (shared, operator, _) = resume(options, nodes, directory).await?;
+    let read = async {
+        let leader = operator.only_leader(&nodes[..shared.data]).await?;
+        let (keys, mut sets) = (shared.left.keys().clone(), BTreeMap::new());
+        for name in keys {
+            let set = operator
+                .elements(leader, &name)
+                .await
+                .map_err(|why| wrong("read back", &nodes[leader].name, why))?;
+            // A hash tag may follow the prefix.
+            let key = name
+                .strip_prefix(&*shared.names.prefix)
+                .unwrap_or(&name)
+                .rsplit('}')
+                .next();
+            sets.insert(key.unwrap_or_default().to_owned(), set);
+        }
+        Ok(sets)
+    };
+    let read = read.await;
+    if let Some(programs) = &shared.programs {
+        programs.end().await;
+    }
+    read
 }
 
 /// Asks for registers at the node that is named.

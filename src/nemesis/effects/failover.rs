@@ -7,12 +7,15 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Injection, Nature, Row, row};
+use crate::hosts::attached::WarmedUp;
 use crate::hosts::local;
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::{Site, offered};
 use crate::secrets::{reveal, scrub};
 use crate::settings::Span;
 
+/// How long a new primary may take to show after a command that has failed.
+const AFTER_FAILURE: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,11 +34,11 @@ impl Failover {
     async fn run_command(
         &self,
         text: &str,
-        site: &Site<'_>,
+        primary: &str,
         deadline: Instant,
     ) -> Result<(), String> {
         let mut shell = local::shell(&reveal(text));
-        shell.env("SCHISM_PRIMARY", &*site.node().name);
+        shell.env("SCHISM_PRIMARY", primary);
         let output = timeout_at(deadline, local::output(&mut shell)).await;
         let output = output.map_err(|_| {
             format!(
@@ -76,12 +79,32 @@ impl Injection for Failover {
             offered(site.cluster.db.attached(), "failover")?,
             &site.cluster.nodes,
         );
-        let deadline = Instant::now() + self.timeout();
+        let (mut primary, mut remarks) = (site.node().name.to_string(), String::new());
+        // Beside a partition the failover has begun already.
+        let is_alone = site.spot.calm().is_some();
+        if is_alone {
+            let WarmedUp {
+                behind,
+                behind_proxy,
+            } = system.warm_up(nodes, site.spot.node).await?;
+            primary = behind_proxy.unwrap_or(primary);
+            if !behind.is_empty() {
+                let names = behind.join(", ");
+                drop(writeln!(
+                    std::io::stderr(),
+                    "\nBehind the primary before the failover: {names}."
+                ));
+                remarks += &format!("; behind before the failover: {names}");
+            }
+        }
+        let mut deadline = Instant::now() + self.timeout();
         (0..nodes.len()).for_each(|node| site.witness.excuse(node));
         site.spot.applied();
+        let mut failure = None;
         match &self.run {
-            Some(text) => self.run_command(text, site, deadline).await?,
-            None if site.spot.calm().is_some() => {
+            // It may have failed over all the same, as when ssh loses the host that it turns off.
+            Some(text) => failure = self.run_command(text, &primary, deadline).await.err(),
+            None if is_alone => {
                 drop(writeln!(
                     std::io::stderr(),
                     "\nCause the failover now. schism waits for {:?}.",
@@ -90,16 +113,23 @@ impl Injection for Failover {
             }
             None => {}
         }
+        if let Some(why) = &failure {
+            deadline = deadline.min(Instant::now() + AFTER_FAILURE);
+            remarks += &format!("; {why}");
+        }
         loop {
             if let Some(proof) = system.has_failed_over(nodes).await? {
-                return Ok(proof);
+                return Ok(proof + &remarks);
             }
             if Instant::now() >= deadline || !site.spot.board.sleep(POLL).await {
-                return Err(Failure::Missed(format!(
-                    "no failover or restart was observed within {:?}; check the command, and that the URL \
-                     leads to the new primary",
-                    self.timeout()
-                )));
+                return Err(Failure::Missed(match failure {
+                    Some(why) => format!("no failover or restart was observed, and {why}"),
+                    None => format!(
+                        "no failover or restart was observed within {:?}; check the command, and that the URL \
+                         leads to the new primary",
+                        self.timeout()
+                    ),
+                }));
             }
         }
     }

@@ -9,6 +9,7 @@ use workloads::generator::{Context, Generator, Invocation, Next, from_fn, rate, 
 
 use super::{Observable, Phases, RunError};
 use crate::run::interpreter::Interpreter;
+use crate::systems::clients::NO_TABLE;
 use crate::systems::shards::pinned;
 use crate::trial::evidence::load::most_frequent;
 use crate::trial::evidence::{Settling, Writes};
@@ -73,7 +74,7 @@ impl<T: Observable> Phases<'_, T> {
         };
         let mut ends: Vec<Op> = Vec::new();
         for (time, per_s, timeout) in rounds {
-            if !ends.iter().any(|op| op.kind == Kind::Ok && is_write(op)) {
+            if !ends.iter().any(is_taken) {
                 let operations = UntilWritten {
                     operations: &mut *operations,
                     is_written: false,
@@ -83,7 +84,7 @@ impl<T: Observable> Phases<'_, T> {
             }
         }
         ends.retain(|op| op.kind != Kind::Invoke && is_write(op));
-        let success = ends.iter().find(|op| op.kind == Kind::Ok);
+        let success = ends.iter().find(|op| is_taken(op));
         let error = most_frequent(ends.iter().filter_map(|op| op.error.as_deref()));
         let is_misdirected = self.plan.system.is(|system| system.steps.leads.is_some())
             && !settling.leaders.is_empty()
@@ -119,6 +120,11 @@ fn plain_writes(workload: &str, shard: Option<usize>) -> Option<impl Generator +
     }))
 }
 
+/// A primary that has lost the run's tables takes writes all the same.
+fn is_taken(op: &Op) -> bool {
+    is_write(op) && (op.kind == Kind::Ok || op.error.as_deref() == Some(NO_TABLE))
+}
+
 fn is_write(op: &Op) -> bool {
     Access::of(op.f.as_str(), &op.value) == Access::Writes
 }
@@ -138,7 +144,7 @@ impl Generator for UntilWritten<'_> {
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {
-        self.is_written |= op.kind == Kind::Ok && is_write(op);
+        self.is_written |= is_taken(op);
         self.operations.update(ctx, op);
     }
 }

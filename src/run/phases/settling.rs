@@ -21,6 +21,7 @@ use crate::systems::description::FinalReads;
 use crate::systems::shards::first_key;
 use crate::trial::evidence::Settling;
 use crate::trial::evidence::replicas::Replicas;
+use crate::trial::scenario::Purpose;
 
 /// How long a final read may take: there is no other load.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -116,6 +117,10 @@ impl<T: Observable> Phases<'_, T> {
             let is_first = since == now && began < deadline.saturating_add(STABLE);
             let may_stabilize = is_read && !stable && (is_first || since < now);
             if agree && stable || now >= deadline && !may_stabilize || self.is_stopped() {
+                let is_unread = !is_read || roles.leadership().is_err();
+                if is_unread && self.plan.purpose == Purpose::Drill && !self.is_stopped() {
+                    self.testbed.keep_data();
+                }
                 let has_lasted = stable
                     && !is_compared
                     && now >= recovered_by

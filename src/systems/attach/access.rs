@@ -80,6 +80,7 @@ impl Access {
                     .or_insert_with(|| value.clone());
             }
         }
+        let passfile = settings.remove("passfile");
         let mut access = Self::of(&url.system.login, settings, url.wants_tls)?;
         access.tls = access
             .tls
@@ -87,7 +88,7 @@ impl Access {
         if let (None, Some((host, port))) = (&access.password, url.hosts.first()) {
             access.password = port
                 .or(url.system.ports.first().copied())
-                .and_then(|port| access.in_passfile(&url.system.login, host, port))
+                .and_then(|port| access.in_passfile(&url.system.login, passfile, (host, port)))
                 .inspect(|password| secrets::remember(password));
         }
         Ok(access)
@@ -150,9 +151,14 @@ impl Access {
     }
 
     /// Its lines are `HOST:PORT:DATABASE:USER:PASSWORD`.
-    fn in_passfile(&self, login: &Login, host: &str, port: u16) -> Option<String> {
-        let file = login
-            .variable(Setting::PassFile)
+    fn in_passfile(
+        &self,
+        login: &Login,
+        named: Option<String>,
+        (host, port): (&str, u16),
+    ) -> Option<String> {
+        let file = named
+            .or_else(|| login.variable(Setting::PassFile))
             .map(PathBuf::from)
             .or_else(|| login.file(Setting::PassFile))?;
         let user = self.user.clone().or_else(|| variable("USER"))?;
@@ -181,7 +187,7 @@ impl Access {
     }
 }
 
-fn variable(name: &str) -> Option<String> {
+pub(super) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 

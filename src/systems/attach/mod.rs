@@ -1,6 +1,8 @@
 //! Attaches a shipped database by URL: its client, with `attach.toml` in place of what deploys it.
 
 pub(crate) mod access;
+mod forms;
+mod preflight;
 pub(crate) mod url;
 
 use std::net::{IpAddr, ToSocketAddrs};
@@ -24,6 +26,8 @@ use crate::{secrets, settings, suggest};
 pub(crate) const URL: &str = "connection-url";
 /// The option by which a run leaves its data for inspection.
 pub(crate) const KEEP: &str = "keep-data";
+/// The option with the risks that the owner accepts, separated by commas.
+const ACCEPT: &str = "accept";
 pub(crate) const ATTACH: &str = "attach.toml";
 
 /// How long an endpoint of the URL may take to respond, and one that was discovered.
@@ -34,8 +38,9 @@ pub(crate) type Endpoint = (String, u16);
 
 /// The nodes of a cluster.
 pub(crate) struct Members {
-    /// The leader first.
-    pub endpoints: Vec<Endpoint>,
+    /// The leaders first.
+    pub servers: Vec<(Endpoint, Description)>,
+    discovers: bool,
     /// Those that were named and do not respond, each with the error.
     pub missing: Vec<String>,
 }
@@ -61,6 +66,8 @@ impl SystemFile {
         }
         merge(&mut data, read(ATTACH)?);
         let mut own: Self = settings::of_data(data).map_err(|error| error.to_string())?;
+        own.options
+            .insert(ACCEPT.into(), Choice::Free(Word::Text(String::new())));
         let mut url = url.clone();
         for (name, value) in url.parameters.clone() {
             if own.options.contains_key(&name) {
@@ -81,6 +88,8 @@ impl SystemFile {
             let names = options.keys().chain(known).map(String::as_str).chain(tls);
             return Err(suggest::unknown("parameter", name, Vec::from_iter(names)));
         }
+        own.options
+            .retain(|name, choice| name != ACCEPT || !choice.chosen().is_empty());
         own.hosts.clear();
         own.options
             .insert(URL.into(), Choice::Free(Word::Text(url.to_string())));
@@ -125,7 +134,7 @@ impl SystemFile {
         seeds: Vec<Endpoint>,
         discovers: bool,
     ) -> Result<Members, String> {
-        let (mut found, mut missing) = self.describe(seeds, LIMITS[0]).await?;
+        let (mut found, mut missing) = self.describe(seeds, true, LIMITS[0]).await?;
         let Some((seed, server)) = found
             .iter()
             .min_by_key(|(_, server)| !server.leads)
@@ -141,8 +150,11 @@ impl SystemFile {
                 .collect()
         };
         let is_sentinel = server.lacks_data && !server.equals;
-        if is_sentinel || discovers && !server.members.is_empty() {
-            let (members, mut silent) = self.describe(parse(&server.members), LIMITS[1]).await?;
+        // Each shard must get load, whatever the application knows of them.
+        if is_sentinel || (discovers || server.shard.is_some()) && !server.members.is_empty() {
+            let (members, mut silent) = self
+                .describe(parse(&server.members), true, LIMITS[1])
+                .await?;
             // Behind a proxy they may be out of reach.
             if members.iter().any(|(_, member)| member.leads) {
                 (found, missing) = (members, Vec::new());
@@ -154,22 +166,41 @@ impl SystemFile {
             }
             missing.append(&mut silent);
         } else if discovers && found.len() == 1 && !is_proxy(&seed, &server) {
-            let (replicas, silent) = self.describe(parse(&server.replicas), LIMITS[1]).await?;
-            // One that takes writes is another cluster, such as a logical subscriber.
-            found.extend(replicas.into_iter().filter(|(_, replica)| !replica.leads));
-            missing.extend(silent);
+            // A replica can have replicas of its own.
+            let (mut next, mut asked) = (parse(&server.replicas), Vec::new());
+            while !next.is_empty() {
+                asked.extend(next.clone());
+                let (mut replicas, silent) = self.describe(next, true, LIMITS[1]).await?;
+                // One that takes writes is another cluster, such as a logical subscriber.
+                replicas.retain(|(_, replica)| !replica.leads);
+                next = replicas
+                    .iter()
+                    .flat_map(|(_, replica)| parse(&replica.replicas))
+                    .filter(|one| !asked.contains(one))
+                    .collect();
+                found.extend(replicas);
+                missing.extend(silent);
+            }
         }
-        self.equals |= server.equals;
+        if found.iter().any(|(_, server)| server.shard.is_some()) {
+            found.retain(|(_, server)| server.shard.is_some());
+            self.steps.shard = Some(Step::by_client());
+        } else {
+            self.equals |= found.iter().any(|(_, server)| server.equals);
+        }
         found.sort_by_key(|(_, server)| !server.leads);
         Ok(Members {
-            endpoints: found.into_iter().map(|(endpoint, _)| endpoint).collect(),
+            servers: found,
+            discovers,
             missing,
         })
     }
 
+    /// The servers that respond, and why the others do not.
     pub(super) async fn describe(
         &self,
         mut endpoints: Vec<Endpoint>,
+        with_settings: bool,
         limit: Duration,
     ) -> Result<(Vec<(Endpoint, Description)>, Vec<String>), String> {
         endpoints.sort();
@@ -202,7 +233,7 @@ impl SystemFile {
             limit
         };
         let servers = ask_all(&Vec::from_iter(0..endpoints.len()), |at| {
-            shared.describe(*at, false, limit)
+            shared.describe(*at, with_settings, limit)
         })
         .await;
         if let Some(programs) = &shared.programs {
@@ -238,7 +269,7 @@ fn remedy(error: &str) -> &'static str {
     }
 }
 
-fn is_proxy(endpoint: &Endpoint, server: &Description) -> bool {
+pub(super) fn is_proxy(endpoint: &Endpoint, server: &Description) -> bool {
     let own = server
         .address
         .as_ref()

@@ -36,19 +36,32 @@ pub(crate) struct Description {
     pub members: Vec<String>,
     /// Where its replicas may be.
     pub replicas: Vec<String>,
+    /// How many it has, also those whose place it does not know.
+    pub replica_count: usize,
+    /// Its name, if one client serves several.
+    pub product: Option<String>,
+    /// How many keys it has evicted since it started.
+    pub evicted: u64,
+    /// Why nothing may be written to it, each with the way round.
+    pub obstacles: Vec<String>,
+    /// The same by name, for what its owner can accept.
+    pub risks: BTreeMap<String, String>,
+    pub notes: Vec<String>,
+    /// How a replica of it is made read-only.
+    pub to_demote: Option<String>,
     pub settings: BTreeMap<String, String>,
     /// How to prevent a loss that these settings allow.
     pub advice: Vec<String>,
 }
 
-impl Description {
-    /// Whether it is a replica, whichever keys it has.
-    pub(crate) fn holds_data(&self) -> bool {
-        !self.lacks_data || self.shard.is_some()
-    }
-}
-
 impl Step {
+    pub(crate) fn by_client() -> Self {
+        Self {
+            run: BY_CLIENT.to_owned(),
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn is_by_client(&self) -> bool {
         self.run == BY_CLIENT
     }

@@ -11,6 +11,9 @@ pub(crate) const LEFT: &str = "left.txt";
 /// The file with the run's prefix, until its step `finish` has succeeded.
 pub(crate) const UNFINISHED: &str = "unfinished.txt";
 
+/// The file with the same, if a drill could not read its data back.
+pub(crate) const UNREAD: &str = "unread.txt";
+
 #[derive(Default)]
 pub(crate) struct Left {
     keys: Mutex<BTreeSet<String>>,

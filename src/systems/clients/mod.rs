@@ -13,7 +13,7 @@ pub(crate) mod statements;
 pub(crate) mod template;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use checkers::history::Value;
@@ -34,6 +34,9 @@ use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
 
 /// Stands for the node of a final read that any node may have served.
 pub(crate) const ANY_NODE: &str = "cluster";
+
+/// The error of a write to a table that the run has created, and that the server lacks.
+pub(crate) const NO_TABLE: &str = "refused: the table is missing";
 
 /// What came of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,11 +88,22 @@ pub(super) struct Shared {
     pub(super) programs: Option<Arc<Programs>>,
     /// The keys that may be there because of this run.
     pub(super) left: Left,
+    /// By node: its last count of evicted keys, and how far that has risen during the run.
+    pub(super) evictions: Mutex<BTreeMap<String, (u64, u64)>>,
     /// Why the run must end, if it must.
     pub(super) trouble: Arc<OnceLock<String>>,
 }
 
 impl Shared {
+    pub(super) fn note_evictions(&self, node: &str, count: u64) {
+        let mut all = self
+            .evictions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let (last, risen) = all.entry(node.to_owned()).or_insert((count, 0));
+        *risen += count.saturating_sub(std::mem::replace(last, count));
+    }
+
     /// The target of a proxy, if clients go through one. The numbers go round.
     pub(super) fn proxy(&self, number: usize) -> Option<usize> {
         Some(self.data + number.checked_rem(self.targets.len() - self.data)?)

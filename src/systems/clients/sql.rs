@@ -1,5 +1,6 @@
 //! Clients that are SQL statements, described in a file, for servers that speak the protocol of
-//! PostgreSQL. Each process has a connection to each node.
+//! PostgreSQL. Each process has a connection to each node. Statements are unnamed, so that a pooler can be
+//! between.
 
 pub(crate) mod login;
 
@@ -10,17 +11,18 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use checkers::history::Value;
+use futures_util::TryStreamExt;
 use postgres_native_tls::MakeTlsConnector;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tokio_postgres::config::TargetSessionAttrs;
 use tokio_postgres::error::Severity;
-use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
-use tokio_postgres::{AsyncMessage, Config, Row, Statement};
+use tokio_postgres::types::{Format, FromSql, IsNull, ToSql, Type, to_sql_checked};
+use tokio_postgres::{AsyncMessage, Config, Row};
 
-use super::Answer;
 use super::request::{Request, refused};
 use super::template::{Piece, Places, Target, Transaction, described, pieces, plain};
+use super::{Answer, NO_TABLE};
 use crate::systems::client::NoAnswer;
 
 /// A server forks a process for each connection, which takes its time on a loaded machine.
@@ -37,6 +39,9 @@ const REFUSALS: [(&str, &str); 7] = [
     ("57P03", "cannot_connect_now"),
     ("53300", "too_many_connections"),
 ];
+
+/// The classes of errors of a statement that is wrong, or has a wrong parameter.
+const WRONG: [&str; 3] = ["42", "22", "0A"];
 
 /// With these words the library refuses a connection to a server that takes no writes.
 const ONLY_READS: &str = "does not allow writes";
@@ -75,29 +80,31 @@ described! {
 
 type Error = Box<dyn std::error::Error + Sync + Send>;
 
-/// A parameter, in the type that the server names.
+/// A parameter as text. The server infers its type.
 #[derive(Debug)]
 struct Parameter(Json);
 
 impl ToSql for Parameter {
-    fn to_sql(&self, ty: &Type, out: &mut BytesMut) -> Result<IsNull, Error> {
-        if self.0.is_null() {
-            return Ok(IsNull::Yes);
-        }
-        let number = || plain(&self.0).parse::<i64>();
-        match *ty {
-            Type::INT8 => number()?.to_sql(ty, out),
-            Type::INT4 => i32::try_from(number()?)?.to_sql(ty, out),
-            Type::INT2 => i16::try_from(number()?)?.to_sql(ty, out),
-            Type::TEXT_ARRAY => {
-                let items = self.0.as_array().into_iter().flatten().map(plain);
-                items.collect::<Vec<String>>().to_sql(ty, out)
+    fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Error> {
+        let quoted = |item| {
+            format!(
+                "\"{}\"",
+                plain(item).replace('\\', r"\\").replace('"', r#"\""#)
+            )
+        };
+        let text = match &self.0 {
+            Json::Null => return Ok(IsNull::Yes),
+            Json::Array(items) => {
+                format!("{{{}}}", Vec::from_iter(items.iter().map(quoted)).join(","))
             }
-            Type::TEXT | Type::VARCHAR | Type::BPCHAR | Type::NAME | Type::UNKNOWN => {
-                plain(&self.0).to_sql(ty, out)
-            }
-            _ => Err(format!("a parameter is of the type {ty}; cast it to text or bigint").into()),
-        }
+            other => plain(other),
+        };
+        out.extend_from_slice(text.as_bytes());
+        Ok(IsNull::No)
+    }
+
+    fn encode_format(&self, _: &Type) -> Format {
+        Format::Text
     }
 
     fn accepts(_: &Type) -> bool {
@@ -176,12 +183,11 @@ async fn connect(
     Ok((client, warning))
 }
 
-/// A connection, and what is prepared on it.
+/// A connection.
 pub(crate) struct Link {
     client: tokio_postgres::Client,
     warning: Warning,
     tls: MakeTlsConnector,
-    prepared: Vec<(String, Statement)>,
 }
 
 impl Link {
@@ -206,7 +212,6 @@ impl Link {
             client,
             warning,
             tls,
-            prepared: Vec::new(),
         })
     }
 
@@ -223,18 +228,22 @@ impl Link {
         }
     }
 
-    /// Nothing of the operation happens here.
-    async fn prepare(&mut self, text: &str) -> Result<Statement, tokio_postgres::Error> {
-        if let Some((_, statement)) = self.prepared.iter().find(|(other, _)| other == text) {
-            return Ok(statement.clone());
+    /// How many rows the statement changed or returned, and the latter.
+    async fn execute(&self, call: &Call) -> Result<(u64, Vec<Row>), tokio_postgres::Error> {
+        let parameters = call.parameters.iter().map(|one| (one, Type::UNKNOWN));
+        let mut stream = std::pin::pin!(self.client.query_typed_raw(&call.text, parameters).await?);
+        let mut rows = Vec::new();
+        while let Some(row) = stream.try_next().await? {
+            rows.push(row);
         }
-        let statement = self.client.prepare(text).await?;
-        self.prepared.push((text.to_owned(), statement.clone()));
-        Ok(statement)
+        Ok((
+            stream.rows_affected().unwrap_or(0).max(rows.len() as u64),
+            rows,
+        ))
     }
 }
 
-/// A statement as it is prepared, with its parameters.
+/// A statement as it is sent, with its parameters.
 struct Call {
     text: String,
     parameters: Vec<Parameter>,
@@ -251,10 +260,6 @@ impl Call {
             text,
             parameters: places_of.iter().map(value).collect::<Result<_, _>>()?,
         })
-    }
-
-    fn parameters(&self) -> Vec<&(dyn ToSql + Sync)> {
-        self.parameters.iter().map(|one| one as _).collect()
     }
 }
 
@@ -337,6 +342,21 @@ impl Sql {
         own.map_or_else(|| self.of(request), Ok)
     }
 
+    /// A server that lacks a table which the run has created has lost all that was in it.
+    fn without_table(&self, request: &Request, answer: Answer) -> Answer {
+        match (answer, request.f) {
+            (Answer::Fail(why), f)
+                if self.prepare.is_some() && why.starts_with("not sent: 42P01") =>
+            {
+                match f {
+                    "read-set" => Answer::Ok(Value::List(Vec::new())),
+                    _ => Answer::Fail(NO_TABLE.to_owned()),
+                }
+            }
+            (answer, _) => answer,
+        }
+    }
+
     /// Sends the statement for an operation once.
     pub(crate) async fn ask(
         &self,
@@ -366,26 +386,12 @@ impl Sql {
             Ok(calls) => calls,
             Err(reason) => return Answer::Fail(format!("not sent: {reason}")),
         };
-        let held = link.take();
-        let opening = async {
-            let mut link = Link::open(held, target, request.must_lead).await?;
-            let mut statements = Vec::new();
-            for call in &calls {
-                let statement = link.prepare(&call.text).await;
-                statements.push(statement.map_err(|error| match error.as_db_error() {
-                    Some(_) if request.is_step() => Answer::Fail(in_words(&error)),
-                    Some(_) => Answer::Fail(format!("not sent: {}", in_words(&error))),
-                    None => Answer::none(NoAnswer::not_connected()),
-                })?);
-            }
-            Ok((link, statements))
-        };
-        let (open, statements) = match tokio::time::timeout_at(deadline, opening).await {
-            Ok(Ok(ready)) => ready,
+        let opening = Link::open(link.take(), target, request.must_lead);
+        let open = match tokio::time::timeout_at(deadline, opening).await {
+            Ok(Ok(open)) => open,
             Ok(Err(answer)) => return answer,
             Err(_) => return Answer::none(NoAnswer::not_connected()),
         };
-        let calls: Vec<(Statement, Call)> = statements.into_iter().zip(calls).collect();
         // Until the commit is sent nothing can have happened.
         let is_sent = AtomicBool::new(txn.is_none());
         let performing = async {
@@ -421,7 +427,7 @@ impl Sql {
                 // A cancel request that comes late would hit the next statement.
                 // Behind a proxy or a DNS name, a new connection may lead to the new primary.
                 *link = (!is_cancelled && !matches!(answer, Answer::NotLeader(_))).then_some(open);
-                answer
+                self.without_table(request, answer)
             }
         }
     }
@@ -431,7 +437,7 @@ impl Sql {
 async fn transact(
     link: &Link,
     begin: &str,
-    calls: &[(Statement, Call)],
+    calls: &[Call],
     request: &Request,
     is_sent: &AtomicBool,
 ) -> Answer {
@@ -463,13 +469,13 @@ async fn transact(
 /// Carries out the steps of a transaction: of a range all rows that it returns, else the first.
 async fn steps(
     link: &Link,
-    calls: &[(Statement, Call)],
+    calls: &[Call],
     request: &Request,
 ) -> Result<Vec<Value>, tokio_postgres::Error> {
     let mut answers = Vec::new();
     let steps = request.value.as_list().unwrap_or_default();
-    for ((statement, call), step) in calls.iter().zip(steps) {
-        let rows = link.client.query(statement, &call.parameters()).await?;
+    for (call, step) in calls.iter().zip(steps) {
+        let (_, rows) = link.execute(call).await?;
         let rows = rows.iter().filter(|row| !row.is_empty()).map(value);
         let rows = rows.collect::<Result<Vec<Value>, _>>()?;
         let is_range = step.as_list().and_then(|step| step.first()?.as_str()) == Some("scan");
@@ -481,16 +487,9 @@ async fn steps(
     Ok(answers)
 }
 
-async fn perform(link: &Link, (statement, call): &(Statement, Call), request: &Request) -> Answer {
+async fn perform(link: &Link, call: &Call, request: &Request) -> Answer {
     link.warned();
-    let done = if statement.columns().is_empty() {
-        let changed = link.client.execute(statement, &call.parameters()).await;
-        changed.map(|changed| (changed, Vec::new()))
-    } else {
-        let rows = link.client.query(statement, &call.parameters()).await;
-        rows.map(|rows| (rows.len() as u64, rows))
-    };
-    let (count, rows) = match done {
+    let (count, rows) = match link.execute(call).await {
         Ok(done) => done,
         Err(error) if request.is_step() => return Answer::Unknown(in_words(&error)),
         Err(error) => return trouble(&error),
@@ -553,6 +552,9 @@ fn judge(code: &str, words: &str) -> Answer {
     match REFUSALS.iter().find(|(refusal, _)| *refusal == code) {
         Some(("25006", _)) => Answer::NotLeader(None),
         Some((_, name)) => Answer::Fail(format!("{code} {name}: {words}")),
+        None if WRONG.iter().any(|class| code.starts_with(class)) => {
+            Answer::Fail(format!("not sent: {code} {words}"))
+        }
         None => Answer::Unknown(format!("{code}: {words}")),
     }
 }

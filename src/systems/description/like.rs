@@ -4,7 +4,6 @@ use serde_json::{Value as Data, json};
 
 use super::{Client, Step, SystemFile, shipped};
 use crate::systems::attach::{ATTACH, merge};
-use crate::systems::clients::describe::BY_CLIENT;
 use crate::{settings, suggest};
 
 impl SystemFile {
@@ -70,10 +69,7 @@ impl SystemFile {
         if !self.deploy && attached.pointer("/steps/finish").is_some() {
             // On an attached cluster it works in tables of its own, and drops them.
             for step in [&mut self.steps.prepare, &mut self.steps.finish] {
-                step.get_or_insert_with(|| Step {
-                    run: BY_CLIENT.to_owned(),
-                    ..Step::default()
-                });
+                step.get_or_insert_with(Step::by_client);
             }
         }
         // It is not the proxy's client that finds the leader.

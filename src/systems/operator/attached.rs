@@ -7,12 +7,12 @@ use std::time::Duration;
 use checkers::history::Value;
 
 use super::{Operator, STEP_LIMIT, held};
-use crate::hosts::attached::Attached;
+use crate::hosts::attached::{Attached, WarmedUp};
 use crate::hosts::remote::ask_all;
 use crate::hosts::{DbError, Job, Node};
 use crate::systems::clients::Answer;
 use crate::systems::clients::describe::Description;
-use crate::systems::clients::left::{LEFT, UNFINISHED};
+use crate::systems::clients::left::{LEFT, UNFINISHED, UNREAD};
 use crate::systems::clients::request::Request;
 use crate::systems::description::Step;
 use crate::systems::host::{until, wrong};
@@ -29,6 +29,7 @@ pub(super) struct Known {
     epochs: BTreeSet<String>,
     leader: Option<Description>,
     pub is_prepared: bool,
+    pub is_unread: bool,
 }
 
 impl Operator {
@@ -36,6 +37,12 @@ impl Operator {
     pub(super) async fn prepare(&self, nodes: &[Node], leader: usize) -> Result<(), DbError> {
         let (options, node) = (&self.shared.options, &nodes[leader]);
         let finish = options.steps.finish.as_ref();
+        if !options.deploy && options.describes_itself() {
+            let server = self.shared.describe(leader, true, STEP_LIMIT).await;
+            if let Some(why) = server.ok().and_then(|server| options.obstacle(&server)) {
+                return Err(wrong("begin", &node.name, why));
+            }
+        }
         if finish.is_some() {
             self.shared
                 .left
@@ -104,6 +111,32 @@ impl Operator {
         Ok(())
     }
 
+    /// A node that leads, unless another of its shard does too.
+    pub(crate) async fn only_leader(&self, nodes: &[Node]) -> Result<usize, DbError> {
+        let servers = self.describe_all(nodes, STEP_LIMIT / 6).await;
+        let leaders = Vec::from_iter(servers.iter().enumerate().filter_map(|(at, server)| {
+            Some((at, server.as_ref().ok().filter(|server| server.leads)?))
+        }));
+        let is_rival = |(_, other): &(usize, &Description)| {
+            !self.shared.options.equals
+                && other.shard == leaders[0].1.shard
+                && other.epoch != leaders[0].1.epoch
+        };
+        match &leaders[..] {
+            [] => Err(wrong(
+                "find the primary",
+                "the cluster",
+                "no server takes writes",
+            )),
+            all if all.iter().any(is_rival) => Err(wrong(
+                "find the primary",
+                "the cluster",
+                "several servers take writes",
+            )),
+            [(first, _), ..] => Ok(*first),
+        }
+    }
+
     async fn describe_all(
         &self,
         nodes: &[Node],
@@ -141,6 +174,7 @@ impl Operator {
                 .and_then(|()| left.write(UNFINISHED, ""))
                 .map_err(unrecorded)?;
         }
+        left.write(UNREAD, "").map_err(unrecorded)?;
         let cause = format!(
             "{} are still there; {LEFT} names them, and the client must speak delete",
             keys.len()
@@ -193,6 +227,17 @@ impl Attached for Operator {
         self.shared.left.keep_in(directory).map_err(unrecorded)
     }
 
+    fn warm_up<'a>(&'a self, nodes: &'a [Node], leader: usize) -> Job<'a, WarmedUp> {
+        Box::pin(self.read_load_back(nodes, leader))
+    }
+
+    fn keep_data(&self) {
+        held(&self.known).is_unread = true;
+        if let Err(error) = self.shared.left.write(UNREAD, &self.shared.names.prefix) {
+            tracing::warn!("failed to {}", unrecorded(error));
+        }
+    }
+
     fn has_failed_over<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, Option<String>> {
         Box::pin(async move {
             let nodes = self.with_data(nodes);
@@ -229,7 +274,11 @@ impl Attached for Operator {
         let Description {
             settings, advice, ..
         } = held(&self.known).leader.clone()?;
-        Some(serde_json::json!({"settings": settings, "advice": advice}))
+        let evicted: u64 = held(&self.shared.evictions)
+            .values()
+            .map(|(_, risen)| risen)
+            .sum();
+        Some(serde_json::json!({"settings": settings, "advice": advice, "evicted": evicted}))
     }
 }
 

@@ -208,11 +208,11 @@ impl Operator {
         {
             let knows_all = until(limit, || async {
                 let (found, _) = options
-                    .describe(vec![(node.address.clone(), node.port)], EVERY)
+                    .describe(vec![(node.address.clone(), node.port)], false, EVERY)
                     .await?;
                 match found
                     .iter()
-                    .find(|(_, server)| !server.holds_data() && server.members.len() < data)
+                    .find(|(_, server)| server.lacks_data && server.members.len() < data)
                 {
                     Some((_, server)) => {
                         Err(format!("it knows {} of {data} nodes", server.members.len()))

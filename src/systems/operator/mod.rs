@@ -10,6 +10,7 @@ mod server;
 mod settings;
 mod shards;
 mod stage;
+mod warm_up;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -601,7 +602,7 @@ impl Db for Operator {
                 done = on_all(nodes, async |node| self.wipe(node).await)
                     .await
                     .and(done);
-            } else if is_prepared && !options.keeps_data() {
+            } else if is_prepared && !options.keeps_data() && !held(&self.known).is_unread {
                 done = self.clean_up(self.with_data(nodes), true).await;
             }
             if let Some(programs) = &self.shared.programs {

@@ -425,6 +425,7 @@ impl Stage {
                 .shared
                 .describe(self.position(node), false, STEP_LIMIT)
                 .await
+                .inspect(|server| self.shared.note_evictions(&node.name, server.evicted))
             {
                 Ok(server) if server.leads => Said::Yes(server.epoch.unwrap_or_default()),
                 Ok(_) => Said::No,

@@ -11,7 +11,7 @@ use crate::hosts::docker::engine::{self, Inspected};
 use crate::hosts::docker::{Container, project};
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::sockets::{self, State};
-use crate::systems::clients::describe::{BY_CLIENT, Description};
+use crate::systems::clients::describe::Description;
 use crate::systems::description::roles::OTHER;
 use crate::systems::description::{Step, SystemFile};
 
@@ -288,14 +288,14 @@ impl<'a> Survey<'a> {
         };
         let mut first_errors = None;
         for system in clients {
-            let (found, mut errors) = system.describe(endpoints.clone(), QUIET[0]).await?;
+            let (found, mut errors) = system.describe(endpoints.clone(), false, QUIET[0]).await?;
             for (relay, (at, _)) in &servers {
                 errors.iter_mut().for_each(|error| {
                     *error = error.replace(&format!("127.0.0.1:{relay}"), &self.seen[*at].node.name)
                 });
             }
             // A coordinator may need no password.
-            if found.iter().any(|(_, server)| server.holds_data()) {
+            if found.iter().any(|(_, server)| !server.lacks_data) {
                 self.client = Some((database, system));
                 return Ok((
                     found
@@ -318,12 +318,11 @@ impl<'a> Survey<'a> {
             .as_ref()
             .is_some_and(|address| !seen.has(address))
             || server.port.is_some_and(|own| own != port);
-        let passes_on =
-            is_another || seen.has_proxy_name() || !server.holds_data() && server.equals;
+        let passes_on = is_another || seen.has_proxy_name() || server.lacks_data && server.equals;
         match passes_on {
-            _ if self.is_given_data(at) && server.holds_data() => Part::new(self.wanted.data, port),
+            _ if self.is_given_data(at) && !server.lacks_data => Part::new(self.wanted.data, port),
             true if server.leads => Part::new(PROXY, port),
-            false if !server.holds_data() => Part::new(COORDINATOR, port),
+            false if server.lacks_data => Part::new(COORDINATOR, port),
             false if self.may_hold_data(at) => Part::new(self.wanted.data, port),
             _ => Part::new(OTHER, 0),
         }
@@ -398,10 +397,7 @@ impl<'a> Survey<'a> {
         }
         if let Some((_, system)) = &mut self.client {
             system.equals |= are_equals;
-            system.steps.shard = is_sharded.then(|| Step {
-                run: BY_CLIENT.to_owned(),
-                ..Step::default()
-            });
+            system.steps.shard = is_sharded.then(Step::by_client);
         }
         Ok(Reading {
             obstacle: obstacle.or(reading.obstacle),

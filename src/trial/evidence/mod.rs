@@ -6,6 +6,7 @@
 
 mod course;
 mod ending;
+pub(crate) mod eviction;
 pub(crate) mod load;
 mod planned;
 pub(crate) mod replicas;
@@ -243,6 +244,10 @@ impl Evidence {
             Source::File => Doubt::Partial,
             Source::Run | Source::Stored => Doubt::NotValid,
         };
+        // A drill's loss shows that something happened, even if no server says so.
+        let has_lost =
+            plan.purpose == Purpose::Drill && checkers::loss::ledger(calls).lost().len() > 0;
+        let if_unfelt = if has_lost { Doubt::Partial } else { invalid };
         let unfelt = || run.unfelt_partition(&observed?.seen.dropped_by_fault);
         let ending = Ending {
             calls,
@@ -302,7 +307,7 @@ impl Evidence {
             situations,
             layout: (!layout.is_plain()).then(|| layout.clone()),
             ended: unless(invalid, trouble.or(error)).and(unless(Doubt::CutShort, run.cut_short())),
-            faults_felt: unless(invalid, run.fault_without_effect().or_else(unfelt)).and(unless(
+            faults_felt: unless(if_unfelt, run.fault_without_effect().or_else(unfelt)).and(unless(
                 Doubt::Partial,
                 run.short_fault()
                     .or_else(|| run.unfired().filter(|_| !is_excused)),
@@ -393,6 +398,14 @@ impl Scenario {
         if self.purpose == Purpose::Drill {
             // An operator asks about loss. A read of a write that is rolled back later is no failure.
             reports.retain(|report| report.checker != Claim::LINEARIZABLE.reported_as());
+        }
+        if let Some(why) = eviction::doubt(calls) {
+            for report in reports
+                .iter_mut()
+                .filter(|report| report.verdict == Verdict::Violated)
+            {
+                *report = Report::undecided(&report.checker, &why);
+            }
         }
         expected.retain(|claim| !is_checked(&reports, *claim));
         expected.retain(|claim| *claim != Claim::CONVERGENCE);

@@ -77,6 +77,9 @@ pub(super) async fn server(
         version: field("valkey_version")
             .or(field("redis_version"))
             .map(str::to_owned),
+        evicted: field("evicted_keys")
+            .and_then(|keys| keys.parse().ok())
+            .unwrap_or(0),
         port: field("tcp_port").and_then(|port| port.parse().ok()),
         ..Description::default()
     };
@@ -86,25 +89,17 @@ pub(super) async fn server(
             Err(why) => return Ok(Answer::Fail(why)),
         },
         Some("cluster") => {
-            (server.equals, server.lacks_data) = (true, true);
             let nodes = link.ask(&["CLUSTER", "NODES"]).await?;
             server.members = text(&nodes).lines().filter_map(member).collect();
-            server.shard = text(&nodes).lines().find_map(own_shard);
-            for key in request
-                .value
-                .get("keys")
-                .and_then(|keys| keys.as_list())
-                .unwrap_or_default()
-            {
-                let owned = link
-                    .ask(&["TYPE", key.as_str().unwrap_or_default()])
-                    .await?;
-                server.lacks_data &= matches!(owned, RedisReply::Error(_));
-            }
+            server.shard = own_shard(text(&nodes));
+            (server.equals, server.lacks_data) = (true, server.shard.is_none());
         }
-        _ => server.replicas = info.values().filter_map(|line| replica(line)).collect(),
+        _ => {
+            server.replicas = info.values().filter_map(|line| replica(line)).collect();
+            server.replica_count = server.replicas.len();
+        }
     }
-    if request.value.get("settings").is_some() {
+    if request.value.get("settings").is_some() && !server.lacks_data {
         for name in SETTINGS {
             server
                 .settings
@@ -114,8 +109,45 @@ pub(super) async fn server(
             field("connected_slaves").map(|count| ("connected_slaves".into(), count.into())),
         );
         server.advice = advice(&server.settings, awaited);
+        if let Some(policy) = field("maxmemory_policy")
+            .filter(|policy| policy.starts_with("allkeys") && field("maxmemory") != Some("0"))
+        {
+            match server.evicted {
+                0 => server.notes.push(format!("it evicts keys when it is full ({policy})")),
+                keys => drop(server.risks.insert(
+                    "eviction".to_owned(),
+                    format!("it is a full cache that has evicted {keys} keys ({policy}), so new keys push yours out and may be evicted themselves; give it more memory"),
+                )),
+            }
+        }
+        if field("master_link_status") == Some("down") {
+            server
+                .notes
+                .push("it is not connected to its primary".to_owned());
+        }
+        if leads {
+            server.obstacles.extend(refusal_of_writes(link).await?);
+        }
     }
     Ok(Answer::of_json(serde_json::to_value(server)?))
+}
+
+/// A command is checked when it is queued, so this one need not run.
+async fn refusal_of_writes(link: &mut Connection) -> io::Result<Option<String>> {
+    let mut said = link.ask(&["MULTI"]).await?;
+    if !matches!(said, RedisReply::Error(_)) {
+        said = link.ask(&["SADD", "schism-preflight", "0"]).await?;
+        link.ask(&["DISCARD"]).await?;
+    }
+    Ok(match said {
+        RedisReply::Error(error) if !error.starts_with("MOVED") && !error.starts_with("ASK") => {
+            Some(format!(
+                "it refuses writes to keys schism-*: {}",
+                error.trim_end_matches('.')
+            ))
+        }
+        _ => None,
+    })
 }
 
 fn advice(settings: &BTreeMap<String, String>, awaited: i64) -> Vec<String> {
@@ -123,7 +155,8 @@ fn advice(settings: &BTreeMap<String, String>, awaited: i64) -> Vec<String> {
     let replicas = value("connected_slaves").parse().unwrap_or(0);
     let wait = format!(
         "At a failover: have the application WAIT for all replicas after each write (wait={replicas} in the \
-         URL). No server setting prevents this loss; min-replicas-to-write only shortens it."
+         URL); writes then fail while a replica is down. No server setting prevents this loss; \
+         min-replicas-to-write only shortens it."
     );
     let is_durable = (value("appendonly"), value("appendfsync")) == ("yes", "always");
     let disk = "At a restart: set appendonly yes and appendfsync always.".to_owned();
@@ -180,14 +213,17 @@ fn member(line: &str) -> Option<String> {
     ))
 }
 
-/// The id of its primary, from `ID ADDRESS myself,… PRIMARY …`.
-fn own_shard(line: &str) -> Option<String> {
-    match Vec::from_iter(line.split(' '))[..] {
-        [id, _, flags, primary, ..] if flags.starts_with("myself") => {
-            Some(if primary == "-" { id } else { primary }.to_owned())
-        }
-        _ => None,
-    }
+/// The id of its primary, if that has slots. Lines are `ID ADDRESS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS…`.
+fn own_shard(nodes: &str) -> Option<String> {
+    let mut lines = nodes
+        .lines()
+        .map(|line| Vec::from_iter(line.split(' ')))
+        .filter(|words| words.len() >= 8);
+    let own = lines.clone().find(|words| words[2].starts_with("myself"))?;
+    let primary = if own[3] == "-" { own[0] } else { own[3] };
+    lines
+        .any(|words| words[0] == primary && words.len() > 8)
+        .then(|| primary.to_owned())
 }
 
 /// From `ip=IP,port=PORT,…`.

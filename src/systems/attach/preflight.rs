@@ -1,0 +1,138 @@
+//! What can be known of a cluster before the first write: its topology, and why a run must not begin.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use super::{ACCEPT, Endpoint, Members, is_proxy};
+use crate::systems::clients::describe::Description;
+use crate::systems::description::SystemFile;
+
+fn name((host, port): &Endpoint) -> String {
+    format!("{host}:{port}")
+}
+
+impl SystemFile {
+    /// Why nothing may be written to this server, and the way round.
+    pub(crate) fn obstacle(&self, server: &Description) -> Option<String> {
+        let accepted = self.chosen().remove(ACCEPT).unwrap_or_default();
+        let mut risks = server
+            .risks
+            .iter()
+            .filter(|(risk, _)| accepted.split(',').all(|word| word != *risk));
+        let risk = risks.next().map(|(risk, why)| {
+            format!("{why}, or add {ACCEPT}={risk} to the URL if that does no harm")
+        });
+        server.obstacles.first().cloned().or(risk)
+    }
+}
+
+impl Members {
+    fn leaders(&self) -> impl Iterator<Item = &(Endpoint, Description)> {
+        self.servers.iter().filter(|(_, server)| server.leads)
+    }
+
+    /// Why no run may write to this cluster.
+    pub(crate) fn refusal(&self, system: &SystemFile) -> Option<String> {
+        // Two names of one server have one epoch.
+        let mut known = BTreeSet::new();
+        let rivals = self
+            .leaders()
+            .filter(|(_, server)| server.shard.is_none() && known.insert(&server.epoch));
+        let rivals = Vec::from_iter(rivals.map(|(endpoint, _)| name(endpoint)));
+        if self.leaders().next().is_none() {
+            let all =
+                Vec::from_iter(self.servers.iter().map(|(endpoint, _)| name(endpoint))).join(", ");
+            return Some(format!(
+                "no server takes writes: {all} is read-only; name the primary in the URL"
+            ));
+        }
+        if rivals.len() > 1 && !system.equals {
+            let how = self
+                .leaders()
+                .find_map(|(_, server)| server.to_demote.as_deref())
+                .unwrap_or("make the replicas read-only");
+            return Some(format!(
+                "{} each take writes, and a write to a replica would break its replication; {how}",
+                rivals.join(" and ")
+            ));
+        }
+        self.servers.iter().find_map(|(endpoint, server)| {
+            Some(format!("{}: {}", name(endpoint), system.obstacle(server)?))
+        })
+    }
+
+    /// The number of the leaders' replicas that the run cannot follow.
+    fn unseen(&self) -> usize {
+        let known = self
+            .servers
+            .iter()
+            .filter(|(_, server)| !server.leads)
+            .count();
+        self.servers
+            .iter()
+            .map(|(_, server)| server.replica_count)
+            .sum::<usize>()
+            .saturating_sub(known)
+    }
+
+    /// Why a failover would leave a drill behind: its only way in is the address of the present primary.
+    pub(crate) fn dead_end(&self) -> Option<String> {
+        let [(endpoint, server)] = &self.servers[..] else {
+            return None;
+        };
+        let is_fixed = (endpoint.0.parse::<IpAddr>().is_ok() || endpoint.0 == "localhost")
+            && !is_proxy(endpoint, server);
+        (self.discovers && is_fixed && self.unseen() > 0).then(|| {
+            format!(
+                "{} has replicas that schism cannot find or reach, so the URL cannot lead to the next primary; name them in \
+                 the URL, with commas, or add --no-discovery if this address moves with the primary",
+                name(endpoint)
+            )
+        })
+    }
+
+    /// A line for each server, and for what a reader should know; each with its label.
+    pub(crate) fn topology(&self) -> Vec<(&'static str, String)> {
+        let mut shards = Vec::new();
+        let mut lines = Vec::from_iter(self.servers.iter().map(|(endpoint, server)| {
+            let mut text = name(endpoint);
+            if let Some(shard) = &server.shard {
+                shards.extend((!shards.contains(&shard)).then_some(shard));
+                text += &format!(
+                    ", shard {}",
+                    shards.iter().take_while(|other| **other != shard).count() + 1
+                );
+            }
+            if is_proxy(endpoint, server) && server.port.is_some() {
+                text += ", behind a proxy or a pooler";
+            }
+            (if server.leads { "primary" } else { "replica" }, text)
+        }));
+        let mut note = |text: String| lines.push(("note", text));
+        match self.unseen() {
+            0 if self.servers.len() == 1 => {
+                note("no replica is seen, so the URL must lead to the next primary".to_owned())
+            }
+            0 => {}
+            unseen => note(format!(
+                "schism does not see {unseen} of the replicas; if one of them takes over, the URL must lead there"
+            )),
+        }
+        if self
+            .leaders()
+            .all(|(_, server)| server.epoch.is_none() || server.lacks_data)
+        {
+            note(
+                "this server shows no failover, so a drill can report a loss but cannot pass"
+                    .to_owned(),
+            );
+        }
+        for (endpoint, server) in &self.servers {
+            server
+                .notes
+                .iter()
+                .for_each(|text| note(format!("{}: {text}", name(endpoint))));
+        }
+        lines
+    }
+}
