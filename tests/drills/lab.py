@@ -16,6 +16,8 @@ INVENTORY = Path(os.environ["SCHISM_LAB_INVENTORY"])
 HOSTS = {host["name"]: host for host in tomllib.loads(INVENTORY.read_text())["host"]}
 IP = {name: host["address"] for name, host in HOSTS.items()}
 SSH = f"ssh -F {INVENTORY.parent}/ssh_config"
+LAYERS = os.environ["LAYERS"].split(":")
+LIBRARIES = ":".join(str(place) for layer in LAYERS for place in Path(layer).glob("usr/lib/*-linux-gnu"))
 PASSWORD = "canary p@ss/1"
 LOGIN = "app:" + quote(PASSWORD, safe="")
 TLS = "/var/lib/tls"
@@ -75,7 +77,7 @@ def shipped_start(name, host, **options):
 
 def wipe():
     for host in HOSTS:
-        on(host, "pkill -9 -x 'postgres|haproxy|redis-server|mysqld|mariadbd|mongod|etcd|java' && sleep 0.5 || true\n"
+        on(host, "pkill -9 -x 'postgres|haproxy|pgbouncer|redis-server|mysqld|mariadbd|mongod|etcd|java' && sleep 0.5 || true\n"
                  "nft flush ruleset; rm -rf /var/lib/db /var/lib/schism-*; mkdir -m 777 /var/lib/db")
 
 
@@ -117,11 +119,14 @@ class Case(unittest.TestCase):
         time = [] if "--time" in more else ["--time", "6s"]
         return schism(code, "drill", url, "--yes", "--progress", "none", *time, *command, *more, **variables)
 
-    def assert_counts_the_loss(self, said, left):
-        """`left` is what the database's own client finds."""
+    def acknowledged(self):
         events = history()
         self.assertNotIn("canary", str(events))
-        acknowledged = {event["value"] for event in events if (event["f"], event["type"]) == ("add", "ok")}
+        return {event["value"] for event in events if (event["f"], event["type"]) == ("add", "ok")}
+
+    def assert_counts_the_loss(self, said, left):
+        """`left` is what the database's own client finds."""
+        acknowledged = self.acknowledged()
         lost = len(acknowledged - set(map(int, left)))
         self.assertTrue(0 < lost < len(acknowledged), said)
         self.assertIn(f"RPO {lost:,} of {len(acknowledged):,} acknowledged writes lost", said)

@@ -17,7 +17,7 @@ use std::process::{Command, ExitCode};
 
 use harness::say;
 use schism::commands::image::{ImagesArgs, equip};
-use schism::hosts::image::Recipe;
+use schism::hosts::image::{Layer, Recipe};
 use schism::hosts::lab::LabSpec;
 use schism::trial::Plan;
 
@@ -36,7 +36,7 @@ fn prepare(names: &[&str]) -> impl Fn(&str) + use<> {
         .collect();
     equip(&mut plans, &arguments, say).unwrap();
     let tools = Recipe {
-        packages: vec!["haproxy".into(), "iptables".into()],
+        packages: vec!["haproxy".into(), "iptables".into(), "pgbouncer".into()],
         ..Recipe::default()
     };
     let recipes = plans
@@ -45,9 +45,10 @@ fn prepare(names: &[&str]) -> impl Fn(&str) + use<> {
         .filter(|recipe| !recipe.is_empty())
         .chain([tools]);
     let images = arguments.images().unwrap();
-    let layers = recipes
+    let layers: Vec<Layer> = recipes
         .map(|recipe| images.provide(&recipe, &mut say).unwrap())
         .collect();
+    let files = std::env::join_paths(layers.iter().map(|layer| &layer.files)).unwrap();
     let lab = surroundings::enter(&LabSpec {
         nodes: 3,
         layers,
@@ -65,6 +66,7 @@ fn prepare(names: &[&str]) -> impl Fn(&str) + use<> {
         ));
         python
             .envs(drivers)
+            .env("LAYERS", &files)
             .env("SCHISM", env!("CARGO_BIN_EXE_schism"))
             .env("SCHISM_LAB_INVENTORY", lab.inventory_file());
         assert!(python.status().unwrap().success());

@@ -1,5 +1,8 @@
 """MariaDB on n1, and a replica on n2."""
 
+import os
+from pathlib import Path
+
 import lab
 from lab import CLIENT, IP, LOGIN, PASSWORD, TLS, failover, on, schism, until
 
@@ -43,9 +46,16 @@ class MariaDB(lab.Case):
         self.assert_refuses_bad_logins(URL, "Access denied")
         self.assertIn("command denied", self.drill(3, URL.replace("//app", "//guest"), "true"))
         self.assertIn("without SUPER", self.drill(3, URL.replace("//app", "//admin"), "true"))
-        self.assertIn("--read-only", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))
+        self.assertIn("no server takes writes", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))
         self.assertIn("no failover or restart was observed", self.drill(3, URL, "true", "--timeout", "3s"))
         schism(0, "probe", URL)
+        Path(".my.cnf").write_text(f"[client]\nhost=db.test\nuser=app\npassword='{PASSWORD}'\ndefault-character-set=utf8mb4\n[mysql]\ndatabase=app\nno-beep\n")
+        cache = os.environ.get("XDG_CACHE_HOME", f"{Path.home()}/.cache")
+        schism(0, "drill", f"mysql://?{CLIENT}", "--plan", HOME=os.getcwd(), XDG_CACHE_HOME=cache)
+        position = sql("n2", "set global read_only = 0; select @@gtid_binlog_pos")
+        self.assertIn("set global read_only = ON", self.drill(3, URL.replace("db.test", f"{IP['n1']},{IP['n2']}"), "true"))
+        self.assertIn("although it is a replica", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))
+        self.assertEqual(sql("n2", "set global read_only = 1; select @@gtid_binlog_pos"), position)
         sql("n1", "set global rpl_semi_sync_master_enabled = 1")
         self.assert_passes(self.drill(0, URL, failover(*CRASH)))
         self.assertEqual(sql("n2", "show tables from app"), [])

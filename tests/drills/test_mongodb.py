@@ -43,7 +43,8 @@ class MongoDB(lab.Case):
     def test_bad_input_and_then_a_majority(self):
         self.assert_refuses_bad_logins(URL, "Authentication failed")
         self.assertIn("not authorized", self.drill(3, URL.replace("//app", "//guest"), "true"))
-        self.assertIn("not primary", self.drill(3, URL.replace("db.test", IP["n2"]), "true", "--no-discovery"))
+        self.assertIn("replicaSet=other", self.drill(3, URL + "&replicaSet=other", "true"))
+        self.assertIn("no server takes writes", self.drill(3, URL.replace("db.test", IP["n2"]), "true", "--no-discovery"))
         schism(0, "probe", URL)
         self.assert_passes(self.drill(0, URL + "&w=majority", failover(CRASH)))
         self.assertEqual(self.database.list_collection_names(), [])

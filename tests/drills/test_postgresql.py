@@ -1,4 +1,4 @@
-"""PostgreSQL on n1, a standby on n2, and HAProxy on n3."""
+"""PostgreSQL on n1, a standby on n2, and HAProxy or PgBouncer on n3."""
 
 import os
 import subprocess
@@ -25,13 +25,15 @@ class PostgreSQL(lab.Case):
         super().setUp()
         on("n1", AS + f"""as initdb -D data -A trust -N --wal-segsize=1 >/dev/null
             install -o postgres -m 600 {TLS}/both.pem data
-            printf '%s\n' "listen_addresses = '*'" "unix_socket_directories = '/tmp'" ssl=on ssl_cert_file=\\'both.pem\\' \\
+            printf '%s\n' "listen_addresses = '*'" wal_level=logical "unix_socket_directories = '/tmp'" ssl=on ssl_cert_file=\\'both.pem\\' \\
                 ssl_key_file=\\'both.pem\\' ssl_ca_file=\\'{TLS}/ca.pem\\' >>data/postgresql.conf
             printf '%s\n' 'local all all trust' 'host replication all samenet trust' \\
                 'hostssl all all samenet scram-sha-256 clientcert=verify-ca' >data/pg_hba.conf
             {START}""")
         users = f"create user app password '{PASSWORD}' in role pg_monitor; create user guest password '{PASSWORD}'"
+        users += f"; create user blind password '{PASSWORD}' in role pg_read_all_data"
         sql("n1", users + "; create database app owner app", "postgres")
+        sql("n1", "grant create on schema public to blind")
         on("n2", AS + f"as pg_basebackup -h {IP['n1']} -D data -R -N -c fast\n" + START)
         until(lambda: sql("n1", "select state from pg_stat_replication") == ["streaming"])
 
@@ -81,13 +83,89 @@ class PostgreSQL(lab.Case):
         self.assertIn("Cause the failover now", said)
         self.assert_passes(said)
 
+    def test_a_command_that_fails_after_promoting_a_standby_without_the_tables(self):
+        sql("n2", "alter system set primary_conninfo = ''; select pg_reload_conf()")
+        url = URL.replace("db.test", f"{IP['n1']},{IP['n2']}")
+        self.assertIn("it does not stream from a primary", schism(0, "drill", url, "--plan"))
+        said = self.drill(1, url, failover(*SWITCH) + "; exit 255")
+        self.assertRegex(said, f"Behind the primary before the failover: {IP['n2']}.* exit status: 255.* RPO total loss")
+        self.assertNotRegex(said, "No write succeeded|RTO at least")
+
+    def test_what_would_receive_the_tables_is_refused_before_the_first_write(self):
+        trigger = "create function f() returns event_trigger language plpgsql as 'begin end'; create event trigger t on ddl_command_end execute function f()"
+        for make, drop, words in [
+            ("create publication p for all tables", "drop publication p", "the publication p"),
+            ("create publication p for tables in schema public", "drop publication p", "the publication p"),
+            ("select pg_create_logical_replication_slot('s', 'test_decoding')", "select pg_drop_replication_slot('s')", "accept=change-capture"),
+            (trigger, "drop event trigger t", "accept=ddl-trigger"),
+        ]:
+            sql("n1", make)
+            for flag in ("--plan", "--yes"):
+                self.assertIn(words, schism(3, "drill", URL, flag))
+            self.assertFalse(Path("runs").exists())
+            if "accept" in words:
+                schism(0, "drill", f"{URL}&{words}", "--plan")
+            sql("n1", drop)
+        sql("n1", "create table orders (id int primary key); create publication p for table orders")
+        schism(0, "drill", URL, "--plan")
+
+    def test_crash_recovery_behind_a_pooler_counts_as_a_restart(self):
+        sql("n1", "alter role app set synchronous_commit = off; alter system set wal_writer_delay = '10s'; select pg_reload_conf()")
+        on("n3", f"""cd /var/lib/db; echo '"app" "{PASSWORD}"' >users
+            printf '%s\n' '[databases]' 'app = host={IP["n1"]}' '[pgbouncer]' 'listen_addr = *' 'unix_socket_dir =' auth_file=users \\
+                auth_type=scram-sha-256 pool_mode=transaction default_pool_size=2 server_login_retry=0 logfile=log pidfile=pid \\
+                server_tls_sslmode=require server_tls_cert_file={TLS}/both.pem server_tls_key_file={TLS}/both.pem >ini
+            pgbouncer -q -d -u postgres ini </dev/null >/dev/null 2>&1""")
+        url = f"postgresql://{LOGIN}@{IP['n3']}:6432/app"
+        self.assertIn("behind a proxy or a pooler", until(lambda: schism(0, "drill", url, "--plan")))
+        crash = failover(("n1", "pkill -9 -f 'postgres: [w]alwriter'"))
+        said = self.drill(1, url, f"[ $SCHISM_PRIMARY = {IP['n1']} ] && {crash}", "--keep")
+        (table,) = [name for name in sql("n1", TABLES) if name.endswith("elements")]
+        self.assertIn("is a new or restarted primary", said)
+        lost = len(self.acknowledged() - set(map(int, sql("n1", f"select v from {table}"))))
+        self.assertRegex(said, f"RPO (total loss: )?{lost} of")
+
+    def test_a_drill_without_a_primary_is_finished_later(self):
+        said = self.drill(3, URL, failover(CRASH[0]), "--timeout", "4s", "--recovery", "2s")
+        self.assertIn("drill --finish", said)
+        self.assertIn("no server takes writes", schism(3, "drill", "--finish", "runs/latest", SCHISM_PASSWORD=PASSWORD))
+        on(*PROMOTE)
+        (table,) = [name for name in sql("n2", TABLES) if name.endswith("elements")]
+        left = sql("n2", f"select v from {table}")
+        self.assert_counts_the_loss(schism(1, "drill", "--finish", "runs/latest", SCHISM_PASSWORD=PASSWORD), left)
+        self.assertEqual(sql("n2", TABLES), [])
+
+    def test_what_psql_accepts_works_or_is_refused_by_name(self):
+        Path("services").write_text(f"[prod]\nhost=db.test\nuser=app\ndbname=app\npassword={PASSWORD}\n")
+        Path("pgpass").write_text(f"db.test:5432:*:app:{PASSWORD}\n")
+        sh("chmod 600 pgpass app.key")
+        tls = {"PGSSLCERT": "app.pem", "PGSSLKEY": "app.key"}
+        login = {"PGUSER": "app", "PGPASSWORD": PASSWORD}
+        (psql,) = [f"{layer}/usr/lib/postgresql/15/bin/psql" for layer in lab.LAYERS if Path(layer, "usr/lib/postgresql/15/bin/psql").exists()][:1]
+        for url, variables, refusal in [
+            ("postgresql:///app?host=db.test&port=5432", login, None),
+            ("postgresql://?service=prod", {"PGSERVICEFILE": "services"}, None),
+            ("postgresql://", {"PGSERVICEFILE": "services", "PGSERVICE": "prod"}, None),
+            ("postgresql:///app", {**login, "PGHOST": f"{IP['n1']},{IP['n2']}", "PGPORT": "5432,5432"}, None),
+            ("postgresql://app@db.test/app?passfile=pgpass", {"PGPORT": "5432"}, None),
+            ("postgresql://db.test/app?gssencmode=disable&client_encoding=utf8&keepalives_count=3", login, None),
+            ("postgresql://db.test/app?hostaddr=" + IP["n1"], login, "hostaddr"),
+        ]:
+            environment = {**os.environ, **tls, **variables, "LD_LIBRARY_PATH": lab.LIBRARIES}
+            self.assertEqual(sh(f"{psql} -XAtc 'select 1' '{url}'", env=environment), "1\n")
+            self.assertIn(refusal or "primary", schism(64 if refusal else 0, "drill", url, "--plan", **tls, **variables))
+        self.assertIn("is a Unix socket", schism(64, "drill", "postgresql:///app", "--plan", PGHOST="/tmp"))
+        said = self.drill(3, URL, "true", "--timeout", "1s", "--time", "2s", PGOPTIONS="-c synchronous_commit=off")
+        self.assertIn("synchronous_commit = off", said)
+
     def test_bad_input_leaves_nothing(self):
         self.assertIn("--yes", schism(64, "drill", URL))
         self.assert_refuses_bad_logins(URL, "password authentication failed")
         for url, command, words in [
             (URL.split("&sslcert")[0], "true", "requires a valid client certificate"),
             (URL.replace("//app", "//guest"), "true", "permission denied for schema public"),
-            (URL.replace("db.test", IP["n2"]), "true", "in a read-only transaction"),
+            (URL.replace("db.test", IP["n2"]), "true", "no server takes writes"),
+            (URL.replace("//app", "//blind").replace("db.test", IP["n1"]), "true", "cannot lead to the next primary"),
             (URL, "echo no such cluster >&2; false", "exit status: 1: no such cluster"),
             (URL, "sleep 987", "did not end within 1s"),
             (URL, "true", "no failover or restart was observed"),

@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -55,11 +56,48 @@ class Redis(lab.Case):
         schism(0, "clean", REDISCLI_AUTH=PASSWORD)
         self.assertEqual(keys("n2"), [])
 
+    def test_the_advice_to_wait_prevents_the_loss(self):
+        with_replicas()
+        follow = f"replicaof {IP['n2']} 6379"
+        rejoin = f"nft flush ruleset; cd /var/lib/db/6379; redis-server ./conf --{follow} </dev/null >/dev/null"
+        self.assert_passes(self.drill(0, URL + "&wait=2", failover(*CRASH, ("n3", f"{CLI} {follow}"), ("n1", rejoin))))
+
+    def test_eviction_is_no_loss(self):
+        with_replicas()
+        on("n1", f"{CLI} config set maxmemory 50mb maxmemory-policy allkeys-lru")
+        self.assertIn("it evicts keys when it is full", schism(0, "drill", URL, "--plan"))
+        squeeze = f"{CLI} config set maxmemory 1; {CLI} set a b; {CLI} config set maxmemory 50mb; sleep 1; {CLI} failover to {IP['n2']} 6379"
+        said = self.drill(2, URL, failover(("n1", squeeze)))
+        self.assertRegex(said, r"RPO unknown: the servers evicted \d+ keys|UNDECIDED.*the servers evicted \d+ keys")
+        self.assertIn("accept=eviction", schism(3, "drill", URL.replace("db.test", f"{IP['n1']},{IP['n2']}"), "--plan"))
+
+    def test_each_shard_has_load_and_figures_of_its_own(self):
+        """Each host has the primary of one shard, and the replica of the one before."""
+        names, ports = list(HOSTS), (6379, 6380)
+        for host in HOSTS:
+            for port in ports:
+                start(host, SERVER + "cluster-enabled yes\ntls-cluster yes\ncluster-require-full-coverage no", port)
+                on(host, f"{CLI} -p {port} cluster meet {IP['n1']} 6379")
+        for at, host in enumerate(names):
+            on(host, f"{CLI} cluster addslotsrange {at * 5462} {min(at * 5462 + 5461, 16383)}")
+            replica, primary = names[(at + 1) % 3], on(host, f"{CLI} cluster myid").strip()
+            until(lambda replica=replica, primary=primary: "OK" in on(replica, f"{CLI} -p 6380 cluster replicate {primary}"))
+        until(lambda: all("connected" in on(host, f"{CLI} -p 6380 role") and on(host, f"{CLI} cluster nodes").count("slave") == 3 for host in HOSTS))
+        cut = f"{CLI} -p 6380 config set masterauth wrong; {CLI} -p 6380 client kill type master"
+        crash = failover(("n3", cut), ("n2", f"sleep 1; {CLI} shutdown nosave now || true; sleep 2"), ("n3", f"{CLI} -p 6380 cluster failover takeover"))
+        said = self.drill(1, URL.replace("db.test", IP["n1"]), crash, "--keep", "--time", "10s")
+        places = [("n1", 6379), ("n3", 6379), ("n3", 6380)]
+        left = [one for host, port in places for key in keys(host, port) for one in on(host, f"{CLI} -p {port} smembers '{key}'").split() if "s0" not in key]
+        self.assert_counts_the_loss(said, left)
+        shards = re.findall(r"\d: (\d+) of (\d+) lost, RTO", said)
+        self.assertEqual(sorted((int(lost) > 0, int(writes) > 50) for lost, writes in shards), [(False, True), (False, True), (True, True)], said)
+        self.assertRegex(said, r"RTO ([2-9]|\d\d)\.\d+ s without an acknowledged write on the worst shard")
+
     def test_bad_input_and_then_a_planned_failover(self):
         with_replicas()
         self.assert_refuses_bad_logins(URL, "WRONGPASS")
         self.assertIn("NOPERM", self.drill(3, URL.replace("//app", "//guest"), "true"))
-        self.assertIn("READONLY", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))
+        self.assertIn("no server takes writes", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))
         self.assertIn("did you mean `wait`", self.drill(64, URL + "&wiat=1", "true"))
         with subprocess.Popen([os.environ["SCHISM"], "drill", URL, "--yes"], stderr=subprocess.DEVNULL) as run:
             until(lambda: keys("n1"))
