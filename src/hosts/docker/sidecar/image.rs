@@ -57,8 +57,16 @@ fn archive(binary: &Path) -> io::Result<File> {
     let mut archive = tar::Builder::new(tempfile::tempfile()?);
     let mut add = |name: &Path, file: &Path, length: u64| {
         let mut header = tar::Header::new_gnu();
-        header.set_size(length);
         header.set_mode(0o755);
+        // A rootless engine gives mode 600 to a directory that has no entry.
+        let directories = Vec::from_iter(name.ancestors().skip(1));
+        for directory in directories.iter().rev().skip(1) {
+            header.set_entry_type(tar::EntryType::Directory);
+            header.set_size(0);
+            archive.append_data(&mut header, directory, io::empty())?;
+        }
+        header.set_entry_type(tar::EntryType::Regular);
+        header.set_size(length);
         archive.append_data(&mut header, name, File::open(file)?.take(length))
     };
     // Debug information follows what is loaded.
@@ -97,4 +105,25 @@ fn archive(binary: &Path) -> io::Result<File> {
     let mut file = archive.into_inner()?;
     io::Seek::rewind(&mut file)?;
     Ok(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_directory_has_an_entry_before_its_files() {
+        let mut archive = tar::Archive::new(archive(Path::new("/bin/sh")).unwrap());
+        let mut directories = vec![std::path::PathBuf::new()];
+        for entry in archive.entries().unwrap() {
+            let entry = entry.unwrap();
+            let path = entry.path().unwrap();
+            assert_eq!(entry.header().mode().unwrap(), 0o755);
+            assert!(directories.contains(&path.parent().unwrap().to_owned()));
+            if entry.header().entry_type().is_dir() {
+                directories.push(path.into_owned());
+            }
+        }
+        assert!(directories.len() > 1, "the shell needs libraries");
+    }
 }
