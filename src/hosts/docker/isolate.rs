@@ -8,7 +8,6 @@ mod mounts;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use regex_lite::Regex;
 use serde_json::{Map, Value as Data, json};
 
 pub(super) use self::mounts::Volumes;
@@ -167,11 +166,12 @@ fn published_peer(model: &Data, service: &Data) -> Option<String> {
         settings
     ])
     .to_string();
-    let endpoint = Regex::new(r"([A-Za-z0-9][\w.-]*)[: ](\d+)\b").expect("it is a pattern");
-    let found = endpoint
-        .captures_iter(&settings)
-        .find(|found| published.iter().any(|port| *port == found[2]) && is_machine(&found[1]))?;
-    Some(format!("{}:{}", &found[1], &found[2]))
+    let words = settings.split(|letter: char| !letter.is_alphanumeric() && !"._-".contains(letter));
+    let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+    let found = words
+        .windows(2)
+        .find(|pair| published.iter().any(|port| port == pair[1]) && is_machine(pair[0]))?;
+    Some(found.join(":"))
 }
 
 /// The file of a project. It makes the copies that the project mounts.
