@@ -81,6 +81,8 @@ pub(crate) struct OptionFile {
     pub sections: Vec<String>,
     pub section_parameter: Option<String>,
     pub section_variable: Option<String>,
+    /// Values have no quotes and no comments after them, and the names of sections are case-sensitive.
+    pub literal: bool,
 }
 
 /// How it is recognized in a container, and how its usual images take their credentials. It needs a URL scheme.

@@ -1,6 +1,7 @@
 //! Completes a URL as the database's own client does: from its parameters, an option file, and variables.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use super::access::variable;
@@ -9,19 +10,34 @@ use crate::databases::{OptionFile, Setting};
 
 type Settings = BTreeMap<String, String>;
 
+/// A line without its comment. Within quotes `#` starts none.
+fn uncommented(line: &str) -> &str {
+    let mut quote = None;
+    for (at, letter) in line.char_indices() {
+        match (quote, letter) {
+            (None, '#') => return line[..at].trim_end(),
+            (None, '"' | '\'') => quote = Some(letter),
+            (Some(open), _) if open == letter => quote = None,
+            _ => {}
+        }
+    }
+    line
+}
+
 /// The settings of some sections of an INI file; none if it has none of them.
-fn sections(text: &str, wanted: &[String]) -> Option<Settings> {
+fn sections(text: &str, wanted: &[String], is_literal: bool) -> Option<Settings> {
     let (mut settings, mut is_wanted) = (None, false);
     for line in text
+        .trim_start_matches('\u{feff}')
         .lines()
         .map(str::trim)
         .filter(|line| !line.is_empty() && !line.starts_with(['#', ';']))
+        .map(|line| if is_literal { line } else { uncommented(line) })
     {
-        if let Some(name) = line
-            .strip_prefix('[')
-            .and_then(|rest| rest.strip_suffix(']'))
-        {
-            is_wanted = wanted.iter().any(|one| one == name);
+        if let Some((name, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            let is_named =
+                |one: &String| one == name || !is_literal && one.eq_ignore_ascii_case(name.trim());
+            is_wanted = wanted.iter().any(is_named);
             if is_wanted {
                 settings.get_or_insert_with(Settings::new);
             }
@@ -30,7 +46,8 @@ fn sections(text: &str, wanted: &[String]) -> Option<Settings> {
             let value = value.trim();
             let bare = ['"', '\'']
                 .into_iter()
-                .find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
+                .find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote))
+                .filter(|_| !is_literal);
             settings.get_or_insert_with(Settings::new).insert(
                 name.trim().replace('-', "_"),
                 bare.unwrap_or(value).to_owned(),
@@ -48,6 +65,9 @@ impl OptionFile {
             .as_ref()
             .and_then(|name| parameters.remove(name));
         let named = named.or_else(|| variable(self.section_variable.as_ref()?));
+        if named.is_none() && self.sections.is_empty() {
+            return Ok(Settings::new());
+        }
         let file = self
             .variable
             .as_deref()
@@ -55,15 +75,26 @@ impl OptionFile {
             .map(PathBuf::from);
         let file =
             file.unwrap_or_else(|| std::env::home_dir().unwrap_or_default().join(&self.file));
-        let text = std::fs::read_to_string(&file).unwrap_or_default();
+        // Its settings may decide what is durable, so a file that cannot be read is not skipped.
+        let text = match std::fs::read(&file) {
+            Ok(bytes) if bytes.contains(&0) => Err("it is not UTF-8; save it as that".to_owned()),
+            Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(String::new()),
+            Err(error) => Err(format!(
+                "{error}; make it readable, or set HOME to another directory"
+            )),
+        };
+        let text = text.map_err(|why| format!("cannot read {}: {why}", file.display()))?;
         match named {
-            None => Ok(sections(&text, &self.sections).unwrap_or_default()),
-            Some(name) => sections(&text, std::slice::from_ref(&name)).ok_or_else(|| {
-                format!(
-                    "{} has no section [{name}]; correct the name",
-                    file.display()
-                )
-            }),
+            None => Ok(sections(&text, &self.sections, self.literal).unwrap_or_default()),
+            Some(name) => {
+                sections(&text, std::slice::from_ref(&name), self.literal).ok_or_else(|| {
+                    format!(
+                        "{} has no section [{name}]; correct the name",
+                        file.display()
+                    )
+                })
+            }
         }
     }
 }
@@ -177,12 +208,26 @@ mod tests {
     #[test]
     fn only_the_wanted_sections_count_and_later_lines_win() {
         let text = "[other]\nuser = x\n# no\n[client]\nuser=a\npassword = \"p#q\"\nssl-ca = ca.pem\n[mysql]\nuser = b\nno-beep\n";
-        let found = sections(text, &["client".into(), "mysql".into()]).unwrap();
+        let found = sections(text, &["client".into(), "mysql".into()], false).unwrap();
         let found = Vec::from_iter(found.iter().map(|(name, value)| format!("{name}={value}")));
         assert_eq!(
             found,
             ["no_beep=", "password=p#q", "ssl_ca=ca.pem", "user=b"]
         );
-        assert_eq!(sections(text, &["prod".into()]), None);
+        assert_eq!(sections(text, &["prod".into()], false), None);
+    }
+
+    #[test]
+    fn comments_and_quotes_are_text_only_where_values_are_literal() {
+        let text = "\u{feff}[db] # main\r\nport=1 # old\r\npassword='a#b'\r\n[DB]\r\nuser=c\r\n";
+        let values = |is_literal| {
+            Vec::from_iter(
+                sections(text, &["db".into()], is_literal)
+                    .unwrap()
+                    .into_values(),
+            )
+        };
+        assert_eq!(values(false), ["a#b", "1", "c"]);
+        assert_eq!(values(true), ["'a#b'", "1 # old"]);
     }
 }
