@@ -272,7 +272,10 @@ fn reasons(
                 findings.find(|one| one.claim == kind.claim && one.anomaly == kind.anomaly)
             {
                 let (last, state) = (
-                    first.argument.last().map_or("", String::as_str),
+                    first
+                        .argument
+                        .last()
+                        .map_or("", |last| last.trim_end_matches('.')),
                     context.state(print),
                 );
                 let title = format!("{}: {}", test.name, kind.anomaly);
