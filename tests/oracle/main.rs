@@ -238,11 +238,11 @@ fn a_crash_is_found_with_its_log_although_a_supervisor_hides_it() {
 fn a_crash_that_a_supervisor_hides_during_a_restart_is_no_pass() {
     let case = Case::new("none", Mistake::Supervisor, "kill");
     // After the kill, a process listens for a moment and ends before the server starts.
-    let crash = "[ ! -e started ] || timeout 1 python3 -c \"import socket, time; s = socket.create_server(('$ADDRESS', $PORT)); time.sleep(9)\"; touch started; sleep 0.6;";
-    let system = case.system().replace(
-        "for try in 1 2 3; do",
-        &format!("{} for try in 1 2 3; do", crash.replace('\'', "'\\''")),
+    let listen = "import socket, sys, time; s = socket.create_server((sys.argv[1], int(sys.argv[2]))); time.sleep(1.5)";
+    let crash = format!(
+        "[ ! -e started ] || {{ python3 -c \"{listen}\" $4 $5; sleep 1.5; }}; touch started; for try"
     );
+    let system = case.system().replace("for try", &crash);
     assert_says(&system, &case.trial(), 2, &["was replaced by another"]);
 }
 
