@@ -1,5 +1,5 @@
 # The two commands are `make demo` and `make test`; the rest is longer.
-.PHONY: demo test test-on-hosts test-the-rest test-databases findings power bugs setup bench soak soak-harness fuzz dist cross compat lint clean
+.PHONY: demo test test-on-hosts test-the-rest test-databases tutorial findings power bugs setup bench soak soak-harness fuzz dist cross compat lint clean
 
 # Where the tools of `lint`, `cross` and `compat` are installed.
 export SCHISM_TOOLS ?= $(HOME)/.cache/schism-tools
@@ -46,6 +46,11 @@ test-databases:
 		$(SCHISM_TOOLS)/moto/bin/pip install --quiet 'moto[dynamodb]' flask flask-cors; }
 	cargo test --workspace --test drills --no-run
 	scripts/test-databases --schism target/debug/schism
+
+# Follows docs/tutorial.md in an empty directory.
+tutorial:
+	@scripts/setup tests
+	cargo test --workspace --test containers -- tutorial
 
 # The tables of docs/databases.md. It continues with the runs in runs/databases; delete those to measure anew.
 findings: setup

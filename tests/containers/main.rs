@@ -17,13 +17,16 @@ use schism::trial::Plan;
 fn main() -> ExitCode {
     let lines = include_str!("test_containers.py").lines();
     let names = lines.filter_map(|line| line.strip_prefix("def test_")?.split('(').next());
+    // It takes long, so `make tutorial` asks for it by name.
+    let tutorial = std::env::args().any(|word| word == "tutorial");
+    let names = names.filter(|name| tutorial || *name != "tutorial");
     let has_engine = Command::new("docker")
         .arg("version")
         .output()
         .is_ok_and(|output| output.status.success());
     harness::run(
         names,
-        |_| (!has_engine).then_some("there is no Docker engine"),
+        |_| (!has_engine).then_some(harness::NO_ENGINE),
         prepare,
     )
 }

@@ -4,6 +4,7 @@ import csv
 import json
 import os
 import random
+import re
 import shutil
 import signal
 import socket
@@ -287,6 +288,26 @@ def test_bad_input_gets_one_sentence():
     schism(64, "run compose.yaml", "no Docker engine responds", DOCKER_HOST=f"unix://{os.getcwd()}/none")
     schism(64, "run compose.yaml", "there is no program docker", PATH=os.getcwd())
     assert json.loads(Path("compose.yaml").read_text()) and not Path("runs").exists()
+
+
+def test_tutorial():
+    """Writes the files of the page and runs its commands. Of their output, unindented lines must agree but for numbers."""
+    page = (Path(__file__).parents[2] / "docs/tutorial.md").read_text()
+    variables = {"PATH": f"{Path(SCHISM).parent}:{os.environ['PATH']}", "COLUMNS": "80", "ETCD_IMAGE": image("etcd", "etcd")}
+    Path("compose.override.yaml").write_text("networks: { default: { internal: true } }")
+    commands = []
+    for mark, block in re.findall(r"^```(\w+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL):
+        if mark == "console":
+            commands += [part.splitlines() for part in ("\n" + block).split("\n$ ")[1:]]
+        else:
+            Path(re.search(r"^# (\S+)$", block, re.MULTILINE)[1]).write_text(block)
+    assert len(commands) > 8
+    for command, *lines in commands:
+        code = re.search(r"\bexit (\d+)", " ".join(lines))
+        said = " ".join(run("sh", "-c", command, code=int(code[1]) if code else 0, env={**os.environ, **variables}).split())
+        for line in (line for line in lines if line[:1] not in ("", " ", "…")):
+            pattern = r"[\d,.]+".join(map(re.escape, re.split(r"\d[\d,.]*", " ".join(line.split()))))
+            assert re.search(pattern, said), f"{command}: {line!r} is not in\n{said}"
 
 
 if __name__ == "__main__":

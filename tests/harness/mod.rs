@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use libtest_mimic::{Arguments, Completion, Trial};
 
+/// The one lack that CI accepts.
+pub(crate) const NO_ENGINE: &str = "there is no Docker engine";
+
 /// Runs the tests that the command line asks for, one after another on this thread.
 ///
 /// `lacks` says why a test cannot run here: it is then ignored, or fails in CI. `prepare` gets the
@@ -27,7 +30,7 @@ pub(crate) fn run<'a, Test: Fn(&str) + Send + Sync + 'static>(
     let trial = |name: &str| {
         let (test, why, name) = (Arc::clone(&test), lacks(name), name.to_owned());
         Trial::ignorable_test(name.clone(), move || match why {
-            Some(why) if is_ci => Err(why.into()),
+            Some(why) if is_ci && why != NO_ENGINE => Err(why.into()),
             Some(why) => Ok(Completion::ignored_with(why)),
             None => {
                 Option::as_ref(&test).expect("it was prepared")(&name);
