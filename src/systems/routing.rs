@@ -31,6 +31,15 @@ impl Directory {
         cell.store(count << 8 | (position as u64 & 0xff), Ordering::Relaxed);
     }
 
+    /// A node says that it leads. An old leader that was silent still says so, so that is news only if it has not
+    /// `led` before, or if the announced leader `follows` by now, as after a close election.
+    pub(super) fn hear(&self, position: usize, led: bool, follows: impl Fn(usize) -> bool) {
+        let announced = self.last_of(self.shards.of_node(position).unwrap_or_default());
+        if !led || announced.is_some_and(|(_, leader)| follows(leader)) {
+            self.announce(position);
+        }
+    }
+
     pub(crate) fn let_stay(&self, percent: u8) {
         self.stay_percent.store(percent.into(), Ordering::Relaxed);
     }
@@ -287,6 +296,19 @@ impl Router {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_winner_of_an_election_is_announced_again_when_the_loser_follows() {
+        let (directory, winner, loser) = (Directory::default(), 2, 1);
+        directory.hear(winner, false, |_| false);
+        directory.hear(loser, false, |_| false);
+        directory.hear(winner, true, |_| false);
+        assert_eq!(directory.last(), Some((2, loser)));
+        for _ in 0..2 {
+            directory.hear(winner, true, |node| node == loser);
+        }
+        assert_eq!(directory.last(), Some((3, winner)));
+    }
 
     #[test]
     fn a_third_of_the_clients_stay_with_a_leader_that_is_cut_off() {

@@ -268,6 +268,7 @@ impl Operator {
             };
             let (stage, node) = (stage.clone(), node.clone());
             let roles = Arc::clone(&self.roles);
+            let names = Vec::from_iter(nodes.iter().map(|node| Arc::clone(&node.name)));
             let (directory, promoted) = (Arc::clone(&self.directory), Arc::clone(&self.promoted));
             let every = if leads.is_by_client() && !options.deploy {
                 EVERY / 5
@@ -289,10 +290,11 @@ impl Operator {
                         None => held(&roles).remove(&name),
                     };
                     let said = said.map(|epoch| epoch.is_some());
-                    // An old leader that was silent still says that it leads: that is no news.
                     // An operator who has promoted a node knows better.
-                    if said == Some(true) && !led && held(&promoted).is_none() {
-                        directory.announce(at);
+                    if said == Some(true) && held(&promoted).is_none() {
+                        directory.hear(at, led, |other| {
+                            held(&roles).get(&*names[other]) == Some(&None)
+                        });
                     }
                     led = said.unwrap_or(led);
                     // A slow step must leave the processor to the system under test.
