@@ -1,5 +1,6 @@
 //! The sidecar's image: the agent's binary with its shared libraries. Nothing is pulled.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
@@ -55,12 +56,14 @@ fn archive(binary: &Path) -> io::Result<File> {
     let elf = ElfStream::<AnyEndian, _>::open_stream(File::open(binary)?)
         .map_err(|_| io::Error::other("it is no program for Linux"))?;
     let mut archive = tar::Builder::new(tempfile::tempfile()?);
+    let mut added = BTreeSet::new();
     let mut add = |name: &Path, file: &Path, length: u64| {
         let mut header = tar::Header::new_gnu();
         header.set_mode(0o755);
         // A rootless engine gives mode 600 to a directory that has no entry.
         let directories = Vec::from_iter(name.ancestors().skip(1));
-        for directory in directories.iter().rev().skip(1) {
+        let below_root = directories.into_iter().rev().skip(1);
+        for directory in below_root.filter(|directory| added.insert(directory.to_path_buf())) {
             header.set_entry_type(tar::EntryType::Directory);
             header.set_size(0);
             archive.append_data(&mut header, directory, io::empty())?;
@@ -113,7 +116,7 @@ mod tests {
 
     #[test]
     fn each_directory_has_an_entry_before_its_files() {
-        let mut archive = tar::Archive::new(archive(Path::new("/bin/sh")).unwrap());
+        let mut archive = tar::Archive::new(archive(&std::env::current_exe().unwrap()).unwrap());
         let mut directories = vec![std::path::PathBuf::new()];
         for entry in archive.entries().unwrap() {
             let entry = entry.unwrap();
@@ -121,9 +124,13 @@ mod tests {
             assert_eq!(entry.header().mode().unwrap(), 0o755);
             assert!(directories.contains(&path.parent().unwrap().to_owned()));
             if entry.header().entry_type().is_dir() {
+                assert!(
+                    !directories.iter().any(|known| *known == path),
+                    "the engine refuses duplicates"
+                );
                 directories.push(path.into_owned());
             }
         }
-        assert!(directories.len() > 1, "the shell needs libraries");
+        assert!(directories.len() > 1, "the test needs libraries");
     }
 }
