@@ -157,7 +157,7 @@ impl Container {
         self.join_network().await
     }
 
-    /// A pause that meets the start of a command in the container can hang it for good. So none may start.
+    /// A pause that meets the start of a command in the container can hang it permanently. So none may start.
     pub(crate) async fn pause(&self) -> Result<String, String> {
         let member = self.member();
         member.is_paused.store(true, Ordering::SeqCst);

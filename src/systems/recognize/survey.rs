@@ -64,7 +64,7 @@ struct Seen<'a> {
 /// The best reading so far.
 struct Reading {
     parts: Vec<Part>,
-    /// What speaks against it for good.
+    /// Why it is ruled out permanently.
     obstacle: Option<String>,
     /// For how long it must stay the same.
     patience: Duration,

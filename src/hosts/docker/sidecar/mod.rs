@@ -68,7 +68,7 @@ pub(super) enum Request {
     Count(String),
     /// Whether a connection is accepted or refused within that time.
     Probe(SocketAddr, Duration),
-    /// So many datagrams.
+    /// The number of datagrams.
     Send(SocketAddr, u64),
     /// After the response, the id is that of a [`Stream`].
     Connect(SocketAddr),
