@@ -395,7 +395,7 @@ impl Witness {
         };
         let mut processes = watched.processes.iter();
         let ended = processes.find(|process| alive.iter().all(|other| other.id != process.id));
-        if let Some(Process { id, .. }) = ended {
+        if let Some(process @ Process { id, .. }) = ended {
             let name = &self.service(part).process;
             let name = if name.is_empty() {
                 String::new()
@@ -403,7 +403,7 @@ impl Witness {
                 format!(" ({name})")
             };
             let how = match self.host(part).container() {
-                Some(container) => containers::crash(container).await,
+                Some(container) => containers::crash(container, process).await,
                 None => format!("process {id}{name} is gone"),
             };
             self.note_crash(part, how).await;

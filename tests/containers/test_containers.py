@@ -251,7 +251,7 @@ error = [{{ status = 421, means = "not-leader" }}]
         is_defective = noted["defect"] or noted["acknowledged"] - noted["stored"] or noted["skipped"] & noted["stored"]
         assert bool(is_defective) == (defect != "none"), f"{defect} was not triggered\n{said}"
         assert process.returncode == (1 if is_defective else 0), f"seed {seed}: {defect}, {fault}\n{said}"
-        assert defect != "crashes" or "panic: on purpose" in said, said
+        assert defect != "crashes" or "panic: on purpose" in said and re.search(r"container exited with status \d+", said), said
 
 
 def test_peers_behind_published_ports_are_refused():

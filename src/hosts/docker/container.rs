@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use super::engine::{self, Inspected};
+use super::events::Exit;
 use super::fleet::{Fleet, Member, held};
 use super::guardian::Guardian;
 use crate::hosts::remote::{Command, Output, Pending, Remote, RemoteError};
@@ -67,6 +68,14 @@ impl Container {
 
     pub(crate) async fn inspect(&self) -> Result<Inspected, String> {
         engine::inspect_one(&self.member().name).await
+    }
+
+    /// How the process ended that started at this time, in microseconds.
+    pub(crate) async fn exit_after(&self, started: u64) -> Option<Exit> {
+        self.fleet
+            .events
+            .exit_after(&self.member().name, started)
+            .await
     }
 
     /// Its output since the run began, and until a time.

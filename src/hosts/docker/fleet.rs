@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::{RwLock, watch};
 
 use super::engine::{self, Inspected};
+use super::events::Events;
 use super::guardian::Guardian;
 use super::network::Table;
 use super::project::Project;
@@ -33,6 +34,7 @@ pub(super) struct Fleet {
     pub tables: tokio::sync::Mutex<BTreeMap<(usize, String), Table>>,
     /// When the run began, by the engine's clock.
     pub since: Option<String>,
+    pub events: Events,
     project: Mutex<Option<Project>>,
 }
 
@@ -98,6 +100,8 @@ pub(crate) async fn open(mut nodes: Vec<Node>, opening: &Opening<'_>) -> Result<
                 .to_owned(),
         ),
     };
+    let events = Events::follow(found.iter().map(|(own, _)| own.name()))
+        .map_err(|error| format!("cannot follow the engine's events: {error}"))?;
     let members = names
         .iter()
         .zip(found)
@@ -106,6 +110,7 @@ pub(crate) async fn open(mut nodes: Vec<Node>, opening: &Opening<'_>) -> Result<
         members: members.collect(),
         tables: Default::default(),
         since,
+        events,
         project: Mutex::new(project),
     });
     for (at, member) in &fleet.members {

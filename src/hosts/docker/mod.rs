@@ -7,6 +7,7 @@
 pub(crate) mod compose;
 mod container;
 pub(crate) mod engine;
+mod events;
 mod fleet;
 mod guardian;
 pub(crate) mod heal;

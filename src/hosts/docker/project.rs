@@ -409,7 +409,7 @@ pub(crate) fn failure(container: &Inspected) -> Option<String> {
         None if state.status == "exited" && state.exit_code != 0 => {
             format!("failed with exit status {}", state.exit_code)
         }
-        None if container.restart_count >= RESTARTS => "exits again and again".to_owned(),
+        None if container.restart_count >= RESTARTS => "is in a restart loop".to_owned(),
         None => return None,
     };
     Some(format!(

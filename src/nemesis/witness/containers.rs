@@ -20,12 +20,16 @@ pub(super) async fn processes(container: &Container) -> Result<Vec<Process>, Str
     Ok(Vec::from_iter(now.is_up().then_some(process)))
 }
 
-/// What shows that it has crashed.
-pub(super) async fn crash(container: &Container) -> String {
+/// How its process has crashed.
+pub(super) async fn crash(container: &Container, process: &Process) -> String {
+    let how = match container.exit_after(process.started).await {
+        Some(exit) if exit.is_out_of_memory => "ran out of memory".to_owned(),
+        Some(exit) => format!("exited with status {}", exit.status),
+        None => "has ended".to_owned(),
+    };
     match container.inspect().await {
-        Ok(now) if now.is_up() => "its container has been restarted".to_owned(),
-        Ok(now) => format!("its container exited with status {}", now.state.exit_code),
-        Err(_) => "its container has ended".to_owned(),
+        Ok(now) if now.is_up() => format!("its container {how}, and has been restarted"),
+        _ => format!("its container {how}"),
     }
 }
 
