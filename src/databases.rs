@@ -68,6 +68,8 @@ pub(crate) struct Login {
     pub negotiates_tls: bool,
     /// The user may be given as `NAME:PASSWORD`.
     pub user_may_have_password: bool,
+    /// In `WORD@HOST` the word is a password, unless one comes from elsewhere.
+    pub lone_word_is_password: bool,
 }
 
 /// An INI file with parameters. It comes after the URL, and before the variables.
@@ -83,6 +85,8 @@ pub(crate) struct OptionFile {
     pub section_variable: Option<String>,
     /// Values have no quotes and no comments after them, and the names of sections are case-sensitive.
     pub literal: bool,
+    /// Switches, each with the `sslmode` that it stands for. Of several, the last in the alphabet counts.
+    pub tls_switches: BTreeMap<String, String>,
 }
 
 /// How it is recognized in a container, and how its usual images take their credentials. It needs a URL scheme.

@@ -115,8 +115,8 @@ impl DrillArgs {
             .for_each(|run| failover["run"] = json!(run));
         let mut faults = Vec::new();
         if self.inventory.is_some() {
-            faults.push(json!({"kind": "partition", "target": "leader", "at": text(at), "for": text(self.time / 2)}));
-            failover["at"] = text(at + Duration::from_millis(100)).into();
+            faults.push(json!({"name": "cut", "kind": "partition", "target": "leader", "at": text(at), "for": text(self.time / 2)}));
+            failover["when"] = json!({"start-of": "cut"});
         }
         // Without leaders a partition causes no failover.
         let is_leaderless =
@@ -192,6 +192,7 @@ pub(super) fn attach(
     file.hosts = match (hosts, project) {
         (_, Some(project)) => in_project(&mut system, project, &url).map_err(Refused::usage)?,
         (Some(hosts), _) => on_hosts(&endpoints, &hosts).map_err(Refused::usage)?,
+        (None, None) if !members.routers.is_empty() => behind_routers(&members),
         (None, None) => endpoints
             .iter()
             .map(|endpoint| without_host(endpoint, &endpoints, &url))
@@ -227,6 +228,27 @@ fn without_host((address, port): &Endpoint, all: &[Endpoint], url: &Url) -> Host
         host.address.clone_from(address);
     }
     host
+}
+
+/// A node for each shard. Its client asks the routers about it.
+fn behind_routers(members: &Members) -> Vec<Host> {
+    let routers = Vec::from_iter(
+        members
+            .routers
+            .iter()
+            .map(|(host, port)| format!("{host}:{port}")),
+    )
+    .join(",");
+    let shards = members.servers.iter().map(|((address, port), server)| {
+        let shard = server.shard.clone().unwrap_or_default();
+        let mut host =
+            Host::local(&shard.replace(|letter: char| !letter.is_ascii_alphanumeric(), "-"));
+        (host.address, host.service_port) = (address.clone(), Some(*port));
+        host.vars
+            .extend([("shard".into(), shard), ("routers".into(), routers.clone())]);
+        host
+    });
+    shards.collect()
 }
 
 /// The containers of a Compose project. The URL must lead to one of them, at its address or at a published port.

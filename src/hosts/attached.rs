@@ -1,5 +1,6 @@
 //! What a run needs of a system that was there before it.
 
+use std::io::Write;
 use std::path::Path;
 
 use super::{DbError, Job, Node};
@@ -10,6 +11,21 @@ pub struct WarmedUp {
     pub behind: Vec<String>,
     /// The leader's own address, if its node is a proxy.
     pub behind_proxy: Option<String>,
+}
+
+impl WarmedUp {
+    /// Names the replicas that are behind to the user; returns the same as a remark on a proof.
+    pub(crate) fn announce(&self) -> String {
+        if self.behind.is_empty() {
+            return String::new();
+        }
+        let names = self.behind.join(", ");
+        drop(writeln!(
+            std::io::stderr(),
+            "\nBehind the primary before the failover: {names}."
+        ));
+        format!("; behind before the failover: {names}")
+    }
 }
 
 /// An attached system.

@@ -21,6 +21,8 @@ pub(crate) struct OnHosts {
     pub(crate) cluster: Arc<Cluster>,
     witness: Arc<Witness>,
     names: Vec<Arc<str>>,
+    /// Whether a partition is a drill's failover, and so waits for the warm-up.
+    pub(crate) is_drill: bool,
 }
 
 /// The host on which a fault is injected or healed.
@@ -127,6 +129,7 @@ impl OnHosts {
             cluster,
             witness,
             names,
+            is_drill: false,
         }
     }
 
@@ -206,6 +209,13 @@ impl Backend for OnHosts {
     }
 
     async fn partition(&self, partition: &Partition, spot: Spot<'_>) -> Proof {
+        let mut remark = String::new();
+        if let Some(system) = self.cluster.db.attached().filter(|_| self.is_drill) {
+            remark = system
+                .warm_up(&self.cluster.nodes, spot.node)
+                .await?
+                .announce();
+        }
         let is_alone = || spot.has_network_alone();
         let cut = Cut::new(&self.cluster, &partition.grudge, partition.slot, &is_alone);
         cut.start(spot.lease()).await?;
@@ -213,7 +223,7 @@ impl Backend for OnHosts {
         let strangers = ask_all(&partition.isolated, |node| {
             self.witness.note_strangers(*node)
         });
-        Ok(tokio::join!(cut.prove(), strangers).0?)
+        Ok(tokio::join!(cut.prove(), strangers).0? + &remark)
     }
 
     async fn is_unfelt(&self, partition: &Partition) -> bool {

@@ -161,6 +161,7 @@ async fn record(
                 tenure,
                 ready_at: None,
                 is_in_place: false,
+                is_drill: plan.purpose == crate::trial::scenario::Purpose::Drill,
                 facts: BTreeMap::new(),
                 has_partitions: plan.has_fault(Kind::Partition),
                 has_disks: plan.needs_disks(),
@@ -271,6 +272,7 @@ struct HostTestbed {
     ready_at: Option<Instant>,
     /// Whether the hosts belong to this run. Until then they may be those of another one.
     is_in_place: bool,
+    is_drill: bool,
     /// What the hosts run, by name.
     facts: BTreeMap<String, HostFacts>,
     /// Whether the nodes are more than endpoints and containers.
@@ -399,7 +401,9 @@ impl Observable for HostTestbed {
     }
 
     fn backend(&self) -> OnHosts {
-        OnHosts::new(Arc::clone(&self.cluster), Arc::clone(&self.witness))
+        let mut hosts = OnHosts::new(Arc::clone(&self.cluster), Arc::clone(&self.witness));
+        hosts.is_drill = self.is_drill;
+        hosts
     }
 
     async fn statuses(&mut self) -> Option<Value> {

@@ -61,6 +61,14 @@ def isolate(host):
     return f"echo 'table inet cut {{ chain c {{ type filter hook output priority 0; {rule}; }}; }}' | nft -f -\n"
 
 
+PROXY = "echo 61000 61999 >/proc/sys/net/ipv4/ip_local_port_range\n"  # on n3, so that `isolate` spares it
+
+
+def program(path):
+    """One of the hosts' programs, to be run here with LIBRARIES."""
+    return next(str(found) for layer in LAYERS for found in Path(layer).glob(path))
+
+
 def point(host):
     """A command that moves the name db.test."""
     return f"printf '127.0.0.1 localhost\\n{IP[host]} db.test other.test\\n' >hosts"
@@ -69,15 +77,17 @@ def point(host):
 def shipped_start(name, host, **options):
     system = tomllib.loads((Path(__file__).parents[2] / "fixtures/databases" / name / "system.toml").read_text())
     chosen = {key: str(value[0] if isinstance(value, list) else value) for key, value in system["options"].items()}
-    variables = {"address": IP[host], "addresses": " ".join(IP.values()), "index": host[1], "count": 3, "port": system["port"]}
+    variables = {"address": IP[host], "addresses": " ".join(IP.values()), "index": host[1], "node": host, "count": 3, "port": system["port"]}
     variables = {**chosen, **variables, **options}
     lines = [f"{key.upper().replace('-', '_')}='{str(value).lower()}'\n" for key, value in variables.items()]
-    return "set +e\n" + "".join(lines) + system["steps"]["start"]
+    start = system["steps"]["start"]
+    return "set +e\n" + "".join(lines) + (start if isinstance(start, str) else start["run"])
 
 
 def wipe():
     for host in HOSTS:
-        on(host, "pkill -9 -x 'postgres|haproxy|pgbouncer|redis-server|mysqld|mariadbd|mongod|etcd|java' && sleep 0.5 || true\n"
+        on(host, "pkill -9 -x 'patroni|postgres|haproxy|pgbouncer|redis-server|mysqld|mariadbd|mongo[ds]|etcd|java' && sleep 0.5 || true\n"
+                 "echo 32768 60999 >/proc/sys/net/ipv4/ip_local_port_range\n"
                  "nft flush ruleset; rm -rf /var/lib/db /var/lib/schism-*; mkdir -m 777 /var/lib/db")
 
 

@@ -45,5 +45,27 @@ class Etcd(lab.Case):
         token = ask("auth/authenticate", alive, name="app", password=PASSWORD)["token"]
         self.assertNotIn("kvs", ask("kv/range", alive, token, **RANGE))
 
+    def test_members_that_keep_their_status_to_root_lose_nothing(self):
+        """Newer versions do so themselves. Here a proxy before each member does."""
+        peers = ",".join(f"{host}=http://{ip}:2380" for host, ip in IP.items())
+        for host, ip in IP.items():
+            on(host, f"""cd /var/lib/db; setsid etcd --name {host} --initial-cluster {peers} --listen-peer-urls http://{ip}:2380 \\
+                --initial-advertise-peer-urls http://{ip}:2380 --listen-client-urls http://127.0.0.1:2381 --advertise-client-urls https://{ip}:2379 \\
+                </dev/null >log 2>&1 &
+                echo '{{"error":"etcdserver: permission denied","message":"etcdserver: permission denied","code":7}}' >denied
+                echo 'listen etcd
+                mode http
+                bind {ip}:2379 ssl crt {TLS}/both.pem
+                http-request return status 403 content-type application/json file denied if {{ path_end /maintenance/status }}
+                server own 127.0.0.1:2381' >haproxy
+                haproxy -D -n 200 -f haproxy </dev/null >/dev/null 2>&1""")
+        until(lambda: all(ask("kv/range", host, **RANGE) for host in HOSTS))
+        url = "etcds://db.test?sslrootcert=ca.pem"
+        self.assertIn("may not ask which member leads", schism(0, "drill", url, "--plan"))
+        self.assertIn("no failover or restart was observed", self.drill(3, url, "true", "--timeout", "2s"))
+        leader = max(HOSTS, key=lambda host: on(host, "grep 'became leader' /var/lib/db/log || true").split(" at term")[-1].strip().zfill(9))
+        self.assert_passes(self.drill(0, url, f"{SSH} {leader} pkill -9 etcd"))
+        self.assertNotIn("kvs", ask("kv/range", min(set(HOSTS) - {leader}), **RANGE))
+
 
 lab.main()

@@ -42,6 +42,23 @@ class MariaDB(lab.Case):
         schism(0, "clean", MYSQL_PWD=PASSWORD)
         self.assertEqual(sql("n2", "show tables from app"), [])
 
+    def test_what_mysql_accepts_works_or_is_refused_by_name(self):
+        tls = "ssl-ca=ca.pem\nssl-cert=app.pem\nssl_key = app.key\n"
+        login = f"user=app\npassword='{PASSWORD}'\n{tls}"
+        home = {"HOME": os.getcwd(), "XDG_CACHE_HOME": os.environ.get("XDG_CACHE_HOME", f"{Path.home()}/.cache")}
+        self.addCleanup(Path(".my.cnf").unlink)
+        for file, variables, refusal in [
+            (f"[client]\nhost=db.test\n{login}default-character-set=utf8mb4\n[mysql]\ndatabase=app\nno-beep\n", {}, None),
+            (f"[client]\nuser=app\n{tls}[mysql]\ndatabase=app\n", {"MYSQL_HOST": "db.test", "MYSQL_TCP_PORT": "3306", "MYSQL_PWD": PASSWORD}, None),
+            (f"[mysqld]\nport=1\n[client-mariadb]\nhost=db.test # the primary\n{login}ssl\nssl-verify-server-cert\n[mysql]\ndatabase=app\n", {}, None),
+            (f"[mysql]\nhost=db.test\n{login}database=app\ninit-command='set autocommit = 1'\nconnect-timeout=5\n", {}, None),
+            (f"[mysql]\nhost=db.test\n{login}database=app\nlocal-infile=1\n", {}, "local_infile"),
+        ]:
+            Path(".my.cnf").write_text(file)
+            environment = {**os.environ, **home, **variables, "LD_LIBRARY_PATH": lab.LIBRARIES}
+            self.assertEqual(lab.sh(lab.program("usr/bin/mariadb") + " -Ne 'select database()'", env=environment), "app\n")
+            self.assertIn(refusal or "primary", schism(64 if refusal else 0, "drill", "mysql://", "--plan", **home, **variables))
+
     def test_bad_input_and_then_semi_synchronous_replication(self):
         self.assert_refuses_bad_logins(URL, "Access denied")
         self.assertIn("command denied", self.drill(3, URL.replace("//app", "//guest"), "true"))
@@ -49,9 +66,6 @@ class MariaDB(lab.Case):
         self.assertIn("no server takes writes", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))
         self.assertIn("no failover or restart was observed", self.drill(3, URL, "true", "--timeout", "3s"))
         schism(0, "probe", URL)
-        Path(".my.cnf").write_text(f"[client]\nhost=db.test\nuser=app\npassword='{PASSWORD}'\ndefault-character-set=utf8mb4\n[mysql]\ndatabase=app\nno-beep\n")
-        cache = os.environ.get("XDG_CACHE_HOME", f"{Path.home()}/.cache")
-        schism(0, "drill", f"mysql://?{CLIENT}", "--plan", HOME=os.getcwd(), XDG_CACHE_HOME=cache)
         position = sql("n2", "set global read_only = 0; select @@gtid_binlog_pos")
         self.assertIn("set global read_only = ON", self.drill(3, URL.replace("db.test", f"{IP['n1']},{IP['n2']}"), "true"))
         self.assertIn("although it is a replica", self.drill(3, URL.replace("db.test", IP["n2"]), "true"))

@@ -14,6 +14,8 @@ CRASH = [("n1", lab.isolate("n1") + "sleep 2; pkill -9 postgres"), PROMOTE]
 SWITCH = [("n1", AS + "as pg_ctl -D data stop"), PROMOTE]
 URL = f"postgresql://{LOGIN}@db.test/app?sslmode=verify-full&{CLIENT}"
 TABLES = "select relname from pg_class where relname like 'schism%'"
+BESIDES = """select relname from pg_class where relnamespace = 'public'::regnamespace
+    union all select rolname from pg_roles union all select slot_name from pg_replication_slots order by 1"""
 
 
 def sql(host, statement, database="app"):
@@ -38,15 +40,13 @@ class PostgreSQL(lab.Case):
         until(lambda: sql("n1", "select state from pg_stat_replication") == ["streaming"])
 
     def behind_haproxy(self):
-        on("n3", f"""echo 'listen db
+        on("n3", lab.PROXY + f"""echo 'listen db
             bind :5432
             timeout connect 500ms
             default-server check inter 200ms fall 1
             server n1 {IP['n1']}:5432
             server n2 {IP['n2']}:5432 backup' >/var/lib/db/haproxy
-            echo 61000 61999 >/proc/sys/net/ipv4/ip_local_port_range
             haproxy -D -n 200 -f /var/lib/db/haproxy </dev/null >/dev/null 2>&1""")
-        self.addCleanup(on, "n3", "echo 32768 60999 >/proc/sys/net/ipv4/ip_local_port_range")
         sh(point("n3"))
 
     def test_an_asynchronous_standby_loses_what_psql_counts(self):
@@ -69,6 +69,38 @@ class PostgreSQL(lab.Case):
         variables = {"PGPASSWORD": PASSWORD, "PGSSLROOTCERT": "ca.pem", "PGSSLCERT": "app.pem", "PGSSLKEY": "app.key"}
         self.assert_passes(self.drill(0, "postgresql://app@db.test/app?sslmode=verify-full", failover(*CRASH), **variables))
         self.assertEqual(sql("n2", TABLES), [])
+
+    def with_cascade(self):
+        on("n3", AS + f"as pg_basebackup -h {IP['n2']} -D data -R -N -c fast\n" + START)
+        until(lambda: sql("n2", "select state from pg_stat_replication") == ["streaming"])
+
+    def test_a_cascading_standby_is_found_and_loses_what_psql_counts(self):
+        self.with_cascade()
+        stop = AS + "as pg_ctl -D data stop -m immediate; sleep 1"
+        said = self.drill(1, URL, failover(("n2", stop), ("n1", stop), ("n3", PROMOTE[1])), "--keep")
+        (table,) = [name for name in sql("n3", TABLES) if name.endswith("elements")]
+        self.assert_counts_the_loss(said, sql("n3", f"select v from {table}"))
+
+    def test_a_cascade_below_a_synchronous_standby_loses_nothing(self):
+        self.with_cascade()
+        sql("n1", "alter system set synchronous_standby_names = '*'; select pg_reload_conf()")
+        before = sql("n1", BESIDES)
+        self.assert_passes(self.drill(0, URL, failover(*CRASH)))
+        until(lambda: sql("n3", BESIDES) == before)
+        self.assertEqual(sql("n2", "select state from pg_stat_replication"), ["streaming"])
+
+    def test_another_database_leaves_a_subscriber_alone(self):
+        sql("n1", "create table orders (id int primary key); create publication p for all tables; create database other owner app")
+        on("n1", AS + "sed -i '1i host app postgres samenet trust' data/pg_hba.conf; as pg_ctl -D data reload")
+        on("n3", AS + "as initdb -D data -A trust -N >/dev/null; echo \"unix_socket_directories = '/tmp'\" >>data/postgresql.conf\n" + START)
+        sql("n3", f"create table orders (id int primary key); create subscription s connection 'host={IP['n1']} dbname=app' publication p", "postgres")
+        before = sql("n1", BESIDES)
+        self.assertIn("name another database", self.drill(3, URL, "false"))
+        restart = failover(("n1", AS + "as pg_ctl -D data stop -m immediate\n" + START))
+        self.assert_passes(self.drill(0, URL.replace("/app?", "/other?"), restart))
+        sql("n1", "insert into orders values (7)")
+        until(lambda: sql("n3", "table orders", "postgres") == ["7"])
+        self.assertEqual((sql("n1", BESIDES), sql("n1", TABLES, "other")), (before, []))
 
     def test_a_name_moves_away_from_a_primary_that_stays_up(self):
         """Old connections still find every write there."""
@@ -141,7 +173,7 @@ class PostgreSQL(lab.Case):
         sh("chmod 600 pgpass app.key")
         tls = {"PGSSLCERT": "app.pem", "PGSSLKEY": "app.key"}
         login = {"PGUSER": "app", "PGPASSWORD": PASSWORD}
-        (psql,) = [f"{layer}/usr/lib/postgresql/15/bin/psql" for layer in lab.LAYERS if Path(layer, "usr/lib/postgresql/15/bin/psql").exists()][:1]
+        psql = lab.program("usr/lib/postgresql/15/bin/psql")
         for url, variables, refusal in [
             ("postgresql:///app?host=db.test&port=5432", login, None),
             ("postgresql://?service=prod", {"PGSERVICEFILE": "services"}, None),

@@ -93,6 +93,22 @@ class Redis(lab.Case):
         self.assertEqual(sorted((int(lost) > 0, int(writes) > 50) for lost, writes in shards), [(False, True), (False, True), (True, True)], said)
         self.assertRegex(said, r"RTO ([2-9]|\d\d)\.\d+ s without an acknowledged write on the worst shard")
 
+    def test_what_redis_cli_accepts_works(self):
+        start("n1", SERVER + "port 6380\nuser default on allkeys +@all >admin >other")
+        cli = lab.program("usr/bin/redis-cli")
+        for url, variables, database in [
+            (f"redis://{LOGIN}@db.test:6380", {}, 0),
+            ("redis://:other@db.test:6380/3", {}, 3),
+            ("redis://other@db.test:6380/4", {}, 4),
+            ("redis://default:other@db.test:6380/", {}, 0),
+            ("redis://db.test:6380/5", {"REDISCLI_AUTH": "other"}, 5),
+        ]:
+            own = url.replace("://:", "://default:")  # before 7.2 it takes no empty user
+            said = lab.sh(f"{cli} -u '{own}' client info", env={**os.environ, **variables, "LD_LIBRARY_PATH": lab.LIBRARIES})
+            self.assertIn(f" db={database} ", said)
+            self.drill(3, url, "true", "--timeout", "1s", "--time", "2s", "--keep", **variables)
+            self.assertEqual(re.findall(r"db(\d+):", on("n1", f"{CLI} info keyspace; {CLI} flushall")), [str(database)], url)
+
     def test_bad_input_and_then_a_planned_failover(self):
         with_replicas()
         self.assert_refuses_bad_logins(URL, "WRONGPASS")

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Injection, Nature, Row, row};
-use crate::hosts::attached::WarmedUp;
 use crate::hosts::local;
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::{Site, offered};
@@ -83,19 +82,9 @@ impl Injection for Failover {
         // Beside a partition the failover has begun already.
         let is_alone = site.spot.calm().is_some();
         if is_alone {
-            let WarmedUp {
-                behind,
-                behind_proxy,
-            } = system.warm_up(nodes, site.spot.node).await?;
-            primary = behind_proxy.unwrap_or(primary);
-            if !behind.is_empty() {
-                let names = behind.join(", ");
-                drop(writeln!(
-                    std::io::stderr(),
-                    "\nBehind the primary before the failover: {names}."
-                ));
-                remarks += &format!("; behind before the failover: {names}");
-            }
+            let warmed_up = system.warm_up(nodes, site.spot.node).await?;
+            remarks = warmed_up.announce();
+            primary = warmed_up.behind_proxy.unwrap_or(primary);
         }
         let mut deadline = Instant::now() + self.timeout();
         (0..nodes.len()).for_each(|node| site.witness.excuse(node));

@@ -29,7 +29,7 @@ const NAMES: [(Setting, &[&str]); 7] = [
 ];
 
 /// The password of a URL, for any database.
-const PASSWORD: &str = "SCHISM_PASSWORD";
+pub(super) const PASSWORD: &str = "SCHISM_PASSWORD";
 
 /// Credentials and TLS. Client programs get it as `access`.
 #[derive(Clone, PartialEq, Eq, Serialize)]

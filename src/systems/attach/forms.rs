@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use super::access::variable;
+use super::access::{PASSWORD, variable};
 use super::url::{Url, host_and_port};
 use crate::databases::{OptionFile, Setting};
 
@@ -58,6 +58,16 @@ fn sections(text: &str, wanted: &[String], is_literal: bool) -> Option<Settings>
 }
 
 impl OptionFile {
+    fn with_sslmode(&self, mut settings: Settings) -> Settings {
+        for (switch, mode) in &self.tls_switches {
+            let value = settings.remove(switch).map(|value| value.to_lowercase());
+            if value.is_some_and(|value| !["0", "off", "false"].contains(&&*value)) {
+                settings.insert("sslmode".to_owned(), mode.clone());
+            }
+        }
+        settings
+    }
+
     /// It takes the name of the section out of the parameters.
     fn settings(&self, parameters: &mut Settings) -> Result<Settings, String> {
         let named = self
@@ -86,7 +96,8 @@ impl OptionFile {
         };
         let text = text.map_err(|why| format!("cannot read {}: {why}", file.display()))?;
         match named {
-            None => Ok(sections(&text, &self.sections, self.literal).unwrap_or_default()),
+            None => Ok(self
+                .with_sslmode(sections(&text, &self.sections, self.literal).unwrap_or_default())),
             Some(name) => {
                 sections(&text, std::slice::from_ref(&name), self.literal).ok_or_else(|| {
                     format!(
@@ -157,6 +168,13 @@ impl Url {
             ("dbname", &mut self.database),
         ] {
             *part = own.remove(name).or(part.take());
+        }
+        let has_password = self.password.is_some()
+            || variable(PASSWORD)
+                .or(login.variable(Setting::Password))
+                .is_some();
+        if login.lone_word_is_password && !has_password {
+            self.password = self.user.take_if(|word| word != "default");
         }
         if own.contains_key("hostaddr") {
             return Err(

@@ -40,6 +40,8 @@ pub(crate) type Endpoint = (String, u16);
 pub(crate) struct Members {
     /// The leaders first.
     pub servers: Vec<(Endpoint, Description)>,
+    /// If the shards can be reached only through these, each server stands for a shard.
+    pub routers: Vec<Endpoint>,
     discovers: bool,
     /// Those that were named and do not respond, each with the error.
     pub missing: Vec<String>,
@@ -150,8 +152,21 @@ impl SystemFile {
                 .collect()
         };
         let is_sentinel = server.lacks_data && !server.equals;
+        let mut routers = Vec::new();
         // Each shard must get load, whatever the application knows of them.
-        if is_sentinel || (discovers || server.shard.is_some()) && !server.members.is_empty() {
+        if !server.shards.is_empty() {
+            routers.extend(found.drain(..).map(|(endpoint, _)| endpoint));
+            found.extend(server.shards.iter().map(|name| {
+                let shard = Description {
+                    shard: Some(name.clone()),
+                    lacks_data: false,
+                    ..server.clone()
+                };
+                (seed.clone(), shard)
+            }));
+            self.steps.shard_of = Some(Step::by_client());
+        } else if is_sentinel || (discovers || server.shard.is_some()) && !server.members.is_empty()
+        {
             let (members, mut silent) = self
                 .describe(parse(&server.members), true, LIMITS[1])
                 .await?;
@@ -191,6 +206,7 @@ impl SystemFile {
         found.sort_by_key(|(_, server)| !server.leads);
         Ok(Members {
             servers: found,
+            routers,
             discovers,
             missing,
         })
@@ -275,7 +291,9 @@ pub(super) fn is_proxy(endpoint: &Endpoint, server: &Description) -> bool {
         .as_ref()
         .and_then(|address| address.parse::<IpAddr>().ok());
     let mut asked = endpoint.to_socket_addrs().into_iter().flatten();
-    server.port != Some(endpoint.1) || own.is_some_and(|own| asked.all(|asked| asked.ip() != own))
+    server.router
+        || server.port != Some(endpoint.1)
+        || own.is_some_and(|own| asked.all(|asked| asked.ip() != own))
 }
 
 /// Tables are joined. `false` in place of a text removes it.

@@ -103,7 +103,9 @@ impl Members {
                     shards.iter().take_while(|other| **other != shard).count() + 1
                 );
             }
-            if is_proxy(endpoint, server) && server.port.is_some() {
+            if let Some(shard) = server.shard.as_ref().filter(|_| !self.routers.is_empty()) {
+                text += &format!(" ({shard}), behind a router");
+            } else if is_proxy(endpoint, server) && server.port.is_some() {
                 text += ", behind a proxy or a pooler";
             }
             (if server.leads { "primary" } else { "replica" }, text)
@@ -120,7 +122,7 @@ impl Members {
         }
         if self
             .leaders()
-            .all(|(_, server)| server.epoch.is_none() || server.lacks_data)
+            .all(|(_, server)| !server.router && (server.epoch.is_none() || server.lacks_data))
         {
             note(
                 "this server shows no failover, so a drill can report a loss but cannot pass"

@@ -28,6 +28,10 @@ pub(crate) struct Description {
     pub equals: bool,
     /// The name of its shard, if there are several.
     pub shard: Option<String>,
+    /// It passes requests on, and `epoch`, `address` and `port` are those of the primary behind it.
+    pub router: bool,
+    /// Of a router: the names of the shards behind it.
+    pub shards: Vec<String>,
     pub version: Option<String>,
     /// Where it listens itself. Behind a proxy that is not where it was asked.
     pub address: Option<String>,
@@ -95,6 +99,29 @@ impl Shared {
             Answer::NotLeader(_) => Err("it is read-only".to_owned()),
             Answer::Fail(why) | Answer::Unknown(why) | Answer::Nonsense(why) => Err(why),
         }
+    }
+
+    /// The shard of each of these keys, as a router says it.
+    pub(crate) async fn shards_of(
+        self: &Arc<Self>,
+        node: usize,
+        keys: &[String],
+        limit: Duration,
+    ) -> Result<Vec<String>, String> {
+        let wanted = Value::map([(
+            "shard_of",
+            Value::List(keys.iter().map(|key| Value::str(key)).collect()),
+        )]);
+        let said = self.by_client("describe", node, wanted, limit).await?;
+        let names = said
+            .get("shard_of")
+            .and_then(Value::as_list)
+            .unwrap_or_default();
+        Ok(names
+            .iter()
+            .filter_map(Value::as_str)
+            .map(str::to_owned)
+            .collect())
     }
 
     pub(crate) async fn describe(

@@ -95,9 +95,9 @@ impl Steps {
             .into_iter()
             .flatten()
             .filter(|(_, step)| step["run"] == BY_CLIENT);
-        if let Some((name, _)) = by_client
-            .find(|(name, _)| !["leads", "shard", "prepare", "finish"].contains(&name.as_str()))
-        {
+        if let Some((name, _)) = by_client.find(|(name, _)| {
+            !["leads", "shard", "shard-of", "prepare", "finish"].contains(&name.as_str())
+        }) {
             return Err(format!(
                 "the client cannot take the step {name}; write a shell command"
             ));

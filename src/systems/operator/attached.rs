@@ -257,8 +257,8 @@ impl Attached for Operator {
             let servers = self.describe_all(nodes, limit).await;
             Ok(nodes.iter().zip(servers).find_map(|(node, server)| {
                 let server = server.ok().filter(|server| server.leads)?;
-                let is_new =
-                    held(&self.known).epochs.insert(server.epoch.clone()?) && !server.lacks_data;
+                let is_new = held(&self.known).epochs.insert(server.epoch.clone()?)
+                    && (server.router || !server.lacks_data);
                 is_new.then(|| {
                     format!(
                         "{} is a new or restarted primary ({})",

@@ -42,25 +42,11 @@ impl Placer {
         let Some(step) = &shared.options.steps.shard_of else {
             return self.by_redirection(keys.collect(), asked).await;
         };
-        let list = Vec::from_iter(keys).join(" ");
-        let run = match step.run.contains("$KEYS") {
-            true => step.run.clone(),
-            false => format!(
-                "set -f; for KEY in $KEYS; do export KEY; said=$(set +f\n{}\n) || exit; echo ${{said:--}}; done",
-                step.run
-            ),
+        let keys = Vec::from_iter(keys);
+        let said = match step.is_by_client() {
+            true => shared.shards_of(asked, &keys, STEP_LIMIT).await?.join("\n"),
+            false => self.by_step(step, &keys, asked).await?,
         };
-        let each = Step {
-            run,
-            ..step.clone()
-        }
-        .with("KEYS", &list);
-        let said = self
-            .stage
-            .run(&each, &self.nodes[asked], None, STEP_LIMIT * 2)
-            .await;
-        let said =
-            said.map_err(|error| format!("the step shard-of failed with {}", cause(&error)))?;
         let mut shards = Vec::new();
         for alias in said.lines().map(str::trim) {
             if !held(&self.aliases).contains_key(alias) {
@@ -80,6 +66,27 @@ impl Placer {
                 names.len()
             )),
         }
+    }
+
+    /// What the step `shard-of` prints for these keys.
+    async fn by_step(&self, step: &Step, keys: &[String], asked: usize) -> Result<String, String> {
+        let run = match step.run.contains("$KEYS") {
+            true => step.run.clone(),
+            false => format!(
+                "set -f; for KEY in $KEYS; do export KEY; said=$(set +f\n{}\n) || exit; echo ${{said:--}}; done",
+                step.run
+            ),
+        };
+        let each = Step {
+            run,
+            ..step.clone()
+        }
+        .with("KEYS", &keys.join(" "));
+        let said = self
+            .stage
+            .run(&each, &self.nodes[asked], None, STEP_LIMIT * 2)
+            .await;
+        said.map_err(|error| format!("the step shard-of failed with {}", cause(&error)))
     }
 
     /// Redis Cluster sends a read to the shard of its key.
