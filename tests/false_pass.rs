@@ -230,6 +230,26 @@ fn a_run_that_something_spoiled_is_never_held() {
         assert_no_pass(&place.0, name, "check bad", reason);
         assert_no_pass(&place.0, name, "check bad --claim linearizable", reason);
     }
+    // An episode of a search needs only one fault that took effect, and names the others.
+    for (spoiled, code) in [(1..2, 0), (0..2, 3)] {
+        let (mut ops, episode) = (ops.clone(), place.0.join("episode"));
+        for kill in spoiled {
+            let (_, done) = order(&ops, "kill", kill);
+            ops[done].value = Value::map([("nodes", Value::List(vec![Value::str("n1")]))]);
+        }
+        leave(&episode, &whole, &ops, &verdict.to_string());
+        let plan = fs::read_to_string(episode.join("plan.toml")).expect("it is there");
+        fs::write(
+            episode.join("plan.toml"),
+            format!("purpose = 'episode'\n{plan}"),
+        )
+        .expect("it can be written");
+        let said = schism(&place.0, "check episode");
+        assert!(
+            said.0 == code && said.1.contains("nothing proves that the kill"),
+            "{said:?}"
+        );
+    }
     // What the run alone could see is in its verdict.
     let mut not_valid = verdict.clone();
     not_valid["status"] = json!("not-valid");

@@ -1,5 +1,7 @@
 //! `schism explore`: searches for trials that violate what a system promises, in simulation or on hosts.
 
+mod follow;
+mod found;
 mod search;
 mod summary;
 
@@ -18,12 +20,15 @@ use super::{Console, Refused};
 use crate::report::campaign::Part;
 use crate::report::table::plain;
 use crate::report::words::many;
+use crate::run::progress::Mode;
 use crate::suites::explore::Sampler;
 use crate::suites::selection::named;
 use crate::systems::description::Word;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
+/// The name of a search's run without faults.
+pub(super) const CALIBRATION: &str = "calibration";
 /// So many smaller trials are tried for each claim.
 const TRIES: usize = 400;
 
@@ -58,7 +63,7 @@ pub(crate) struct ExploreArgs {
     /// The size of the cluster in the lab.
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
     nodes: Option<u8>,
-    /// On hosts: how long each finding is shrunk, and how long it is compared.
+    /// On hosts: how long each finding is shrunk and repeated, and how long it is compared.
     #[arg(long, value_name = "TIME", default_value = "3m", value_parser = humantime_serde::re::humantime::parse_duration)]
     follow_up: Duration,
     /// Be shard I of N, with a seed of its own.
@@ -70,6 +75,9 @@ pub(crate) struct ExploreArgs {
     /// Where searches on hosts are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     runs: PathBuf,
+    /// On hosts: how progress is shown. It is a line for each episode, unless this is json or none.
+    #[arg(long, default_value = "auto", env = "SCHISM_PROGRESS")]
+    progress: Mode,
     /// Do not ask for confirmation before testing an attached system.
     #[arg(long)]
     yes: bool,
@@ -137,12 +145,7 @@ fn simulated(args: &ExploreArgs, base: &Scenario, console: &Console) -> Result<u
                 args.claims.contains(claim) || args.claims.is_empty() && promises(base, *claim)
             }) {
                 if refuted.insert(claim) {
-                    let operations = verdict.operations();
-                    let shown = Shown {
-                        plan: plan.clone(),
-                        claim,
-                        operations,
-                    };
+                    let shown = Shown::of(&plan, claim, &verdict);
                     let place = out.join(format!("{}-{claim}.toml", base.name));
                     text += "\n";
                     text += &shown.write_smallest(TRIES, &place)?;

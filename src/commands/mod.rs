@@ -312,6 +312,11 @@ pub(crate) fn runs_in(directory: &Path) -> Vec<PathBuf> {
         .map(|entry| entry.path())
         .filter(|path| path.join(PLAN).exists())
         .collect();
-    runs.sort();
+    // The findings of a search come before its calibration.
+    let is_calibration = |run: &PathBuf| {
+        run.file_name()
+            .is_some_and(|name| name.to_string_lossy().starts_with(explore::CALIBRATION))
+    };
+    runs.sort_by_cached_key(|run| (is_calibration(run), run.clone()));
     runs
 }

@@ -24,6 +24,8 @@ use crate::trial::Scenario;
 /// The proof of the verdict, as `schism verify` reads it.
 const CERTIFICATE: &str = "certificate";
 /// What to read first.
+/// What a search knows of a finding: its rate, and the log lines that only failing runs have.
+pub(super) const FINDING: &str = "finding.txt";
 const README: &str = "README.txt";
 /// Files that name the sender's directories: they are written anew or left out.
 const REWRITTEN: [&str; 6] = [
@@ -118,7 +120,7 @@ fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
             .and_then(|()| store::open_file(&run.join(file)))
             .and_then(|mut from| io::copy(&mut from, &mut fs::File::create(&target)?));
         copied.map_err(|error| Refused::failed(format!("copy {file}: {error}")))?;
-        if (file.starts_with("clients/") || file.starts_with("findings/"))
+        if (file.starts_with("clients/") || file.starts_with("findings/") || file == FINDING)
             && let Ok(text) = fs::read_to_string(&target)
         {
             store::write_file(&target, portable.scrub(&text).as_bytes())
@@ -181,6 +183,9 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
     let mut text: String = paragraphs
         .map(|sentences| sentences.join("\n") + "\n\n")
         .collect();
+    if let Ok(finding) = fs::read_to_string(recorded.directory.join(FINDING)) {
+        text += &format!("From a search: {}\n", portable.scrub(&finding));
+    }
     let mut files = vec![
         (REPORT, "the report, for a browser"),
         (PLAN, "the trial"),
@@ -206,14 +211,21 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
         false => "runs it again, once you have put your hosts in it",
     };
     commands.push((format!("schism run {PLAN}"), again));
-    let has_smallest = recorded
-        .files
-        .iter()
-        .any(|(file, _)| file == shrink::SMALLEST);
-    if has_smallest {
-        files.push((shrink::SMALLEST, "the smallest trial that still shows it"));
-        let command = format!("schism sim {}", shrink::SMALLEST);
-        commands.push((command, "runs the smallest trial, in memory"));
+    if let Ok(smallest) = Scenario::load(&recorded.directory.join(shrink::SMALLEST)) {
+        files.push(match smallest.name.ends_with(shrink::SHRUNK) {
+            true => (shrink::SMALLEST, "the smallest trial that still shows it"),
+            false => (shrink::SMALLEST, "the same trial; it was not shrunk"),
+        });
+        commands.push(match smallest.system.kind().is_simulated() {
+            true => (
+                format!("schism sim {}", shrink::SMALLEST),
+                "runs the smallest trial, in memory",
+            ),
+            false => (
+                format!("schism run {}", shrink::SMALLEST),
+                "runs that trial",
+            ),
+        });
     }
     for (file, what) in files {
         text += &format!("  {file:<20} {what}\n");

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use checkers::Verdict;
 
@@ -29,6 +29,9 @@ pub(super) struct Repeater<'c> {
     pub console: &'c Console,
     /// Where the last run is.
     pub last: PathBuf,
+    /// How long the last run on a new cluster took.
+    pub took: Duration,
+    pub progress: Mode,
 }
 
 /// Works on the hosts of the first trial, which has the most nodes. The trials must be equipped.
@@ -60,6 +63,8 @@ pub(super) fn with_hosts(
             episodes: Episodes::new(nodes, context),
             console,
             last: scratch.join("run"),
+            took: Duration::ZERO,
+            progress: Mode::Auto,
         };
         let code = work(&mut repeater);
         repeater.left_nothing()?;
@@ -101,8 +106,15 @@ impl Repeater<'_> {
     }
 
     pub(super) fn say(&self, text: &str) {
-        self.console
-            .warn(terminal::fold(text, self.console.width).trim_end());
+        match self.progress {
+            Mode::None => {}
+            Mode::Json => self
+                .console
+                .warn(&serde_json::json!({"event": "progress", "text": text.trim()}).to_string()),
+            _ => self
+                .console
+                .warn(terminal::fold(text, self.console.width).trim_end()),
+        }
     }
 
     /// Only a run's directory knows what it left on an attached system.
@@ -119,7 +131,7 @@ impl Repeater<'_> {
         }
     }
 
-    pub(super) fn run(&mut self, plan: &mut Scenario) -> Result<RunVerdict, Refused> {
+    pub(super) fn run(&mut self, plan: &Scenario) -> Result<RunVerdict, Refused> {
         self.left_nothing()?;
         remove(&self.last)?;
         store::make(&self.last).map_err(Refused::failed)?;
@@ -137,48 +149,58 @@ impl Repeater<'_> {
         Ok(verdict)
     }
 
-    /// Runs the trial on a new cluster.
-    pub(super) fn anew(&mut self, plan: &Scenario) -> Result<RunVerdict, Refused> {
+    /// Runs the trial on a new cluster, after the episodes of `past`.
+    pub(super) fn anew(
+        &mut self,
+        past: &[Scenario],
+        plan: &Scenario,
+    ) -> Result<RunVerdict, Refused> {
+        let begun = Instant::now();
         self.episodes.wipe();
-        let verdict = self.run(&mut plan.clone());
+        let replayed = past.iter().try_for_each(|earlier| match self.is_stopped() {
+            true => Ok(()),
+            false => self.run(earlier).map(drop),
+        });
+        let verdict = replayed.and_then(|()| self.run(plan));
         self.episodes.wipe();
+        self.took = begun.elapsed();
         verdict
     }
 
     /// Whether the trial shows the finding again; nothing if the run could not have.
     pub(super) fn shows(
         &mut self,
+        past: &[Scenario],
         plan: &Scenario,
         finding: &Signature,
     ) -> Result<Option<bool>, Refused> {
-        let verdict = self.anew(plan)?;
-        let is_shown = finding.is_in(&Signature::all(&verdict));
-        Ok(
-            (is_shown || verdict.claim(finding.claim).is_some() && !verdict.cut_short)
-                .then_some(is_shown),
-        )
+        let verdict = self.anew(past, plan)?;
+        let is_shown = finding.is_shown_by(&verdict);
+        let could_have = match finding.is_suspect {
+            true => verdict.is_judged(),
+            false => verdict.claim(finding.claim).is_some(),
+        };
+        Ok((is_shown || could_have && !verdict.cut_short).then_some(is_shown))
     }
 
     /// Whether a candidate of the shrinker still shows the finding. Its run is then kept in `place`.
     pub(super) fn still_shows(
         &mut self,
+        past: &[Scenario],
         plan: &Scenario,
         (finding, rate): (&Signature, Rate),
         deadline: Instant,
         place: &Path,
     ) -> Result<Option<Shown>, Refused> {
         for _ in 0..rate.attempts() {
-            if self.is_stopped() || Instant::now() >= deadline {
+            // A candidate is mostly shorter than the last.
+            if self.is_stopped() || Instant::now() + self.took / 2 >= deadline {
                 break;
             }
-            let verdict = self.anew(plan)?;
-            if finding.is_in(&Signature::all(&verdict)) {
+            let verdict = self.anew(past, plan)?;
+            if finding.is_shown_by(&verdict) {
                 move_run(&self.last, place)?;
-                let shown = Shown {
-                    plan: plan.clone(),
-                    claim: finding.claim,
-                    operations: verdict.operations(),
-                };
+                let shown = Shown::of(plan, finding.claim, &verdict);
                 self.say(&format!("  smaller  {}", shown.size()));
                 return Ok(Some(shown));
             }

@@ -9,7 +9,9 @@ use clap::Args;
 use super::image::{self, ImagesArgs};
 use super::{Console, Refused, repeat, run_directory, runs_in, verdict_in};
 use crate::commands::ranges::{SeedRange, seed_range};
+use crate::report::metric::Metric;
 use crate::report::table::plain;
+use crate::report::verdict::RunVerdict;
 use crate::report::words::many;
 use crate::store::{self, PLAN};
 use crate::suites::explore::finding::{Rate, Signature};
@@ -20,6 +22,9 @@ use crate::trial::claim::{Claim, Expected};
 
 /// What the smallest schedule of a run is called in its directory.
 pub(crate) const SMALLEST: &str = "min-schedule.toml";
+
+/// What the name of a trial that was shrunk ends with.
+pub(super) const SHRUNK: &str = "-smallest";
 
 /// So many seeds are tried with each smaller trial: what is shorter makes other choices.
 const SEEDS: u64 = 8;
@@ -74,7 +79,9 @@ pub(crate) fn of_run(run_directory: &Path) -> Result<String, Refused> {
 pub(crate) struct Shown {
     pub(crate) plan: Scenario,
     pub(crate) claim: Claim,
-    pub(crate) operations: i64,
+    operations: i64,
+    /// How long its load ran.
+    time: Duration,
 }
 
 /// Writes the smallest trial, and says how small it is.
@@ -118,14 +125,14 @@ fn on_hosts(
                 |asked| asked == claim,
             )
         };
-        let (finding, operations) = loop {
-            let verdict = repeater.anew(trial)?;
+        let (finding, verdict) = loop {
+            let verdict = repeater.anew(&[], trial)?;
             repeat::move_run(&repeater.last, &directory)?;
             if let Some(finding) = Signature::all(&verdict)
                 .into_iter()
                 .find(|finding| is_named(finding.claim))
             {
-                break (finding, verdict.operations());
+                break (finding, verdict);
             }
             rate.add(Some(false));
             repeater.say(&format!(
@@ -148,13 +155,9 @@ fn on_hosts(
             "  {finding}, in 1 of {}",
             many(rate.runs + 1, "run")
         ));
-        let first = Shown {
-            plan: trial.clone(),
-            claim: finding.claim,
-            operations,
-        };
+        let first = Shown::of(trial, finding.claim, &verdict);
         let least = first.smallest(args.tries, |plan| {
-            repeater.still_shows(plan, (&finding, rate), deadline, &directory)
+            repeater.still_shows(&[], plan, (&finding, rate), deadline, &directory)
         })?;
         console.print(&first.write(&least, place)?);
         Ok(0)
@@ -185,6 +188,31 @@ fn simulated(args: &ShrinkArgs, trial: &Scenario, place: &Path) -> Result<String
 }
 
 impl Shown {
+    pub(crate) fn of(plan: &Scenario, claim: Claim, verdict: &RunVerdict) -> Self {
+        let measured = verdict
+            .metric(Metric::LoadMs)
+            .filter(|_| plan.ends_after_faults());
+        Self {
+            plan: plan.clone(),
+            claim,
+            operations: verdict.operations(),
+            time: measured.map_or(plan.load.time, |ms| {
+                Duration::from_millis(ms.unsigned_abs())
+            }),
+        }
+    }
+
+    /// Its trial, which expects the violation.
+    pub(super) fn trial(&self, is_shrunk: bool) -> Scenario {
+        let mut trial = self.plan.clone();
+        if is_shrunk && !trial.name.ends_with(SHRUNK) {
+            trial.name += SHRUNK;
+        }
+        trial.label = None;
+        trial.expect = [(self.claim, Expected::Violated)].into();
+        trial
+    }
+
     /// Writes the smallest trial that still refutes the claim to `place`, after at most so many tries; returns a text
     /// that says how small it is.
     pub(crate) fn write_smallest(&self, tries: usize, place: &Path) -> Result<String, Refused> {
@@ -215,12 +243,7 @@ impl Shown {
 
     /// Writes the smaller trial; returns a text that compares the two.
     pub(super) fn write(&self, smaller: &Self, place: &Path) -> Result<String, Refused> {
-        let (claim, mut least) = (self.claim, smaller.plan.clone());
-        if !least.name.ends_with("-smallest") {
-            least.name += "-smallest";
-        }
-        least.label = None;
-        least.expect = [(claim, Expected::Violated)].into();
+        let (claim, least) = (self.claim, smaller.trial(true));
         store::write_file(place, least.to_toml().as_bytes()).map_err(Refused::failed)?;
         let place = place.display();
         let again = match least.system.kind().is_simulated() {
@@ -293,11 +316,11 @@ fn shows(plan: &Scenario, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> 
             let mut violated = (verdict.claims.iter())
                 .filter(|of| of.verdict == Verdict::Violated)
                 .filter_map(|of| of.claim.parse::<Claim>().ok());
-            Some(Shown {
-                plan,
-                claim: violated.find(|of| claim.is_none_or(|claim| claim == *of))?,
-                operations: verdict.operations(),
-            })
+            Some(Shown::of(
+                &plan,
+                violated.find(|of| claim.is_none_or(|claim| claim == *of))?,
+                verdict,
+            ))
         })
 }
 
@@ -312,7 +335,7 @@ impl Shown {
             many(plan.load.clients, "client"),
             many(plan.load.keys, "key"),
             many(operations, "operation"),
-            plan.load.time.as_secs_f64(),
+            self.time.as_secs_f64(),
         )
     }
 }

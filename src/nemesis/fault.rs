@@ -67,7 +67,17 @@ pub(crate) enum Trigger {
 
 impl Trigger {
     /// The fault that causes it.
-    fn fault(&self) -> Option<&String> {
+    pub(crate) fn fault(&self) -> Option<&String> {
+        match self {
+            Self::StartOf(name)
+            | Self::EndOf(name)
+            | Self::WritesDuring(name)
+            | Self::WritesAfter(name) => Some(name),
+            Self::NewLeader | Self::Starting | Self::Log(_) => None,
+        }
+    }
+
+    pub(crate) fn fault_mut(&mut self) -> Option<&mut String> {
         match self {
             Self::StartOf(name)
             | Self::EndOf(name)

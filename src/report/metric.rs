@@ -23,6 +23,7 @@ macro_rules! metrics {
 metrics! {
     "availability" {
         AnsweredPermille = "answered_permille",
+        LoadMs = "load_ms",
         LongestWriteGapMs = "longest_write_gap_ms",
         ReadP50Us = "read_p50_us",
         ReadP99Us = "read_p99_us",

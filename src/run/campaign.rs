@@ -95,7 +95,7 @@ impl Campaign<'_> {
                 true => {
                     let episodes =
                         episodes.get_or_insert_with(|| Episodes::new(nodes, context.clone()));
-                    let verdict = episodes.run(&mut plan.clone(), &place)?;
+                    let verdict = episodes.run(plan, &place)?;
                     crate::report::html::write_or_warn(&place);
                     verdict
                 }

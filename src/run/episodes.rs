@@ -11,9 +11,8 @@ use crate::hosts::footprint::Run;
 use crate::hosts::remote::on_all;
 use crate::hosts::{DbError, Node, docker};
 use crate::nemesis::fault::Fault;
-use crate::nemesis::scheduler::record::Record;
 use crate::report::verdict::RunVerdict;
-use crate::store::{self, HISTORY, PLAN, Recording, StoreError};
+use crate::store::StoreError;
 use crate::systems::described::Tenure;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
@@ -24,6 +23,8 @@ pub(crate) struct Episodes {
     pub context: RunContext,
     /// The time within episodes, without setting up and judging.
     pub tested: Duration,
+    /// The episodes that the cluster has had.
+    pub past: Vec<Scenario>,
     run: Run,
     /// The trial that started the cluster, if one runs, and its nodes.
     started_by: Option<(Scenario, Vec<Node>)>,
@@ -44,8 +45,7 @@ impl Drop for Episodes {
 impl Episodes {
     /// Whether a trial of the user's means the same as an episode. Accounts are opened only once.
     pub(crate) fn suit(plan: &Scenario) -> bool {
-        let is_plain =
-            |fault: &Fault| fault.trigger().is_none() && fault.effect.options().is_empty();
+        let is_plain = |fault: &Fault| fault.effect.options().is_empty();
         plan.reach.is_empty()
             && plan.system.is(|system| system.deploy)
             && plan.load.workload != "bank"
@@ -65,17 +65,17 @@ impl Episodes {
             nodes,
             context,
             tested: Duration::ZERO,
+            past: Vec::new(),
             run: Run::new("explore"),
             started_by: None,
             runs: BTreeMap::new(),
         }
     }
 
-    /// Runs on the cluster of the last episode, unless that was wiped. If the last fault has a trigger that did
-    /// not fire, it is removed from the plan.
+    /// Runs on the cluster of the last episode, unless that was wiped.
     pub(crate) fn run(
         &mut self,
-        plan: &mut Scenario,
+        plan: &Scenario,
         directory: &Path,
     ) -> Result<RunVerdict, StoreError> {
         let earlier = self.runs.entry((plan.name.clone(), plan.seed)).or_default();
@@ -97,29 +97,11 @@ impl Episodes {
             (self.run.clone(), tenure),
         ))?;
         self.tested += record.tested;
+        self.past
+            .extend((tenure != Tenure::Whole).then(|| plan.clone()));
         // Hosts that another run holds must not be wiped.
         if let Some(nodes) = record.nodes.clone().filter(|_| tenure == Tenure::First) {
             self.started_by = Some((plan.clone(), nodes));
-        }
-        let has_fired = || {
-            Recording::File(directory.join(HISTORY))
-                .load()
-                .is_ok_and(|loaded| {
-                    loaded
-                        .calls
-                        .nemesis()
-                        .iter()
-                        .any(|op| Record::of(&op.value).trigger.is_some())
-                })
-        };
-        if plan
-            .faults
-            .last()
-            .is_some_and(|fault| fault.trigger().is_some())
-            && !has_fired()
-        {
-            plan.faults.pop();
-            store::write_file(&directory.join(PLAN), plan.to_toml().as_bytes())?;
         }
         let verdict = record.judge(plan, directory, &self.context)?;
         let has_survived = Claim::OF_EVERY_RUN.into_iter().all(|claim| {
@@ -146,6 +128,7 @@ impl Episodes {
     /// The next episode starts a new cluster.
     pub(crate) fn wipe(&mut self) {
         self.runs.clear();
+        self.past.clear();
         let Some((plan, nodes)) = self.started_by.take() else {
             return;
         };

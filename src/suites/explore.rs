@@ -7,7 +7,7 @@ mod deck;
 pub(crate) mod finding;
 
 pub(crate) mod swarm;
-mod templates;
+pub(crate) mod templates;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};

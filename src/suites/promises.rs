@@ -20,8 +20,16 @@ const USUAL: [&str; 7] = [
 ];
 const INVARIANTS: [&str; 3] = ["counter", "bank", "bank-overdraft"];
 /// The workloads that can follow each other on one cluster.
-const WORKLOADS: [&str; 7] = [
-    "register", "set", "log", "queue", "watch", "lease", "append",
+const WORKLOADS: [&str; 9] = [
+    "register",
+    "set",
+    "log",
+    "queue",
+    "watch",
+    "lease",
+    "append",
+    "ranges",
+    "convergence",
 ];
 
 #[derive(Clone, Debug)]
@@ -134,6 +142,8 @@ impl Promises {
                 &unchecked
             };
             let is_useful = needed.iter().any(|claim| plan.expect.contains_key(claim))
+                // Only this one deletes.
+                || about.name == "convergence" && self.0.contains(&Claim::CONVERGENCE)
                 || wanted.is_empty() && WORKLOADS.contains(&about.name);
             if is_useful
                 && about

@@ -4,7 +4,11 @@
 
 use std::time::Duration;
 
+use crate::nemesis::fault::Trigger;
 use crate::trial::Scenario;
+
+/// How long a fault lasts once the one that ended it is gone.
+const UNPACED: Duration = Duration::from_secs(5);
 
 /// No load is made shorter than this.
 const SHORTEST: Duration = Duration::from_millis(50);
@@ -83,10 +87,26 @@ fn once(place: usize, smaller: Option<Scenario>) -> Option<Scenario> {
     smaller.filter(|_| place == 0)
 }
 
+/// The faults that waited for it take its place.
 fn without_fault(plan: &Scenario, place: usize) -> Option<Scenario> {
     plan.faults.get(place)?;
     Some(changed(plan, |smaller| {
-        smaller.faults.remove(place);
+        let gone = smaller.faults.remove(place);
+        let Some(name) = &gone.reaction.name else {
+            return;
+        };
+        let names_it = |trigger: &mut Trigger| trigger.fault() == Some(name);
+        for fault in &mut smaller.faults {
+            let reaction = &mut fault.reaction;
+            if reaction.when.take_if(names_it).is_some() {
+                (reaction.when, reaction.delay, fault.at) =
+                    (gone.reaction.when.clone(), gone.reaction.delay, gone.at);
+            }
+            if reaction.heal_when.take_if(names_it).is_some() {
+                (reaction.heal_delay, fault.lasts) = (None, fault.lasts.min(UNPACED));
+            }
+            reaction.except.take_if(|except| except == name);
+        }
     }))
 }
 
@@ -132,7 +152,8 @@ fn fewer_keys(plan: &Scenario, place: usize) -> Option<Scenario> {
 }
 
 fn shorter(plan: &Scenario, place: usize) -> Option<Scenario> {
-    let time = plan.load.time;
+    // If the load ends after its faults, its time is only a bound.
+    let time = Some(plan.load.time).filter(|_| !plan.ends_after_faults())?;
     let shares = [time / 4, time / 2, time - time / 4, time - time / 10];
     let shorter = rounded(*shares.get(place)?);
     let shorter = (shorter >= SHORTEST && shorter < time).then_some(shorter)?;
@@ -141,7 +162,7 @@ fn shorter(plan: &Scenario, place: usize) -> Option<Scenario> {
 
 fn no_longer_than_faults(plan: &Scenario, place: usize) -> Option<Scenario> {
     let ends = plan.faults.iter().map(|fault| fault.at + fault.lasts);
-    let end = ends.max()?;
+    let end = ends.max().filter(|_| !plan.ends_after_faults())?;
     let shorter = (end < plan.load.time).then_some(end);
     once(
         place,
@@ -254,6 +275,21 @@ mod tests {
         // It is a trial that can be read again.
         let again = Scenario::parse(&least.to_toml(), Path::new("least.toml"));
         assert_eq!(again.expect("it is a trial"), least);
+    }
+
+    #[test]
+    fn any_link_of_a_chain_of_faults_can_go() {
+        let text = include_str!("../../trials/standard/leader/3-old-leader-returns.toml");
+        let chain = Scenario::parse(text, Path::new("chain.toml")).unwrap();
+        for name in ["cut", "lag", "kill"] {
+            let has_it = |plan: &Scenario| {
+                plan.faults
+                    .iter()
+                    .any(|fault| fault.reaction.name.as_deref() == Some(name))
+            };
+            let least = smallest(&chain, |plan| has_it(plan).then_some(1));
+            assert_eq!(least.faults.len(), 1, "{}", least.to_toml());
+        }
     }
 
     #[test]

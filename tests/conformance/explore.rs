@@ -38,6 +38,57 @@ fn a_search_finds_confirms_and_compares_a_loss() {
 }
 
 #[test]
+fn a_finding_that_needs_an_old_cluster_is_repeated_after_its_past() {
+    let place = store("explore-past", SYSTEM);
+    place.file(
+        "client.py",
+        &include_str!("client.py").replace("def write", "def _write"),
+    );
+    let said = schism(
+        &place,
+        1,
+        "explore system.toml --nodes 1 --options bug=ages --claim no-lost-writes --stop-on-first --time 5m --follow-up 0s",
+    );
+    has(
+        &said,
+        &[
+            "again in 0 of 1 runs, and in 1 of 1 after",
+            "not shrunk",
+            "only here ERROR: the journal is too old",
+        ],
+    );
+    assert!(schism(&place, 1, "ci").starts_with(['✗', 'x', 'X']));
+    let [past, trial] =
+        ["before-1", "min-schedule"].map(|name| format!("runs/latest/store-s1/{name}.toml"));
+    has(
+        &schism(
+            &place,
+            0,
+            &format!("run --reuse-cluster {past} {trial} --runs again"),
+        ),
+        &["VIOLATED"],
+    );
+}
+
+#[test]
+fn a_node_that_does_not_recover_is_a_finding_once_a_repeat_confirms_it() {
+    let place = store("explore-suspect", SYSTEM);
+    place.file(
+        "trial.toml",
+        "name = 't'\nsystem = 'system.toml'\nload.recovery = '2s'",
+    );
+    let said = schism(
+        &place,
+        1,
+        "explore trial.toml --nodes 1 --options bug=sulks --stop-on-first --time 5m --follow-up 0s",
+    );
+    has(
+        &said,
+        &["suspect no-recovery", "1 FINDING", "again in 1 of 1 runs"],
+    );
+}
+
+#[test]
 fn a_search_passes_only_with_clean_episodes_under_faults_in_every_shard() {
     let place = store("explore-clean", SYSTEM);
     has(
@@ -54,7 +105,7 @@ fn a_search_passes_only_with_clean_episodes_under_faults_in_every_shard() {
             0,
             "explore system.toml --nodes 1 --time 20s --into s --part 1/2",
         ),
-        &["NOTHING FOUND"],
+        &["NOTHING FOUND", "without load", "thresholds: explore.vary"],
     );
     assert!(json(&place, "s/search-s1/search.json")["faults"]["kill"].as_u64() > Some(0));
     has(&schism(&place, 3, "ci s"), &["in part 2 of 2"]);

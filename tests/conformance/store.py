@@ -34,6 +34,8 @@ def respond(line):
     f, key, value = json.loads(line)
     if f == "cas" and os.environ["BUG"] == "refuses":
         return False
+    if entries and os.environ["BUG"] == "sulks":
+        raise ConnectionError("it sulks")
     with lock:
         if f != "read":
             os.write(JOURNAL, line)
@@ -59,9 +61,12 @@ class Handler(socketserver.StreamRequestHandler):
             self.wfile.write(next(first) if first else json.dumps(respond(line)).encode() + b"\n")
 
 
-if os.environ["BUG"] != "forgets":
-    for entry in os.fdopen(os.dup(JOURNAL)):
-        apply(*json.loads(entry))
+entries = [json.loads(entry) for entry in os.fdopen(os.dup(JOURNAL))]
+if os.environ["BUG"] == "ages" and len({key.rpartition("-")[0] for _, key, _ in entries}) > 1:
+    print("ERROR: the journal is too old", flush=True)
+elif os.environ["BUG"] != "forgets":
+    for entry in entries:
+        apply(*entry)
 socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer.request_queue_size = 200
 socketserver.ThreadingTCPServer((ADDRESS, PORT), Handler).serve_forever()

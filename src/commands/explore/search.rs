@@ -1,4 +1,4 @@
-//! A search on hosts: calibrate, run episodes, and confirm, shrink and compare what they find.
+//! A search on hosts: it calibrates, and runs the standard trials and then episodes of its own.
 //!
 //! Its directory is a campaign. That has a run for each finding, and the calibration of each shard that came to
 //! its end, so `ci` and `merge` miss those that did not.
@@ -6,12 +6,12 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use super::summary::{Found, Outcome, Summary};
-use super::{ExploreArgs, TRIES};
-use crate::commands::pack::{self, PackArgs};
+use super::follow::Sighting;
+use super::found::Found;
+use super::summary::{Outcome, Summary};
+use super::{CALIBRATION, ExploreArgs};
 use crate::commands::repeat::{Repeater, move_run, with_hosts};
 use crate::commands::run::{INTERRUPTED, ask};
-use crate::commands::shrink::{SMALLEST, Shown};
 use crate::commands::{Console, Refused, image, merge, options};
 use crate::hosts::doctor;
 use crate::hosts::remote::quote;
@@ -21,17 +21,19 @@ use crate::run::episodes::block_on;
 use crate::settings::Span;
 use crate::store;
 use crate::suites::explore::Sampler;
-use crate::suites::explore::finding::{Rate, Signature};
-use crate::suites::explore::swarm::Swarm;
+use crate::suites::explore::finding::Signature;
+use crate::suites::explore::swarm::{OF_DISKS, Swarm};
+use crate::suites::explore::templates::Lines;
 use crate::suites::promises::Promises;
 use crate::trial::scenario::Purpose;
 use crate::trial::{Scenario, digest, load};
 
-const CALIBRATION: &str = "calibration";
 /// How many episodes share a cluster, in turn. Some bugs need a new cluster, and others an old one.
 const LIFETIMES: [u32; 6] = [1, 2, 1, 4, 1, 8];
-const CONFIRMATIONS: u32 = 5;
-const SIGNIFICANT: f64 = 0.05;
+/// How many episodes are drawn for one that fits into the time that is left.
+const DRAWS: usize = 5;
+/// How many episodes stay on the disk that were odd, but no suspects.
+const MOST_ODD: usize = 20;
 /// How long a cluster may take to recover, unless a trial says.
 const RECOVERY: Duration = Duration::from_secs(30);
 
@@ -52,9 +54,10 @@ pub(super) fn on_hosts(
         .iter()
         .try_for_each(|name| swarm.skip(name))
         .map_err(Refused::usage)?;
-    if swarm.has("power-loss") && !(base.uses_lab() && doctor::is_root()) {
-        console.warn("power-loss is left out: it needs the lab, and root");
-        swarm.skip("power-loss").map_err(Refused::usage)?;
+    for kind in OF_DISKS {
+        if swarm.has(kind) && !(base.uses_lab() && doctor::is_root()) {
+            swarm.give_up(kind, "it needs the lab, and root");
+        }
     }
     swarm.facts.vary.retain(|name, _| {
         args.options
@@ -131,6 +134,8 @@ pub(super) fn on_hosts(
             workloads,
             speaks.contains(&"cas") && speaks.contains(&"create"),
         );
+        swarm.begin_with_standard(&base, &speaks);
+        repeater.progress = args.progress;
         let mut explorer = Sampler::new(&base, args.shard_seed(), false);
         let summary = Summary::new(&base, &swarm, args);
         explorer.swarm = Some(swarm);
@@ -197,24 +202,26 @@ fn directory(args: &ExploreArgs, base: &Scenario, console: &Console) -> Result<P
         .map_err(Refused::failed)
 }
 
-struct Search<'s, 'c> {
-    args: &'s ExploreArgs,
-    repeater: &'s mut Repeater<'c>,
-    explorer: Sampler,
-    directory: &'s Path,
-    begun: Instant,
-    summary: Summary,
+pub(super) struct Search<'s, 'c> {
+    pub args: &'s ExploreArgs,
+    pub repeater: &'s mut Repeater<'c>,
+    pub explorer: Sampler,
+    pub directory: &'s Path,
+    pub begun: Instant,
+    pub summary: Summary,
 }
 
 impl Search<'_, '_> {
     fn run(mut self, base: &Scenario) -> Result<u8, Refused> {
         let searched = self.calibrate(base).and_then(|()| self.episodes());
         self.summary.seconds = self.begun.elapsed().as_secs();
-        let mut findings = std::mem::take(&mut self.summary.findings);
-        let followed = findings
-            .iter_mut()
-            .try_for_each(|found| self.follow_up(found));
-        self.summary.findings = findings;
+        let followed = self.follow_all();
+        let swarm = self
+            .explorer
+            .swarm
+            .as_ref()
+            .expect("a search on hosts has one");
+        self.summary.note_coverage(base, swarm);
         let (code, console) = (self.summary.exit_code(), self.repeater.console);
         if searched.is_ok()
             && !self.repeater.is_stopped()
@@ -251,13 +258,13 @@ impl Search<'_, '_> {
     }
 
     /// A place of this shard that is no run of the campaign.
-    fn aside(&self, name: &str) -> PathBuf {
+    pub(super) fn aside(&self, name: &str) -> PathBuf {
         self.directory
             .join(directory_of("search", self.args.shard_seed()))
             .join(name)
     }
 
-    fn swarm(&mut self) -> &mut Swarm {
+    pub(super) fn swarm(&mut self) -> &mut Swarm {
         self.explorer
             .swarm
             .as_mut()
@@ -277,11 +284,11 @@ impl Search<'_, '_> {
             seed: self.args.shard_seed(),
             ..calm
         };
-        let (mut outcome, mut verdict) = self.episode(calm.clone())?;
+        let (mut outcome, mut verdict) = self.episode(&calm)?;
         // Some clusters fail to form now and then.
         if outcome == Outcome::NotValid && !base.is_attached() && !self.repeater.is_stopped() {
             self.repeater.episodes.wipe();
-            (outcome, verdict) = self.episode(calm)?;
+            (outcome, verdict) = self.episode(&calm)?;
         }
         if matches!(outcome, Outcome::NotValid | Outcome::Undecided) && !self.repeater.is_stopped()
         {
@@ -294,7 +301,7 @@ impl Search<'_, '_> {
             move_run(&self.repeater.last, &self.aside(CALIBRATION))?;
         }
         if let Some(failing) = failing.filter(|_| !self.is_over()) {
-            let (_, verdict) = self.episode(Scenario {
+            let (_, verdict) = self.episode(&Scenario {
                 seed: self.args.shard_seed(),
                 ..failing
             })?;
@@ -305,167 +312,123 @@ impl Search<'_, '_> {
     }
 
     fn episodes(&mut self) -> Result<(), Refused> {
+        let end_of_standard = self.begun.elapsed() + self.args.time / 3;
         for lifetime in LIFETIMES.into_iter().cycle() {
             self.repeater.episodes.wipe();
             self.explorer.new_cluster();
             // Starting must stay a small share of the time.
             let (begun, mut start) = (Instant::now(), None);
             for age in 0.. {
-                if self.is_over() {
-                    return Ok(());
-                }
-                if start.is_some_and(|start| age >= lifetime && begun.elapsed() > start * 5) {
+                if start.is_some_and(|start| age >= lifetime && begun.elapsed() > start * 10) {
                     break;
                 }
-                let (plan, tested) = (self.explorer.draw(), self.repeater.episodes.tested);
-                self.episode(plan)?;
+                if self.begun.elapsed() >= end_of_standard {
+                    self.swarm().aim.opening.clear();
+                }
+                let Some(plan) = self.next() else {
+                    return Ok(());
+                };
+                let tested = self.repeater.episodes.tested;
+                self.episode(&plan)?;
                 start.get_or_insert(
                     begun
                         .elapsed()
                         .saturating_sub(self.repeater.episodes.tested - tested),
                 );
+                if Swarm::spoils_cluster(&plan) {
+                    break;
+                }
             }
         }
         Ok(())
     }
 
-    fn episode(&mut self, mut plan: Scenario) -> Result<(Outcome, RunVerdict), Refused> {
+    /// An episode that will probably end in time.
+    fn next(&mut self) -> Option<Scenario> {
+        let left = self
+            .args
+            .time
+            .checked_sub(self.begun.elapsed())
+            .filter(|_| !self.is_over())?;
+        (0..DRAWS).find_map(|_| {
+            let plan = self.explorer.draw();
+            (self.swarm().expected(&plan) <= left).then_some(plan)
+        })
+    }
+
+    fn episode(&mut self, plan: &Scenario) -> Result<(Outcome, RunVerdict), Refused> {
         let (begun, tested) = (Instant::now(), self.repeater.episodes.tested);
-        let verdict = self.repeater.run(&mut plan)?;
-        let last = self.repeater.last.clone();
-        let swarm = self.swarm();
-        swarm.learn(&plan, &verdict, &last);
-        let (mut signatures, templates) = (Signature::all(&verdict), swarm.templates());
-        signatures.retain(|one| swarm.promises.0.contains(&one.claim));
+        let past = self.repeater.episodes.past.clone();
+        let verdict = self.repeater.run(plan)?;
+        let (logged, is_late) = (
+            Lines::of_run(&self.repeater.last),
+            self.begun.elapsed() > self.args.time / 3,
+        );
+        let swarm = self
+            .explorer
+            .swarm
+            .as_mut()
+            .expect("a search on hosts has one");
+        let signatures = Signature::of_episode(plan, &verdict, &swarm.promises);
         let outcome = Outcome::of(&verdict, &signatures);
         if verdict.cut_short && self.repeater.is_stopped() && outcome != Outcome::Violated {
             return Ok((outcome, verdict));
         }
+        let (known, is_slow) = (swarm.templates.len(), swarm.was_slow(plan, &verdict));
+        swarm.learn(plan, &verdict, &logged);
+        let odd = match outcome {
+            Outcome::Undecided => Some("undecided"),
+            Outcome::Clean if is_slow => Some("slow"),
+            // At first every line is new.
+            Outcome::Clean if is_late && swarm.templates.len() > known => Some("new-log-line"),
+            _ => None,
+        };
+        if outcome == Outcome::Clean {
+            swarm.templates.acquit(&logged);
+        }
+        if odd.is_some() && signatures.is_empty() && !plan.faults.is_empty() {
+            swarm.aim.keep(plan);
+        }
         let line = self
             .summary
-            .count(&plan, &verdict, outcome, (self.begun.elapsed(), templates));
+            .count(plan, &verdict, outcome, self.begun.elapsed(), swarm);
         self.repeater.say(&line);
-        if outcome == Outcome::Violated {
-            self.repeater.episodes.wipe();
-        }
         self.summary
             .add_time(begun.elapsed(), self.repeater.episodes.tested - tested);
-        match outcome {
-            Outcome::Violated => self.found(&plan, &verdict, signatures)?,
-            // The next episode must see what an attached system still has.
-            Outcome::NotValid | Outcome::Undecided if !plan.is_attached() => move_run(
-                &last,
-                &self.aside(&format!("last-{}", outcome.name().replace(' ', "-"))),
-            )?,
-            _ => {}
+        if !signatures.is_empty() {
+            self.repeater.episodes.wipe();
+            self.note(Sighting {
+                plan,
+                verdict: &verdict,
+                signatures,
+                past,
+                logged,
+            })?;
+        // The next episode must see what an attached system still has.
+        } else if !plan.is_attached() && (plan.name != CALIBRATION || outcome != Outcome::Clean) {
+            self.put_aside(plan, outcome, odd)?;
         }
         self.summary.seconds = self.begun.elapsed().as_secs();
         self.save()?;
         Ok((outcome, verdict))
     }
 
-    fn found(
+    fn put_aside(
         &mut self,
         plan: &Scenario,
-        verdict: &RunVerdict,
-        signatures: Vec<Signature>,
+        outcome: Outcome,
+        odd: Option<&str>,
     ) -> Result<(), Refused> {
-        let signature = signatures[0].clone();
-        if let Some(known) = self
-            .summary
-            .findings
-            .iter_mut()
-            .find(|found| found.symptoms.contains(&signature))
-        {
-            known.episodes += 1;
-            return Ok(());
-        }
-        let run = self.directory.join(directory_of(&plan.name, plan.seed));
-        move_run(&self.repeater.last, &run)?;
-        self.repeater
-            .say(&format!("  found  {signature}: {}", run.display()));
-        let shown = Shown {
-            plan: plan.clone(),
-            claim: signature.claim,
-            operations: verdict.operations(),
-        };
-        let mut found = Found {
-            signature,
-            symptoms: signatures,
-            after_seconds: self.begun.elapsed().as_secs(),
-            episodes: 1,
-            rate: Rate::default(),
-            repeats: 0,
-            compared: None,
-            run,
-            shown,
-        };
-        let confirmed = self.repeat(&mut found, plan, Found::is_confirmed);
-        self.summary.findings.push(found);
-        confirmed
-    }
-
-    /// Repeats the episode of a finding on new clusters, until it is enough or all repeats are made.
-    fn repeat(
-        &mut self,
-        found: &mut Found,
-        plan: &Scenario,
-        is_enough: impl Fn(&Found) -> bool,
-    ) -> Result<(), Refused> {
-        while found.repeats < CONFIRMATIONS && !self.repeater.is_stopped() && !is_enough(found) {
-            found.repeats += 1;
-            found.rate.add(self.repeater.shows(plan, &found.signature)?);
-            self.repeater
-                .say(&format!("  again  in {} runs", found.rate));
-        }
-        Ok(())
-    }
-
-    fn follow_up(&mut self, found: &mut Found) -> Result<(), Refused> {
-        let deadline = Instant::now() + self.args.follow_up;
-        // The search went on after the first repeat that showed it.
-        let (plan, is_hurried) = (found.shown.plan.clone(), self.args.stop_on_first);
-        self.repeat(found, &plan, |_| is_hurried || Instant::now() >= deadline)?;
-        let Found { signature, run, .. } = &*found;
-        let deadline = if found.rate.shown > 0 {
-            deadline
-        } else {
-            Instant::now()
-        };
-        let least = found.shown.smallest(TRIES, |plan| {
-            self.repeater
-                .still_shows(plan, (signature, found.rate), deadline, run)
-        })?;
-        found.shown.write(&least, &run.join(SMALLEST))?;
-        pack::run(
-            &PackArgs {
-                run: run.clone(),
-                out: Some(found.archive()),
-                runs: PathBuf::new(),
-            },
-            self.repeater.console,
-        )?;
-        found.shown = least;
-        if self.args.against.is_empty() {
-            return Ok(());
-        }
-        // The smallest trial may show it too rarely to tell the options apart.
-        let mut other = plan.clone();
-        options::choose(&self.args.against, &mut other)?;
-        let ([here, there], deadline) = (
-            found.compared.insert([Rate::default(); 2]),
-            Instant::now() + self.args.follow_up,
-        );
-        while Instant::now() < deadline && here.fisher(*there) > SIGNIFICANT {
-            for (rate, plan) in [(&mut *here, &plan), (&mut *there, &other)] {
-                if self.repeater.is_stopped() {
-                    return Ok(());
-                }
-                rate.add(self.repeater.shows(plan, &found.signature)?);
+        let name = match (outcome, odd) {
+            (_, Some(why)) if self.summary.kept.len() < MOST_ODD => {
+                self.summary.kept.push(directory_of(why, plan.seed));
+                directory_of(why, plan.seed)
             }
-            self.repeater
-                .say(&format!("  compared  {here} against {there}"));
-        }
-        Ok(())
+            (Outcome::NotValid | Outcome::Undecided, _) => {
+                format!("last-{}", outcome.name().replace(' ', "-"))
+            }
+            _ => return Ok(()),
+        };
+        move_run(&self.repeater.last, &self.aside(&name))
     }
 }

@@ -1,26 +1,27 @@
 //! What a search on hosts tried and found, for the terminal and for `search.json`.
 
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::Duration;
 
 use checkers::Verdict;
 use serde::Serialize;
 
 use super::ExploreArgs;
+use super::found::{Found, lines};
 use crate::commands::Console;
-use crate::commands::shrink::{SMALLEST, Shown};
 use crate::nemesis::fault::Fault;
-use crate::report::html::REPORT;
+use crate::report::metric::Metric;
 use crate::report::table::plain;
 use crate::report::terminal;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::many;
-use crate::suites::explore::finding::{Rate, Signature};
+use crate::suites::explore::finding::Signature;
 use crate::suites::explore::swarm::Swarm;
 use crate::systems::description::process::ALL;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
+use crate::trial::situation::Situation;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
@@ -31,13 +32,14 @@ pub(super) enum Outcome {
 }
 
 impl Outcome {
-    pub(super) fn of(verdict: &RunVerdict, violations: &[Signature]) -> Self {
+    pub(super) fn of(verdict: &RunVerdict, signatures: &[Signature]) -> Self {
         let has_held = verdict
             .claims
             .iter()
             .any(|of| of.expected.is_some() && of.verdict == Verdict::Held);
         match verdict.status {
-            _ if !violations.is_empty() => Self::Violated,
+            _ if signatures.iter().any(|one| !one.is_suspect) => Self::Violated,
+            _ if !signatures.is_empty() => Self::Undecided,
             Status::NotValid => Self::NotValid,
             _ if has_held => Self::Clean,
             _ => Self::Undecided,
@@ -65,60 +67,8 @@ impl Outcome {
             .why
             .as_deref()
             .or_else(of_claim)
+            .or_else(|| verdict.findings.first().map(|finding| &*finding.anomaly))
             .unwrap_or("no claim was checked")
-    }
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) struct Found {
-    #[serde(flatten)]
-    pub signature: Signature,
-    /// All that its first episode showed.
-    #[serde(skip)]
-    pub symptoms: Vec<Signature>,
-    pub after_seconds: u64,
-    /// How many episodes showed it.
-    pub episodes: u32,
-    /// Of the first of them, repeated on new clusters.
-    pub rate: Rate,
-    /// How often it was repeated. The rate leaves out the runs that could not have shown it.
-    #[serde(skip)]
-    pub repeats: u32,
-    /// Of the first of them, without and with `--against`.
-    pub compared: Option<[Rate; 2]>,
-    pub run: PathBuf,
-    #[serde(skip)]
-    pub shown: Shown,
-}
-
-impl Found {
-    pub(super) fn is_confirmed(&self) -> bool {
-        self.rate.shown > 0 || self.episodes > 1
-    }
-
-    pub(super) fn archive(&self) -> PathBuf {
-        self.run.with_extension("tar.gz")
-    }
-
-    fn text(&self, against: &str) -> String {
-        let (run, episodes) = (self.run.display(), many(self.episodes, "episode"));
-        let compared = self.compared.map(|[here, there]| {
-            format!(
-                "  compared   {here} runs, and {there} with {against} (p = {:.3})\n",
-                here.fisher(there)
-            )
-        });
-        format!(
-            "\n✗ {}\n  found      after {} s, in {episodes}; again in {} runs\n  smallest   {}\n{}  trial      {run}/{SMALLEST}\n  \
-             page       {run}/{REPORT}\n  archive    {}\n",
-            self.signature,
-            self.after_seconds,
-            self.rate,
-            self.shown.size(),
-            compared.unwrap_or_default(),
-            self.archive().display(),
-        )
     }
 }
 
@@ -128,7 +78,7 @@ pub(super) struct Summary {
     schema: &'static str,
     system: String,
     version: Option<String>,
-    against: String,
+    pub against: String,
     /// For each promise, in how many episodes it held.
     held: BTreeMap<Claim, u32>,
     pub seconds: u64,
@@ -141,9 +91,22 @@ pub(super) struct Summary {
     /// The time of all episodes, with and without setting up and judging.
     gross_seconds: f64,
     net_seconds: f64,
+    /// The time of all loads, and the part of it in which writes were acknowledged. Repeats count as neither.
+    load_seconds: f64,
+    writing_seconds: f64,
+    reached: BTreeSet<Situation>,
+    missed: BTreeSet<Situation>,
+    /// How many pairs of situations some episode reached together.
+    pairs: usize,
+    /// What it never varied or drew, each with the remedy.
+    left_out: Vec<String>,
     log_templates: usize,
     last_new_template_seconds: u64,
     pub findings: Vec<Found>,
+    /// Divergence and nodes that did not recover, unless a repeat has confirmed them.
+    pub suspects: Vec<Found>,
+    /// The episodes that were undecided, slow to recover, or logged something new.
+    pub kept: Vec<String>,
     /// Whether it could inject faults, and no episode with one was clean.
     #[serde(skip)]
     lacks_faults: bool,
@@ -176,9 +139,15 @@ impl Summary {
         plan: &Scenario,
         verdict: &RunVerdict,
         outcome: Outcome,
-        (now, templates): (Duration, usize),
+        now: Duration,
+        swarm: &Swarm,
     ) -> String {
-        let (faults, now) = (&plan.faults, now.as_secs());
+        let (faults, now, templates) = (&plan.faults, now.as_secs(), swarm.templates.len());
+        let load = Duration::from_millis(verdict.total(Metric::LoadMs).unsigned_abs());
+        self.load_seconds += load.as_secs_f64();
+        self.writing_seconds +=
+            (load * u32::try_from(verdict.total(Metric::WritablePermille)).unwrap_or(0) / 1000)
+                .as_secs_f64();
         *self.episodes.entry(outcome.name()).or_default() += 1;
         *self
             .workloads
@@ -209,7 +178,7 @@ impl Summary {
         if templates > self.log_templates {
             (self.log_templates, self.last_new_template_seconds) = (templates, now);
         }
-        let faults: String = faults
+        let faults: Vec<String> = faults
             .iter()
             .map(|fault| {
                 let part = match (fault.effect.process(), fault.effect.senders().join(" ")) {
@@ -218,9 +187,18 @@ impl Summary {
                     (None, from) if from.is_empty() => from,
                     (None, from) => format!(" from {from}"),
                 };
-                format!(", {} {}{part}", fault.kind(), fault.whom())
+                format!("{} {}{part}", fault.kind(), fault.whom())
             })
             .collect();
+        let faults =
+            String::from_iter(faults.chunk_by(PartialEq::eq).map(|same| match same.len() {
+                1 => format!(", {}", same[0]),
+                count => format!(", {} {count} times", same[0]),
+            }));
+        let faults = swarm
+            .origin
+            .as_ref()
+            .map_or(faults, |origin| format!(", {origin}"));
         let why = matches!(outcome, Outcome::NotValid | Outcome::Undecided)
             .then(|| format!(": {}", Outcome::why(verdict)));
         format!(
@@ -231,6 +209,19 @@ impl Summary {
             outcome.name(),
             why.unwrap_or_default()
         )
+    }
+
+    pub(super) fn note_coverage(&mut self, base: &Scenario, swarm: &Swarm) {
+        (self.reached, self.missed, self.pairs) = (
+            swarm.aim.reached.clone(),
+            swarm.aim.missed(),
+            swarm.aim.pairs.len(),
+        );
+        self.left_out = swarm.gaps(base, |kind| self.faults.contains_key(kind));
+    }
+
+    fn has_open_suspect(&self) -> bool {
+        self.suspects.iter().any(|found| !found.is_cleared())
     }
 
     pub(super) fn add_time(&mut self, gross: Duration, net: Duration) {
@@ -247,7 +238,10 @@ impl Summary {
             .unwrap_or(0);
         let status = match self.findings.is_empty() {
             false => Status::Violated,
-            true if self.lacks_faults || 2 * clean < self.episodes.values().sum() => {
+            true if self.lacks_faults
+                || self.has_open_suspect()
+                || 2 * clean < self.episodes.values().sum() =>
+            {
                 Status::Undecided
             }
             true => Status::Held,
@@ -259,6 +253,7 @@ impl Summary {
         let head = match code {
             0 => "✓ NOTHING FOUND".to_owned(),
             1 => format!("✗ {}", many(self.findings.len(), "finding").to_uppercase()),
+            2 if self.has_open_suspect() => "? UNDECIDED: a suspect remains".to_owned(),
             2 => "? UNDECIDED: too few clean episodes".to_owned(),
             _ => "? INTERRUPTED".to_owned(),
         };
@@ -266,47 +261,111 @@ impl Summary {
             self.gross_seconds.max(1.0),
             self.faults.values().sum::<u32>(),
         );
-        let lines = [
-            format!(
-                "{head}  {} {}   {} s   exit {code}",
-                self.system,
-                self.version.as_deref().unwrap_or_default(),
-                self.seconds
-            ),
-            format!(
-                "  episodes   {}; {:.0} % of the time between them",
-                list(&self.episodes),
-                100.0 - 100.0 * self.net_seconds / gross
-            ),
-            format!(
-                "  workloads  {}; {}",
-                list(&self.workloads),
-                many(self.operations, "operation")
-            ),
-            match faults {
-                0 => "  faults     none".to_owned(),
-                _ => format!(
-                    "  faults     {}; {:.0} a minute",
-                    list(&self.faults),
-                    60.0 * f64::from(faults) / gross
+        let share = |seconds: f64| {
+            (100.0 * seconds / Duration::from_secs(self.seconds).as_secs_f64().max(gross))
+                .min(100.0)
+        };
+        let names = |all: &BTreeSet<Situation>| {
+            Vec::from_iter(all.iter().map(ToString::to_string)).join(", ")
+        };
+        let mut facts = vec![
+            ("episodes", list(&self.episodes)),
+            (
+                "time",
+                format!(
+                    "{:.0} % without load, {:.0} % with acknowledged writes",
+                    100.0 - share(self.load_seconds),
+                    share(self.writing_seconds)
                 ),
-            },
-            format!("  held in    {}", list(&self.held)),
+            ),
+            (
+                "workloads",
+                format!(
+                    "{}; {}",
+                    list(&self.workloads),
+                    many(self.operations, "operation")
+                ),
+            ),
+            (
+                "faults",
+                match faults {
+                    0 => "none".to_owned(),
+                    _ => format!(
+                        "{}; {:.0} a minute",
+                        list(&self.faults),
+                        60.0 * f64::from(faults) / gross
+                    ),
+                },
+            ),
+            ("held in", list(&self.held)),
+        ];
+        if !self.reached.is_empty() {
+            facts.push((
+                "reached",
+                format!(
+                    "{}; {} of them",
+                    names(&self.reached),
+                    many(self.pairs, "pair")
+                ),
+            ));
+        }
+        if !self.missed.is_empty() {
+            facts.push(("missed", format!("{}: more --time", names(&self.missed))));
+        }
+        facts.extend(
+            std::iter::once("left out")
+                .chain(std::iter::repeat(""))
+                .zip(self.left_out.iter().cloned()),
+        );
+        facts.push((
+            "logs",
             format!(
-                "  logs       {}, the last new one after {} s",
+                "{}, the last new one after {} s",
                 many(self.log_templates, "template"),
                 self.last_new_template_seconds
             ),
-            format!("  details    {}\n", details.display()),
-        ];
-        let findings: String = self
-            .findings
-            .iter()
-            .map(|found| found.text(&self.against))
-            .collect();
+        ));
+        facts.push(("details", details.display().to_string()));
+        let version = self.version.as_deref().unwrap_or_default();
+        let mut text = format!(
+            "{head}  {} {version}   {} s   exit {code}\n{}",
+            self.system,
+            self.seconds,
+            lines(&facts)
+        );
+        text.extend(self.findings.iter().map(|found| found.text(&self.against)));
+        text.extend(self.suspects.iter().map(Found::suspicion));
         plain(
-            terminal::fold(&(lines.join("\n") + &findings), console.width).trim_end(),
+            terminal::fold(&text, console.width).trim_end(),
             console.charset,
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::shrink::Shown;
+    use crate::suites::explore::finding::Rate;
+
+    #[test]
+    fn a_suspect_is_no_pass_until_repeats_clear_it() {
+        let (plan, claim) = (Scenario::of_named("etcd").unwrap(), Claim::CONVERGENCE);
+        let signature = Signature {
+            claim,
+            anomaly: "divergence".into(),
+            line: None,
+            is_suspect: true,
+        };
+        let shown = Shown::of(&plan, claim, &RunVerdict::default());
+        let mut summary = Summary {
+            episodes: [(Outcome::Clean.name(), 9)].into(),
+            suspects: vec![Found::new(vec![signature], shown, "run".into())],
+            ..Summary::default()
+        };
+        for (runs, code) in [(0, 2), (1, 2), (2, 0)] {
+            summary.suspects[0].rate = Rate { shown: 0, runs };
+            assert_eq!(summary.exit_code(), code);
+        }
     }
 }

@@ -6,6 +6,8 @@ use serde::Serialize;
 
 use super::templates::template;
 use crate::report::verdict::RunVerdict;
+use crate::suites::promises::Promises;
+use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
 /// A swarm reaches one bug by many faults, so these are no part of it.
@@ -16,6 +18,9 @@ pub(crate) struct Signature {
     /// Of a crash, the template of its fatal line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
+    /// A machine that is short of CPU time can cause it, so it counts only if a repeat shows it too.
+    #[serde(skip)]
+    pub is_suspect: bool,
 }
 
 impl Signature {
@@ -35,6 +40,7 @@ impl Signature {
                 claim,
                 anomaly: finding.anomaly.clone(),
                 line: line.and_then(|line| template(line)).map(str::to_owned),
+                is_suspect: false,
             }
         }));
         all.sort_by_key(|one| {
@@ -48,11 +54,63 @@ impl Signature {
         all
     }
 
-    /// Another workload or seed may give the same bug another anomaly's name.
-    pub(crate) fn is_in(&self, others: &[Self]) -> bool {
-        others
+    /// Replicas that differ in the end, and nodes that did not recover, whether or not a claim is violated.
+    fn suspects(verdict: &RunVerdict) -> impl Iterator<Item = Self> {
+        let is_down = verdict
+            .claim(Claim::RECOVERS)
+            .is_some_and(|of| !of.findings.is_empty());
+        let all = [
+            (
+                is_down || verdict.unrecovered().is_some(),
+                Claim::RECOVERS,
+                "no-recovery",
+            ),
+            (
+                verdict.differing().is_some() || verdict.recovery.equal == Some(false),
+                Claim::CONVERGENCE,
+                "divergence",
+            ),
+        ];
+        let is_whole = verdict.is_judged() && !verdict.cut_short;
+        let seen = all
+            .into_iter()
+            .filter(move |(is_seen, ..)| *is_seen && is_whole);
+        seen.map(|(_, claim, anomaly)| Self {
+            claim,
+            anomaly: anomaly.to_owned(),
+            line: None,
+            is_suspect: true,
+        })
+    }
+
+    /// The promises that an episode violated, or else what is suspect in it.
+    pub(crate) fn of_episode(
+        plan: &Scenario,
+        verdict: &RunVerdict,
+        promises: &Promises,
+    ) -> Vec<Self> {
+        let mut all = Self::all(verdict);
+        all.retain(|one| promises.0.contains(&one.claim));
+        // An attached system that does not recover gets no repeat.
+        if all
             .iter()
-            .any(|other| (other.claim, &other.line) == (self.claim, &self.line))
+            .all(|one| one.claim == Claim::RECOVERS && !plan.is_attached())
+        {
+            all = Vec::from_iter(Self::suspects(verdict).filter(|one| {
+                match one.claim == Claim::RECOVERS {
+                    true => promises.0.contains(&one.claim),
+                    false => !plan.may_differ(),
+                }
+            }));
+        }
+        all
+    }
+
+    /// Another workload or seed may give the same bug another anomaly's name.
+    pub(crate) fn is_shown_by(&self, verdict: &RunVerdict) -> bool {
+        let suspects = Self::suspects(verdict).filter(|_| self.is_suspect);
+        let mut others = Self::all(verdict).into_iter().chain(suspects);
+        others.any(|other| (other.claim, &other.line) == (self.claim, &self.line))
     }
 }
 

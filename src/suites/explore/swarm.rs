@@ -1,17 +1,22 @@
 //! Episodes for hosts. Each has only a few kinds of fault and one workload, and repeats them densely
 //! (Groce and others, "Swarm testing", 2012).
 
+mod aim;
+mod chain;
 mod episode;
+mod gaps;
 
-use std::path::Path;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use serde_json::{Value as Data, json};
 
+use self::aim::Aim;
 use super::deck::Decks;
-use super::templates::Templates;
+use super::templates::{Lines, Templates};
 use crate::nemesis::fault::Fault;
 use crate::report::metric::Metric;
 use crate::suites::promises::Promises;
@@ -23,7 +28,7 @@ use crate::trial::{Scenario, containers};
 use crate::{settings, suggest};
 
 /// What every replicated system should survive, with how often it is drawn.
-const KINDS: [(&str, u32); 9] = [
+const KINDS: [(&str, u32); 11] = [
     ("kill", 6),
     ("partition", 4),
     ("pause", 2),
@@ -33,9 +38,38 @@ const KINDS: [(&str, u32); 9] = [
     ("slow", 1),
     ("loss", 1),
     ("reset", 1),
+    ("throttle", 1),
+    ("unreachable", 1),
 ];
 /// What a system file can add.
-const HARSHER: [&str; 2] = ["clock", "power-loss"];
+const HARSHER: [&str; 7] = [
+    "clock",
+    "power-loss",
+    "disk-full",
+    "disk-error",
+    "disk-read-only",
+    "disk-old",
+    "damage",
+];
+/// These hit one node, once in the life of a cluster.
+const ALONE: [&str; 6] = [
+    "leave",
+    "disk-full",
+    "disk-error",
+    "disk-read-only",
+    "disk-old",
+    "damage",
+];
+/// These need the disks of a lab.
+pub(crate) const OF_DISKS: [&str; 5] = [
+    "power-loss",
+    "disk-full",
+    "disk-error",
+    "disk-read-only",
+    "disk-old",
+];
+/// A kind of fault is given up after it has failed in this many episodes in a row.
+const STRIKES: u32 = 2;
 /// The operations a second of episodes that need as many as they can get.
 const FULL_RATE: u32 = 2_000;
 /// Bounds of the unit of time, in seconds.
@@ -56,8 +90,21 @@ pub(crate) struct Swarm {
     kinds: Vec<(&'static str, u32)>,
     /// Stretches the pauses between faults if they starve the system.
     slack: f64,
-    templates: Templates,
+    /// For each kind, in how many episodes in a row it has failed.
+    strikes: BTreeMap<&'static str, u32>,
+    /// The kinds that were given up, each with the reason.
+    dropped: Vec<String>,
+    pub templates: Templates,
+    pub aim: Aim,
+    /// What the last episode was made from, if not drawn anew.
+    pub origin: Option<String>,
     decks: Decks,
+}
+
+/// Whether the hosts can have this kind of fault.
+fn is_possible(kind: &str, base: &Scenario) -> bool {
+    !base.in_docker()
+        || settings::of_data(kind.into()).is_ok_and(|kind| containers::obstacle(kind).is_none())
 }
 
 /// In hundredths of a second.
@@ -94,13 +141,23 @@ impl Swarm {
         let harsher = HARSHER
             .into_iter()
             .filter(|kind| facts.survives.iter().any(|other| other == kind));
-        let mut kinds = Vec::from_iter(KINDS.into_iter().chain(harsher.map(|kind| (kind, 3))));
-        let is_refused = |kind: &str| {
-            settings::of_data(kind.into()).is_ok_and(|kind| containers::obstacle(kind).is_some())
-        };
+        if facts.files.is_none() && facts.survives.iter().any(|kind| kind == "damage") {
+            return Err(
+                "explore.survives has damage; name the files to corrupt with explore.files".into(),
+            );
+        }
+        base.clone()
+            .choose(facts.upgrade.clone())
+            .map_err(|why| format!("explore.upgrade: {why}"))?;
+        let leave = (system.steps.leave.is_some() && system.deploy).then_some("leave");
+        let mut kinds = Vec::from_iter(
+            KINDS
+                .into_iter()
+                .chain(harsher.chain(leave).map(|kind| (kind, 3))),
+        );
         kinds.retain(|(kind, _)| {
             (*kind != "action" || !facts.actions.is_empty())
-                && !(is_refused(kind) && base.in_docker())
+                && is_possible(kind, base)
                 && (system.deploy || system.allow.iter().any(|word| word.to_string() == *kind))
         });
         Ok(Self {
@@ -113,7 +170,11 @@ impl Swarm {
             facts,
             kinds,
             slack: 1.0,
+            strikes: BTreeMap::new(),
+            dropped: Vec::new(),
             templates: Templates::default(),
+            aim: Aim::default(),
+            origin: None,
             decks: Decks::default(),
         })
     }
@@ -124,7 +185,11 @@ impl Swarm {
 
     /// Leaves out a kind of fault. Workloads are left out once the client has said what it speaks.
     pub(crate) fn skip(&mut self, name: &str) -> Result<(), String> {
-        let kinds = KINDS.into_iter().map(|(kind, _)| kind).chain(HARSHER);
+        let kinds = KINDS
+            .into_iter()
+            .map(|(kind, _)| kind)
+            .chain(HARSHER)
+            .chain(["leave"]);
         let known =
             Vec::from_iter(kinds.chain(workloads::WORKLOADS.iter().map(|about| about.name)));
         if !known.contains(&name) {
@@ -139,8 +204,15 @@ impl Swarm {
         self.kinds().any(|other| other == kind)
     }
 
-    pub(crate) fn templates(&self) -> usize {
-        self.templates.len()
+    pub(crate) fn give_up(&mut self, kind: &str, why: &str) {
+        self.kinds.retain(|(other, _)| *other != kind);
+        self.dropped.push(format!("{kind}: {why}"));
+    }
+
+    /// Whether an episode leaves its nodes changed, so that the next one needs a new cluster.
+    pub(crate) fn spoils_cluster(plan: &Scenario) -> bool {
+        let mut faults = plan.faults.iter();
+        faults.any(|fault| ALONE.contains(&fault.kind()) || !fault.effect.options().is_empty())
     }
 
     /// A trial that needs the largest lab of all episodes.
@@ -155,15 +227,15 @@ impl Swarm {
                 .max()
                 .unwrap_or(0),
         );
+        let rng = &mut ChaCha8Rng::seed_from_u64(0);
+        let of_disks = self.kinds().filter(|kind| OF_DISKS.contains(kind));
+        let mut tables = Vec::from_iter(of_disks.map(|kind| self.table(kind, "random", 1.0, rng)));
+        tables
+            .extend((!self.facts.upgrade.is_empty()).then(|| self.upgrade(&"random".into(), rng)));
         plan.faults.extend(
-            self.kinds()
-                .filter(|kind| *kind == "power-loss")
-                .map(|kind| {
-                    fault(
-                        json!({"kind": kind, "target": "all", "at": "1s", "for": "1s"}),
-                        &[],
-                    )
-                }),
+            tables
+                .into_iter()
+                .map(|table| fault(table, &[&json!({"at": "1s"})])),
         );
         plan
     }
@@ -232,28 +304,42 @@ impl Swarm {
         self.restart = restart.map_or(self.unit, |time| time.as_secs_f64().clamp(UNIT.0, UNIT.1));
     }
 
-    pub(crate) fn learn(&mut self, plan: &Scenario, verdict: &RunVerdict, run: &Path) {
-        let timed = plan
-            .faults
-            .iter()
-            .take_while(|fault| fault.trigger().is_none())
-            .count();
-        let has_maintenance = plan.faults.iter().any(|fault| fault.kind() == "action");
-        self.templates
-            .learn(run, &plan.faults[..timed], has_maintenance);
-        // A system that never syncs cannot feel a slow disk.
-        let syncs = Vec::from_iter(
-            verdict
-                .faults
-                .iter()
-                .filter(|step| step.fault == "disk-slow"),
-        );
-        if !syncs.is_empty()
-            && syncs.iter().all(|step| step.had_no_target())
-            && verdict.metric(Metric::AnsweredPermille) > Some(500)
-        {
-            self.kinds.retain(|(kind, _)| *kind != "disk-slow");
+    /// Whether writes stopped for much longer than the faults of an episode explain.
+    pub(crate) fn was_slow(&self, plan: &Scenario, verdict: &RunVerdict) -> bool {
+        let longest = plan.faults.iter().map(|fault| fault.lasts).max();
+        let gap = Duration::from_millis(verdict.total(Metric::LongestWriteGapMs).unsigned_abs());
+        longest.is_some_and(|longest| gap > longest + plan.load.timeout + time(4.0 * self.unit))
+    }
+
+    /// Gives up the kinds of fault that this system or machine cannot have, such as a slow disk where nothing syncs.
+    fn strike(&mut self, verdict: &RunVerdict) {
+        for kind in Vec::from_iter(self.kinds()) {
+            let steps = Vec::from_iter(verdict.faults.iter().filter(|step| step.fault == kind));
+            let is_basic = KINDS[..5].iter().any(|(basic, _)| *basic == kind);
+            if is_basic || steps.is_empty() {
+                continue;
+            }
+            let is_proven = steps.iter().any(|step| step.record().proven);
+            let strikes = self.strikes.entry(kind).or_default();
+            *strikes = if is_proven { 0 } else { *strikes + 1 };
+            let is_certain =
+                kind == "disk-slow" && verdict.metric(Metric::AnsweredPermille) > Some(500);
+            if *strikes >= if is_certain { 1 } else { STRIKES } {
+                let why = steps[0].record().no_target.or(verdict.why.clone());
+                self.give_up(kind, why.as_deref().unwrap_or("nothing proves it"));
+            }
         }
+    }
+
+    pub(crate) fn learn(&mut self, plan: &Scenario, verdict: &RunVerdict, logged: &Lines) {
+        let is_cause = |fault: &&Fault| fault.trigger().is_none() || fault.every.is_none();
+        let causes = Vec::from_iter(plan.faults.iter().filter(is_cause).cloned());
+        let has_maintenance = plan.faults.iter().any(|fault| fault.kind() == "action");
+        self.templates.learn(logged, &causes, has_maintenance);
+        if let Some(situations) = verdict.situations().filter(|_| verdict.is_judged()) {
+            self.aim.learn(&situations);
+        }
+        self.strike(verdict);
         if plan.load.rate >= Some(FULL_RATE)
             && let Some(acknowledged) = verdict
                 .metric(Metric::WritesOk)
@@ -264,7 +350,7 @@ impl Swarm {
         }
         self.slack = match verdict
             .metric(Metric::AnsweredPermille)
-            .filter(|_| timed > 0)
+            .filter(|_| !causes.is_empty() && !plan.load.until_recovered)
         {
             Some(..200) => (self.slack * 1.4).min(8.0),
             Some(500..) => (self.slack * 0.8).max(0.3),
@@ -291,6 +377,7 @@ impl Swarm {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::path::Path;
 
     use super::super::Sampler;
     use super::*;
@@ -321,8 +408,64 @@ mod tests {
             KINDS
                 .map(|(kind, _)| kind)
                 .into_iter()
-                .chain(["power-loss"])
+                .chain(["power-loss", "leave"])
                 .collect()
+        );
+    }
+
+    #[test]
+    fn what_a_file_claims_to_survive_is_drawn_for_one_node() {
+        let mut base = Scenario::of_named("etcd").unwrap();
+        let facts = &mut base.system.described_mut().unwrap().explore;
+        (facts.survives, facts.files) = (
+            HARSHER.map(String::from).into(),
+            Some("/var/lib/x/*".into()),
+        );
+        facts.upgrade = settings::of_data(json!({"heartbeat-ms": 50})).unwrap();
+        let plans = drawn(&base, &[]);
+        assert!(kinds(&plans).is_superset(&HARSHER.into()));
+        let harms = |plan: &Scenario| {
+            plan.faults
+                .iter()
+                .filter(|fault| ALONE.contains(&fault.kind()))
+                .count()
+        };
+        assert_eq!(plans.iter().map(harms).max(), Some(1));
+        let upgraded = |plan: &Scenario| {
+            plan.faults
+                .iter()
+                .filter(|fault| !fault.effect.options().is_empty())
+                .count()
+        };
+        assert_eq!(
+            BTreeSet::from_iter(plans.iter().map(upgraded)),
+            [0, 3].into()
+        );
+    }
+
+    #[test]
+    fn it_begins_with_the_standard_trials_and_then_joins_them() {
+        let base = Scenario::of_named("etcd").unwrap();
+        let mut swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
+        swarm.workloads = vec!["register"];
+        swarm.skip("pause").unwrap();
+        swarm.begin_with_standard(&base, &["read", "write", "cas", "create"]);
+        swarm.aim.reached = swarm.aim.missed();
+        let (rng, mut origins) = (&mut ChaCha8Rng::seed_from_u64(1), Vec::new());
+        for _ in 0..200 {
+            let plan = swarm.episode(&base, rng);
+            if let Some(origin) = swarm.origin.clone() {
+                assert_eq!(plan.validate(), Ok(()), "{origin}");
+                origins.push(origin);
+            }
+        }
+        assert_eq!(origins[..2], ["deposed-leader", "old-leader-returns"]);
+        assert!(
+            origins
+                .iter()
+                .filter(|origin| origin.contains(" + "))
+                .count()
+                > 10
         );
     }
 
@@ -354,7 +497,7 @@ mod tests {
     #[test]
     fn the_workloads_that_suit_a_long_outage_soon_meet_one() {
         let plans = drawn(&Scenario::of_named("etcd").unwrap(), &[]);
-        let outages = plans[..17]
+        let outages = plans[..24]
             .iter()
             .filter(|plan| plan.faults.iter().any(|fault| fault.lasts > time(10.0)));
         assert_eq!(

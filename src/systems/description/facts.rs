@@ -87,8 +87,15 @@ impl Default for Probing {
 pub(crate) struct Exploring {
     /// What it promises, besides its isolation level. Default: all that its workloads check.
     pub claims: Vec<String>,
-    /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`.
+    /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`, and on one
+    /// node `disk-full`, `disk-error`, `disk-read-only`, `disk-old` and `damage`.
     pub survives: Vec<String>,
+    /// The files that `damage` corrupts, with wildcards.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub files: Option<String>,
+    /// The options with which the nodes are restarted in turn, such as another version.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub upgrade: BTreeMap<String, Word>,
     /// Options that weaken no promise, with the values to draw from.
     pub vary: BTreeMap<String, Vec<Word>>,
     /// Maintenance commands for the shell of a node, by name.

@@ -78,6 +78,17 @@ impl<'a> Run<'a> {
         self.faults.iter().find_map(|one| self.without_effect(one))
     }
 
+    /// Whether some fault is proven and met an operation. A partition must have dropped a packet, too.
+    pub(super) fn has_effective_fault(&self, dropped: &[(usize, u64)]) -> bool {
+        self.faults.iter().any(|one| {
+            let is_felt =
+                |(id, packets): &(usize, u64)| Some(*id) == one.record.fault_id && *packets > 0;
+            one.record.proven
+                && self.without_effect(one).is_none()
+                && (one.fault.kind() != "partition" || dropped.iter().any(is_felt))
+        })
+    }
+
     fn without_effect(&self, one: &Planned<'_>) -> Option<String> {
         let end = self.load.1;
         let Some(start) = one.start else {

@@ -302,22 +302,34 @@ impl Evidence {
                 one.situation, one.detail
             )
         });
+        let (missing, short) = (
+            run.fault_without_effect().or_else(unfelt),
+            run.short_fault()
+                .or_else(|| run.unfired().filter(|_| !is_excused)),
+        );
+        // A search draws faults that may miss. What counts is those that hit.
+        let is_enough = plan.purpose == Purpose::Episode
+            && run.has_effective_fault(seen.map_or(&[], |seen| &seen.dropped_by_fault));
+        let (faults_felt, missed_fault) = match is_enough {
+            true => (Ok(()), missing.or(short)),
+            false => (
+                unless(if_unfelt, missing).and(unless(Doubt::Partial, short)),
+                None,
+            ),
+        };
         Self {
             reached: unless(Doubt::Partial, missed),
             situations,
             layout: (!layout.is_plain()).then(|| layout.clone()),
             ended: unless(invalid, trouble.or(error)).and(unless(Doubt::CutShort, run.cut_short())),
-            faults_felt: unless(if_unfelt, run.fault_without_effect().or_else(unfelt)).and(unless(
-                Doubt::Partial,
-                run.short_fault()
-                    .or_else(|| run.unfired().filter(|_| !is_excused)),
-            )),
+            faults_felt,
             notes: load
                 .note()
                 .filter(|_| untested.is_none())
                 .into_iter()
                 .chain(without_process)
                 .chain(uncompared.filter(|_| unsettled.is_none() && differ.is_none()))
+                .chain(missed_fault)
                 .chain(run.unproven_action())
                 .chain(seen.into_iter().flat_map(Seen::notes))
                 .collect(),

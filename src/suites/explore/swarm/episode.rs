@@ -5,7 +5,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value as Data, json};
 
-use super::{FULL_RATE, Swarm, fault, text, time};
+use super::{ALONE, FULL_RATE, Swarm, fault, text, time};
 use crate::nemesis::effects::Kind;
 use crate::nemesis::fault::Fault;
 use crate::nemesis::target::Target;
@@ -32,10 +32,21 @@ enum Style {
     Failovers,
     /// A fault at a log line, a start or an election.
     Trigger,
+    /// Faults overlap in part, and each has a target of its own.
+    Staggered,
+    /// A node is replaced or harmed, or all are upgraded.
+    Change,
+    /// One or two standard trials, for situations that were not reached yet.
+    Aimed,
+    /// An episode that was suspect, as it was or mutated.
+    Again,
 }
 
-const STYLES: [Style; 8] = {
-    use Style::{Calm, Crashes, Failovers, Maintenance, Mix, Outage, Restarts, Trigger};
+const STYLES: [Style; 12] = {
+    use Style::{
+        Again, Aimed, Calm, Change, Crashes, Failovers, Maintenance, Mix, Outage, Restarts,
+        Staggered, Trigger,
+    };
     [
         Calm,
         Mix,
@@ -45,6 +56,10 @@ const STYLES: [Style; 8] = {
         Outage,
         Failovers,
         Trigger,
+        Staggered,
+        Change,
+        Aimed,
+        Again,
     ]
 };
 
@@ -63,7 +78,8 @@ impl Style {
                 matches!(workload, "set" | "log" | "queue" | "watch")
             }
             Self::Failovers => !matches!(workload, "set" | "watch" | "append"),
-            Self::Mix | Self::Trigger => true,
+            Self::Staggered | Self::Change => workload != "lease",
+            Self::Mix | Self::Trigger | Self::Aimed | Self::Again => true,
         }
     }
 
@@ -75,16 +91,16 @@ impl Style {
     }
 }
 
-fn one_of<T: Clone>(rng: &mut ChaCha8Rng, all: &[T]) -> T {
+pub(super) fn one_of<T: Clone>(rng: &mut ChaCha8Rng, all: &[T]) -> T {
     all.choose(rng).expect("there is a choice").clone()
 }
 
-fn log_uniform(rng: &mut ChaCha8Rng, least: f64, most: f64) -> f64 {
+pub(super) fn log_uniform(rng: &mut ChaCha8Rng, least: f64, most: f64) -> f64 {
     least * (most / least).powf(rng.random())
 }
 
 /// The leader, if the system file can find it.
-fn leader(plan: &Scenario) -> &'static str {
+pub(super) fn leader(plan: &Scenario) -> &'static str {
     if plan.system.has_leader() {
         "leader"
     } else {
@@ -98,41 +114,63 @@ fn tolerant(action: &str) -> String {
 }
 
 impl Swarm {
+    /// Whether the system can have an episode of this style now.
+    fn can_have(&self, style: Style, base: &Scenario) -> bool {
+        let (is_replicated, is_robust) = (base.data_count() > 1, !self.spares_majority(base));
+        match style {
+            Style::Calm | Style::Mix => true,
+            Style::Crashes | Style::Trigger => is_robust,
+            Style::Maintenance => is_robust && self.has("action"),
+            Style::Restarts | Style::Staggered => is_robust && is_replicated,
+            Style::Outage | Style::Failovers => is_replicated,
+            Style::Change => base.data_count() > 2 && !self.changes().is_empty(),
+            Style::Aimed => !self.aim.candidates().is_empty(),
+            Style::Again => self.aim.has_kept(),
+        }
+    }
+
     /// It may be one that the system cannot have.
     pub(crate) fn episode(&mut self, base: &Scenario, rng: &mut ChaCha8Rng) -> Scenario {
-        let style = match self.decks.deal("style", &STYLES, rng) {
-            Style::Restarts | Style::Outage | Style::Failovers if base.data_count() == 1 => self
-                .decks
-                .deal("single", &[Style::Calm, Style::Crashes], rng),
-            Style::Maintenance if !self.has("action") => Style::Crashes,
-            style => style,
-        };
-        let style = match style {
-            Style::Crashes | Style::Restarts | Style::Maintenance | Style::Trigger
-                if self.spares_majority(base) =>
-            {
-                Style::Mix
-            }
-            style => style,
-        };
         let mut plan = base.clone();
-        self.load(style, &mut plan, rng);
+        self.origin = self.opening(&mut plan);
+        if self.origin.is_none() {
+            let style = loop {
+                let style = self.decks.deal("style", &STYLES, rng);
+                if self.can_have(style, base) {
+                    break style;
+                }
+            };
+            match style {
+                Style::Aimed => self.origin = Some(self.aimed(&mut plan, rng)),
+                Style::Again => self.origin = Some(self.again(&mut plan, rng)),
+                style => self.draw(style, &mut plan, rng),
+            }
+        }
         self.promises.expect(&mut plan);
+        plan
+    }
+
+    fn draw(&mut self, style: Style, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
+        self.load(style, plan, rng);
         let special = match style {
             Style::Calm => Some(Vec::new()),
-            Style::Crashes => self.crashes(&plan, rng),
-            Style::Restarts => self.restarts(&plan, rng),
-            Style::Maintenance => self.maintenance(&plan, rng),
-            Style::Outage => self.outage(&mut plan, rng),
-            Style::Failovers => self.failovers(&mut plan, rng),
-            Style::Mix | Style::Trigger => None,
+            Style::Crashes => self.crashes(plan, rng),
+            Style::Restarts => self.restarts(plan, rng),
+            Style::Maintenance => self.maintenance(plan, rng),
+            Style::Outage => self.outage(plan, rng),
+            Style::Failovers => self.failovers(plan, rng),
+            Style::Staggered => self.staggered(plan, rng),
+            Style::Change => Some(self.change(plan, rng)),
+            _ => None,
         };
-        plan.faults = special.unwrap_or_else(|| self.mix(&plan, rng));
+        plan.faults = special.unwrap_or_else(|| self.mix(plan, rng));
+        self.pace(plan);
         if style == Style::Trigger {
-            self.add_trigger(&mut plan, rng);
+            self.add_trigger(plan, rng);
         }
-        self.aim_at_parts(&mut plan, rng);
-        plan
+        if style != Style::Change {
+            self.aim_at_parts(plan, rng);
+        }
     }
 
     /// Turns faults on each role, process and link in turn, if the system has several.
@@ -206,20 +244,28 @@ impl Swarm {
     }
 
     /// One of these kinds, if the search has any.
-    fn kind(&mut self, kinds: &[&'static str], rng: &mut ChaCha8Rng) -> Option<&'static str> {
+    pub(super) fn kind(
+        &mut self,
+        kinds: &[&'static str],
+        rng: &mut ChaCha8Rng,
+    ) -> Option<&'static str> {
         let kinds = Vec::from_iter(kinds.iter().copied().filter(|kind| self.has(kind)));
         (!kinds.is_empty()).then(|| self.decks.deal(&kinds.join(" "), &kinds, rng))
     }
 
-    fn mix(&self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Vec<Fault> {
-        let count = one_of(rng, &[1, 2, 2, 3]);
-        let kinds = self
-            .kinds
-            .sample_weighted(rng, count, |(_, weight)| *weight)
+    /// Each kind gets its turn, beside others that are drawn by their weights.
+    fn mix(&mut self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Vec<Fault> {
+        let mut others = self.kinds.clone();
+        others.retain(|(kind, _)| !ALONE.contains(kind));
+        let first = self.kind(&Vec::from_iter(others.iter().map(|(kind, _)| *kind)), rng);
+        others.retain(|(kind, _)| Some(*kind) != first);
+        let count = one_of(rng, &[1, 2, 3, 3]);
+        let others = others
+            .sample_weighted(rng, count - 1, |(_, weight)| *weight)
             .expect("the weights are positive");
-        Vec::from_iter(kinds)
+        Vec::from_iter(first.into_iter().chain(others.map(|(kind, _)| *kind)))
             .into_iter()
-            .map(|(kind, _)| self.repeated(kind, count, plan, rng))
+            .map(|kind| self.repeated(kind, count, plan, rng))
             .collect()
     }
 
@@ -227,7 +273,7 @@ impl Swarm {
         let kind = self.kind(&["kill", "power-loss"], rng)?;
         let pause = self.unit * self.slack.max(1.0);
         if kind == "kill" || !self.has("disk-slow") {
-            return Some(vec![self.repeatedly(kind, "all", pause, plan, rng)]);
+            return Some(self.repeatedly(kind, "all", plan, rng));
         }
         // A lab's disk syncs in microseconds, so the power would hardly ever fail during a sync.
         let times = json!({
@@ -253,24 +299,7 @@ impl Swarm {
                 .deal("restarted", &["follower", "followers"], rng),
             false => "random",
         };
-        let pause = self.restart * rng.random_range(1.0..2.0);
-        Some(vec![self.repeatedly(kind, target, pause, plan, rng)])
-    }
-
-    /// A short fault, with `pause` seconds between its repeats on average.
-    fn repeatedly(
-        &self,
-        kind: &str,
-        target: &str,
-        pause: f64,
-        plan: &Scenario,
-        rng: &mut ChaCha8Rng,
-    ) -> Fault {
-        let table = json!({
-            "kind": kind, "target": target, "at": "1s", "for": "100ms", "every": text(0.1 + pause), "irregular": true,
-            "until": text((plan.load.time.as_secs_f64() - pause).max(1.1)),
-        });
-        fault(table, &[&self.parameters(kind, rng)])
+        Some(self.repeatedly(kind, target, plan, rng))
     }
 
     /// All actions run often, and a node is killed when its log shows one.
@@ -287,7 +316,7 @@ impl Swarm {
                 "kind": kind, "target": "that-node", "when": {"log": lines}, "delay": self.decks.deal("delay", &["3ms", "10ms", "30ms"], rng),
                 "for": "100ms", "every": text(self.unit),
             }), &[&times]),
-            None => self.repeatedly(kind, "random", self.unit, plan, rng),
+            None => fault(self.table(kind, "random", 0.1, rng), &[&times, &json!({"every": text(0.1 + self.unit), "irregular": true})]),
         });
         Some(faults)
     }
@@ -394,12 +423,20 @@ impl Swarm {
         (load.keys, load.writes_per_key, load.read_percent) = (
             one_of(rng, keys),
             one_of(rng, writes),
-            Some(if style.mostly_writes() {
-                reads[0]
-            } else {
-                one_of(rng, reads)
-            }),
+            // A node that catches up may serve stale reads.
+            Some(
+                if style.mostly_writes()
+                    && (matches!(style, Style::Crashes | Style::Maintenance) || rng.random())
+                {
+                    reads[0]
+                } else {
+                    one_of(rng, reads)
+                },
+            ),
         );
+        if workload == "register" {
+            load.revisit_percent = one_of(rng, &[0, 10, 30]);
+        }
         if plan.system.is(|system| system.equals) {
             load.clients_ask = match style {
                 // Some clients stay with the node that is away.
@@ -435,7 +472,7 @@ impl Swarm {
         fault(table, &[&self.parameters(kind, rng)])
     }
 
-    fn spares_majority(&self, plan: &Scenario) -> bool {
+    pub(super) fn spares_majority(&self, plan: &Scenario) -> bool {
         self.facts.needs_majority
             || plan
                 .system
@@ -448,21 +485,25 @@ impl Swarm {
             targets.extend(["leader", "follower"]);
         }
         if plan.data_count() > 1 && !self.spares_majority(plan) {
-            targets.extend(if kind == "partition" {
-                ["random", "one-way", "bridge"]
-            } else {
-                ["majority", "all", "all"]
+            targets.extend(match (kind, plan.data_count()) {
+                ("partition", ..4) => ["random", "one-way", "bridge"].as_slice(),
+                ("partition", _) => &["halves", "ring", "one-way", "bridge"],
+                _ => &["majority", "all", "all"],
             });
         }
         one_of(rng, &targets)
     }
 
-    fn parameters(&self, kind: &str, rng: &mut ChaCha8Rng) -> Data {
+    pub(super) fn parameters(&self, kind: &str, rng: &mut ChaCha8Rng) -> Data {
         match kind {
             "stop" => json!({"grace": text(3.0 * self.unit)}),
             "slow" => json!({"up-to-ms": one_of(rng, &[20, 200])}),
             "loss" => json!({"percent": one_of(rng, &[10, 30])}),
             "disk-slow" => json!({"sync-ms": one_of(rng, &[50, 300, 2_000])}),
+            "throttle" => json!({"kbit-per-s": one_of(rng, &[100, 1_000])}),
+            "damage" => {
+                json!({"files": self.facts.files, one_of(rng, &["flip-bits", "cut-bytes"]): one_of(rng, &[1, 64])})
+            }
             "clock" => json!({"by-ms": one_of(rng, &[-10_000, -200, 200, 10_000])}),
             "action" => {
                 json!({"run": tolerant(one_of(rng, &Vec::from_iter(self.facts.actions.values())).as_str())})
@@ -478,6 +519,7 @@ impl Swarm {
         let when = match self
             .templates
             .rare(rng)
+            .filter(|(_, causes)| causes.iter().all(|cause| !ALONE.contains(&cause.kind())))
             .filter(|_| rng.random_ratio(3, 4) && !plan.in_docker())
         {
             Some((template, causes)) => {
@@ -486,6 +528,7 @@ impl Swarm {
                     .iter()
                     .map(|cause| cause.at + cause.lasts + time(2.0 * self.unit));
                 plan.load.time = ends.fold(plan.load.time, Ord::max);
+                self.pace(plan);
                 json!({"log": template})
             }
             None => one_of(rng, &["new-leader", "starting"]).into(),

@@ -1,0 +1,273 @@
+//! What a search does with an episode that went wrong: it repeats, shrinks, packs and compares it.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use super::TRIES;
+use super::found::{self, Found};
+use super::search::Search;
+use crate::commands::pack::{self, FINDING, PackArgs};
+use crate::commands::repeat::move_run;
+use crate::commands::shrink::{SMALLEST, Shown};
+use crate::commands::{Refused, options};
+use crate::report::campaign::directory_of;
+use crate::report::verdict::RunVerdict;
+use crate::settings::Span;
+use crate::store;
+use crate::suites::explore::finding::{Rate, Signature};
+use crate::suites::explore::templates::Lines;
+use crate::trial::Scenario;
+use crate::trial::claim::Claim;
+
+const REPEATS: u32 = 5;
+const SIGNIFICANT: f64 = 0.05;
+/// How many findings with one anomaly their logs can tell apart.
+const MOST_ALIKE: usize = 3;
+/// The least time that a candidate of the shrinker gets to recover.
+const SHORT_RECOVERY: Duration = Duration::from_secs(8);
+
+/// An episode that showed something.
+pub(super) struct Sighting<'a> {
+    pub plan: &'a Scenario,
+    pub verdict: &'a RunVerdict,
+    /// Causes before their symptoms.
+    pub signatures: Vec<Signature>,
+    /// The earlier episodes of its cluster.
+    pub past: Vec<Scenario>,
+    pub logged: Lines,
+}
+
+impl Search<'_, '_> {
+    /// Counts it for a finding that is known, or else keeps and repeats it.
+    pub(super) fn note(&mut self, seen: Sighting<'_>) -> Result<(), Refused> {
+        let (signature, plan) = (seen.signatures[0].clone(), seen.plan);
+        let templates = &self
+            .explorer
+            .swarm
+            .as_ref()
+            .expect("a search on hosts has one")
+            .templates;
+        let all = self
+            .summary
+            .findings
+            .iter_mut()
+            .chain(&mut self.summary.suspects);
+        let mut alike = Vec::from_iter(
+            all.filter(|found| found.symptoms.contains(&signature) && !found.is_cleared()),
+        );
+        let is_same = |found: &&mut Found| {
+            !found.is_repeated() || !templates.tells_apart(&found.logged, &seen.logged)
+        };
+        if let Some(at) = alike
+            .iter()
+            .position(is_same)
+            .or((alike.len() >= MOST_ALIKE).then_some(0))
+        {
+            alike[at].episodes += 1;
+            return Ok(());
+        }
+        let name = directory_of(&plan.name, plan.seed);
+        let (run, word) = match signature.is_suspect {
+            true => (self.aside(&name), "suspect"),
+            false => (self.directory.join(&name), "found"),
+        };
+        move_run(&self.repeater.last, &run)?;
+        self.repeater
+            .say(&format!("  {word}  {signature}: {}", run.display()));
+        let mut found = Found {
+            after_seconds: self.begun.elapsed().as_secs(),
+            past: seen.past,
+            logged: seen.logged,
+            ..Found::new(
+                seen.signatures,
+                Shown::of(plan, signature.claim, seen.verdict),
+                run,
+            )
+        };
+        if found.signature.is_suspect {
+            // A node that is only slow gets there.
+            found.shown.plan.load.recovery = Some(Span(plan.load.recovery() * 2));
+        }
+        let confirmed = self.confirm(&mut found, self.begun + self.args.time);
+        self.file(found).and(confirmed)
+    }
+
+    fn confirm(&mut self, found: &mut Found, deadline: Instant) -> Result<(), Refused> {
+        let plan = found.shown.plan.clone();
+        self.repeat(found, &plan, |found| {
+            found.is_repeated() || found.is_cleared() || Instant::now() >= deadline
+        })
+    }
+
+    /// A suspect becomes a finding when it is confirmed.
+    fn file(&mut self, mut found: Found) -> Result<(), Refused> {
+        if found.signature.is_suspect && !found.is_confirmed() {
+            self.summary.suspects.push(found);
+            return Ok(());
+        }
+        let run = self
+            .directory
+            .join(found.run.file_name().unwrap_or_default());
+        let moved = if run == found.run {
+            Ok(())
+        } else {
+            move_run(&found.run, &run)
+        };
+        found.run = run;
+        self.summary.findings.push(found);
+        moved
+    }
+
+    /// Repeats an episode on new clusters, until it is enough or all repeats are made. While none has shown the
+    /// finding, every second one replays the cluster's past.
+    fn repeat(
+        &mut self,
+        found: &mut Found,
+        plan: &Scenario,
+        is_enough: impl Fn(&Found) -> bool,
+    ) -> Result<(), Refused> {
+        while found.repeats < REPEATS && !self.repeater.is_stopped() && !is_enough(found) {
+            let past = match found.is_repeated() || found.repeats.is_multiple_of(2) {
+                true => found.needed_past().to_vec(),
+                false => found.past.clone(),
+            };
+            found.repeats += 1;
+            let shown = self.repeater.shows(&past, plan, &found.signature)?;
+            [&mut found.replayed, &mut found.rate][usize::from(past.is_empty())].add(shown);
+            let logged = Lines::of_run(&self.repeater.last);
+            match shown {
+                Some(true) => found.logged.keep_common(&logged),
+                Some(false) => self.swarm().templates.acquit(&logged),
+                None => {}
+            }
+            self.repeater.say(&format!("  {}", found.rates()));
+        }
+        Ok(())
+    }
+
+    /// Gives each suspect and each finding its time after the search.
+    pub(super) fn follow_all(&mut self) -> Result<(), Refused> {
+        let open = self
+            .summary
+            .suspects
+            .extract_if(.., |found| !found.is_cleared());
+        let mut done = Ok(());
+        for mut found in Vec::from_iter(self.summary.findings.drain(..).chain(open)) {
+            let deadline = Instant::now() + self.args.follow_up;
+            done = done.and_then(|()| self.confirm(&mut found, deadline));
+            let count = self.summary.findings.len();
+            done = self.file(found).and(done);
+            if let Some(mut found) = self.summary.findings.split_off(count).pop() {
+                done = done.and_then(|()| self.follow_up(&mut found, deadline));
+                self.summary.findings.push(found);
+            }
+        }
+        done
+    }
+
+    fn follow_up(&mut self, found: &mut Found, deadline: Instant) -> Result<(), Refused> {
+        let (plan, past) = (found.shown.plan.clone(), found.past.clone());
+        if found.is_repeated() {
+            // The rest of the time is for the rate.
+            let left = deadline.saturating_duration_since(Instant::now());
+            self.shrink(found, Instant::now() + left * 3 / 4)?;
+        }
+        let needed = std::mem::replace(&mut found.past, past);
+        let (is_hurried, took) = (self.args.stop_on_first, self.repeater.took);
+        self.repeat(found, &plan, |_| {
+            is_hurried || Instant::now() + took > deadline
+        })?;
+        self.compare(found, &plan)?;
+        found.past = needed;
+        found.log_lines = self.swarm().templates.only_in(&found.logged);
+        self.hand_over(found)
+    }
+
+    /// First the cluster's past, and then the episode.
+    fn shrink(&mut self, found: &mut Found, deadline: Instant) -> Result<(), Refused> {
+        let (mut past, mut start) = (found.needed_past().to_vec(), found.shown.clone());
+        let rate = if past.is_empty() {
+            found.rate
+        } else {
+            found.replayed
+        };
+        if ![Claim::RECOVERS, Claim::CONVERGENCE].contains(&found.signature.claim) {
+            let short = Duration::from_secs_f64(4.0 * self.swarm().unit).max(SHORT_RECOVERY);
+            start.plan.load.recovery = Some(Span(start.plan.load.recovery().min(short)));
+        }
+        let (finding, place, mut smaller) = ((&found.signature, rate), &found.run, None);
+        let mut attempt = |past: &[Scenario], plan: &Scenario| {
+            let shown = self
+                .repeater
+                .still_shows(past, plan, finding, deadline, place)?;
+            smaller = shown.clone().or(smaller.take());
+            Ok(shown)
+        };
+        for at in (0..past.len()).rev() {
+            let fewer = [&past[..at], &past[at + 1..]].concat();
+            if attempt(&fewer, &start.plan)?.is_some() {
+                past = fewer;
+            }
+        }
+        start.smallest(TRIES, |plan| attempt(&past, plan))?;
+        if let Some(smaller) = smaller {
+            (found.shown, found.shrunk, found.past) = (smaller, true, past);
+        }
+        Ok(())
+    }
+
+    /// It takes the original episode: the smallest may show the finding too rarely to tell the options apart.
+    fn compare(&mut self, found: &mut Found, plan: &Scenario) -> Result<(), Refused> {
+        if self.args.against.is_empty() {
+            return Ok(());
+        }
+        let own = [found.needed_past(), std::slice::from_ref(plan)].concat();
+        let mut other = own.clone();
+        other
+            .iter_mut()
+            .try_for_each(|plan| options::choose(&self.args.against, plan))?;
+        let [here, there] = found.compared.insert([Rate::default(); 2]);
+        let deadline = Instant::now() + self.args.follow_up;
+        while Instant::now() < deadline && here.fisher(*there) > SIGNIFICANT {
+            for (rate, plans) in [(&mut *here, &own), (&mut *there, &other)] {
+                let Some((plan, past)) = plans.split_last().filter(|_| !self.repeater.is_stopped())
+                else {
+                    return Ok(());
+                };
+                rate.add(self.repeater.shows(past, plan, &found.signature)?);
+            }
+            self.repeater
+                .say(&format!("  compared  {here} against {there}"));
+        }
+        Ok(())
+    }
+
+    /// Writes its trials and its archive.
+    fn hand_over(&self, found: &Found) -> Result<(), Refused> {
+        let trial = match found.signature.is_suspect {
+            true => found.shown.plan.clone(),
+            false => found.shown.trial(found.shrunk),
+        };
+        let past = found
+            .past_files()
+            .zip(found.needed_past())
+            .map(|(file, plan)| (file, plan.to_toml()));
+        let facts = format!(
+            "{}\n{}",
+            found.signature,
+            found::lines(&found.facts(&self.summary.against, ""))
+        );
+        for (file, text) in past.chain([
+            (SMALLEST.to_owned(), trial.to_toml()),
+            (FINDING.to_owned(), facts),
+        ]) {
+            store::write_file(&found.run.join(file), text.as_bytes()).map_err(Refused::failed)?;
+        }
+        let args = PackArgs {
+            run: found.run.clone(),
+            out: Some(found.archive()),
+            runs: PathBuf::new(),
+        };
+        pack::run(&args, self.repeater.console).map(drop)
+    }
+}

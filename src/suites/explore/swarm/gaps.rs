@@ -1,0 +1,74 @@
+//! What a search never varied or drew, and the line of a system file that would change that.
+
+use super::{HARSHER, KINDS, Swarm, is_possible};
+use crate::trial::Scenario;
+
+/// A system with fewer log templates logs almost nothing, or not where schism looks.
+const FEW_TEMPLATES: usize = 3;
+
+impl Swarm {
+    /// `is_proven` says whether a kind of fault was injected.
+    pub(crate) fn gaps(&self, base: &Scenario, is_proven: impl Fn(&str) -> bool) -> Vec<String> {
+        let Some(system) = base.system.described() else {
+            return Vec::new();
+        };
+        let (facts, mut gaps) = (&system.explore, self.dropped.clone());
+        let mut add = |is_gap: bool, what: &str, line: &str| {
+            gaps.extend(is_gap.then(|| format!("{what}: {line}")))
+        };
+        let undrawn = Vec::from_iter(self.kinds().filter(|kind| !is_proven(kind)));
+        add(!undrawn.is_empty(), &undrawn.join(", "), "more --time");
+        if base.is_attached() {
+            let allowed = Vec::from_iter(system.allow.iter().map(ToString::to_string));
+            let kinds = KINDS[..4].iter().map(|(kind, _)| *kind);
+            let others =
+                Vec::from_iter(kinds.filter(|kind| allowed.iter().all(|word| word != kind)));
+            add(
+                !others.is_empty(),
+                "other faults",
+                &format!("add {others:?} to allow"),
+            );
+            return gaps;
+        }
+        let unclaimed = HARSHER.into_iter().filter(|kind| {
+            is_possible(kind, base) && facts.survives.iter().all(|word| word != kind)
+        });
+        let unclaimed = Vec::from_iter(unclaimed);
+        add(
+            !unclaimed.is_empty(),
+            "harsher faults",
+            &format!("explore.survives, of {unclaimed:?}"),
+        );
+        add(
+            facts.vary.is_empty(),
+            "thresholds",
+            "explore.vary = { OPTION = [50, 10000] }",
+        );
+        add(
+            facts.nodes.is_empty() && base.lab_size().is_some(),
+            "cluster sizes",
+            "explore.nodes = [3, 5]",
+        );
+        add(
+            facts.actions.is_empty(),
+            "maintenance",
+            "explore.actions.NAME = \"COMMAND\"",
+        );
+        add(
+            system.steps.leave.is_none() && is_possible("leave", base),
+            "membership",
+            "steps.leave and steps.join",
+        );
+        add(
+            facts.upgrade.is_empty() && !base.in_docker(),
+            "rolling upgrades",
+            "explore.upgrade.OPTION = \"VALUE\"",
+        );
+        add(
+            self.templates.len() < FEW_TEMPLATES && !base.in_docker(),
+            "log triggers",
+            "logs = [\"FILE\"], with more output",
+        );
+        gaps
+    }
+}
