@@ -48,7 +48,7 @@ pub(super) const ERRORS: &[(&str, bool)] = &[
     ("could not connect", true),
     ("not sent", true),
     ("not committed", true),
-    ("not the leader", true),
+    (super::clients::NOT_LEADER, true),
     ("mismatch", true),
     ("held by another", true),
     ("not held", true),

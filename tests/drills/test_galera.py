@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import lab
-from lab import HOSTS, IP, LOGIN, PASSWORD, SSH, on, schism, sh, until
+from lab import HOSTS, LOGIN, PASSWORD, SSH, on, schism, sh, until
 
 URL = f"mysql://{LOGIN}@db.test/app"
 CONF = "/var/lib/schism-mariadb/conf"
@@ -47,7 +47,8 @@ class Galera(lab.Case):
         said = self.drill(1, URL, crash, "--keep")
         until(lambda: are_synced(HOSTS))
         (table,) = sql("n1", "show tables from app like '%elements'")
-        self.assert_counts_the_loss(said, sql("n1", f"select v from app.{table}"))
+        # The key s0 has the writes that show the recovery.
+        self.assert_counts_the_loss(said, sql("n1", f"select v from app.{table} where k not like '%s0'"))
         self.assertRegex(said, "prevention At a crash: set innodb_flush_log_at_trx_commit = 1. (?!At a)")
         schism(0, "clean", MYSQL_PWD=PASSWORD)
         sh("rm -r runs")

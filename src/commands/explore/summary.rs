@@ -217,7 +217,9 @@ impl Summary {
             swarm.aim.missed(),
             swarm.aim.pairs.len(),
         );
-        self.left_out = swarm.gaps(base, |kind| self.faults.contains_key(kind));
+        self.left_out = swarm.gaps(base, |name| {
+            self.faults.contains_key(name) || self.workloads.contains_key(name)
+        });
     }
 
     fn has_open_suspect(&self) -> bool {

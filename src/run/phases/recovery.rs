@@ -88,7 +88,7 @@ impl<T: Observable> Phases<'_, T> {
         let error = most_frequent(ends.iter().filter_map(|op| op.error.as_deref()));
         let is_misdirected = self.plan.system.is(|system| system.steps.leads.is_some())
             && !settling.leaders.is_empty()
-            && error == Some("not the leader");
+            && error == Some(crate::systems::clients::NOT_LEADER);
         Ok(Writes {
             attempts: ends.len(),
             succeeded: success.is_some(),

@@ -37,6 +37,8 @@ pub(crate) const ANY_NODE: &str = "cluster";
 
 /// The error of a write to a table that the run has created, and that the server lacks.
 pub(crate) const NO_TABLE: &str = "refused: the table is missing";
+/// The error of an operation that a follower refused.
+pub(crate) const NOT_LEADER: &str = "not the leader";
 
 /// What came of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -359,7 +361,7 @@ impl Client for OwnClient {
                 }
             },
             Answer::Fail(reason) => Outcome::Fail(reason),
-            Answer::NotLeader(_) => Outcome::Fail("not the leader".into()),
+            Answer::NotLeader(_) => Outcome::Fail(NOT_LEADER.into()),
             Answer::Unknown(reason) => Outcome::unknown(reason, only_reads),
             Answer::Nonsense(reason) => {
                 let trouble = format!("the answer to {} is not understood: {reason}", request.f);

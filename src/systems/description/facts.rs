@@ -110,6 +110,10 @@ pub(crate) struct Exploring {
 }
 
 impl SystemFile {
+    pub(crate) fn followers_refuse_reads(&self) -> bool {
+        self.client.final_reads == Some(super::FinalReads::Leader)
+    }
+
     /// The image for the chosen options.
     pub(crate) fn chosen_image(&self) -> Recipe {
         let chosen = self.chosen();

@@ -9,6 +9,7 @@ use checkers::faults::{Event, Meaning};
 use checkers::history::{Kind, Nanos};
 
 use crate::nemesis::scheduler::record::Record;
+use crate::systems::clients::NOT_LEADER;
 
 /// A pass needs at least this many acknowledged writes.
 const FEWEST_WRITES: usize = 10;
@@ -50,7 +51,13 @@ pub(super) struct Outcomes<'c> {
 }
 
 impl<'c> Outcomes<'c> {
-    pub(super) fn of(calls: &'c Calls, events: &[Event<'_>], load: Option<(Nanos, Nanos)>) -> Self {
+    /// With `asks_followers`, reads also go to followers that are meant to refuse them.
+    pub(super) fn of(
+        calls: &'c Calls,
+        events: &[Event<'_>],
+        load: Option<(Nanos, Nanos)>,
+        asks_followers: bool,
+    ) -> Self {
         let end = load.map_or(Nanos::MAX, |(_, end)| end);
         let broken = broken(events);
         let names = calls.fs.list();
@@ -70,7 +77,14 @@ impl<'c> Outcomes<'c> {
             let next = broken.partition_point(|(_, to)| *to < began);
             let ended = calls.ended(call).unwrap_or(end);
             let meets_fault = broken.get(next).is_some_and(|(from, _)| *from <= ended);
-            if meets_fault || calls.outcome[at] == Kind::Fail && conditional[f] {
+            let is_turned_away = || {
+                let error = calls.ops(call).1.and_then(|end| end.error);
+                access != Access::Writes && error.as_deref() == Some(NOT_LEADER)
+            };
+            if meets_fault
+                || calls.outcome[at] == Kind::Fail
+                    && (conditional[f] || asks_followers && is_turned_away())
+            {
                 continue;
             }
             let (before, outside) = &mut tallies[f];

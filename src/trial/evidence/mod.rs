@@ -26,6 +26,8 @@ use self::ending::Ending;
 use self::replicas::Replicas;
 use crate::nemesis::witness::Seen;
 use crate::settings;
+use crate::systems::client::Route;
+use crate::systems::description::SystemFile;
 use crate::systems::layout::Layout;
 use crate::systems::reference::ClusterKind;
 use crate::trial::Scenario;
@@ -237,7 +239,9 @@ impl Evidence {
         let events = events_of(calls.nemesis());
         let run = Run::new(plan, &layout, calls, &events);
         let seen = observed.map(|observed| &observed.seen);
-        let load = load::Outcomes::of(calls, &events, run.load_times());
+        let asks_followers = plan.load.clients_ask != Route::Leader
+            && plan.system.is(SystemFile::followers_refuse_reads);
+        let load = load::Outcomes::of(calls, &events, run.load_times(), asks_followers);
         let error = calls.nemesis().iter().find_map(|op| op.error.clone());
         // A history without a trial expects no faults, so it is never invalid.
         let invalid = match source {

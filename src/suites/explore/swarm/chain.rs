@@ -37,7 +37,7 @@ impl Swarm {
                 Phase::Recovered => ("writes-after", self.unit.min(self.restart) * self.slack.min(1.0)),
             };
             let pace = match before {
-                0 => json!({"at": "1s"}),
+                0 => json!({"at": "2s"}),
                 _ => json!({"when": {event: format!("f{before}")}, "delay": text(rng.random_range(0.0..longest))}),
             };
             fault(table, &[&pace, &json!({"name": format!("f{}", before + 1)})])

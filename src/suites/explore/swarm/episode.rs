@@ -443,6 +443,11 @@ impl Swarm {
                 Style::Outage | Style::Failovers => Route::Pinned,
                 _ => one_of(rng, &[Route::Leader, Route::Pinned, Route::Random]),
             };
+        } else if plan.system.is(SystemFile::followers_refuse_reads) && !style.mostly_writes() {
+            // One that serves a read all the same may be behind.
+            load.clients_ask = self
+                .decks
+                .deal("route", &[Route::Random, load.clients_ask], rng);
         }
     }
 
@@ -536,7 +541,7 @@ impl Swarm {
         let lasts = log_uniform(rng, 0.1, 1.0) * self.unit;
         let table = json!({
             "kind": kind, "target": "that-node", "when": when, "delay": one_of(rng, &["0ms", "0ms", "3ms", "30ms"]), "at": "500ms",
-            "for": text(lasts), "every": text(lasts + self.unit * self.slack), "until": text((plan.load.time.as_secs_f64() - lasts).max(1.0)),
+            "for": text(lasts), "every": text(lasts + self.unit * self.slack), "until": text((self.expected(plan).as_secs_f64() - lasts).max(1.0)),
         });
         plan.faults
             .push(fault(table, &[&self.parameters(kind, rng)]));

@@ -7,8 +7,8 @@ use crate::trial::Scenario;
 const FEW_TEMPLATES: usize = 3;
 
 impl Swarm {
-    /// `is_proven` says whether a kind of fault was injected.
-    pub(crate) fn gaps(&self, base: &Scenario, is_proven: impl Fn(&str) -> bool) -> Vec<String> {
+    /// `was_run` says that of a kind of fault or a workload.
+    pub(crate) fn gaps(&self, base: &Scenario, was_run: impl Fn(&str) -> bool) -> Vec<String> {
         let Some(system) = base.system.described() else {
             return Vec::new();
         };
@@ -16,7 +16,11 @@ impl Swarm {
         let mut add = |is_gap: bool, what: &str, line: &str| {
             gaps.extend(is_gap.then(|| format!("{what}: {line}")))
         };
-        let undrawn = Vec::from_iter(self.kinds().filter(|kind| !is_proven(kind)));
+        let undrawn = Vec::from_iter(
+            self.kinds()
+                .chain(self.workloads.iter().copied())
+                .filter(|name| !was_run(name)),
+        );
         add(!undrawn.is_empty(), &undrawn.join(", "), "more --time");
         if base.is_attached() {
             let allowed = Vec::from_iter(system.allow.iter().map(ToString::to_string));
