@@ -120,6 +120,14 @@ fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
             .and_then(|()| store::open_file(&run.join(file)))
             .and_then(|mut from| io::copy(&mut from, &mut fs::File::create(&target)?));
         copied.map_err(|error| Refused::failed(format!("copy {file}: {error}")))?;
+        // The smallest trial, and the episodes that must run before it.
+        if file.ends_with(".toml")
+            && !file.contains('/')
+            && let Ok(trial) = Scenario::load(&run.join(file))
+        {
+            let trial = Portable::of(&trial, Vec::new()).plan.to_toml();
+            store::write_file(&target, trial.as_bytes()).map_err(Refused::failed)?;
+        }
         if (file.starts_with("clients/") || file.starts_with("findings/") || file == FINDING)
             && let Ok(text) = fs::read_to_string(&target)
         {

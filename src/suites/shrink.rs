@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::nemesis::fault::Trigger;
 use crate::trial::Scenario;
 
-/// How long a fault lasts once the one that ended it is gone.
+/// How long a fault or a load lasts once the fault that ended it is gone.
 const UNPACED: Duration = Duration::from_secs(5);
 
 /// No load is made shorter than this.
@@ -92,6 +92,9 @@ fn without_fault(plan: &Scenario, place: usize) -> Option<Scenario> {
     plan.faults.get(place)?;
     Some(changed(plan, |smaller| {
         let gone = smaller.faults.remove(place);
+        if smaller.faults.is_empty() && std::mem::take(&mut smaller.load.until_recovered) {
+            smaller.load.time = smaller.load.time.min(UNPACED);
+        }
         let Some(name) = &gone.reaction.name else {
             return;
         };
@@ -290,6 +293,8 @@ mod tests {
             let least = smallest(&chain, |plan| has_it(plan).then_some(1));
             assert_eq!(least.faults.len(), 1, "{}", least.to_toml());
         }
+        let calm = smallest(&chain, |plan| (plan.load.time >= UNPACED).then_some(1));
+        assert_eq!((calm.faults.len(), calm.load.time), (0, UNPACED));
     }
 
     #[test]

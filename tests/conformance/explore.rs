@@ -1,6 +1,6 @@
 //! Searches on hosts.
 
-use super::{SYSTEM, has, json, schism, store};
+use super::{SYSTEM, has, json, output, schism, store};
 
 #[test]
 fn a_search_finds_confirms_and_compares_a_loss() {
@@ -58,8 +58,15 @@ fn a_finding_that_needs_an_old_cluster_is_repeated_after_its_past() {
         ],
     );
     assert!(schism(&place, 1, "ci").starts_with(['✗', 'x', 'X']));
-    let [past, trial] =
-        ["before-1", "min-schedule"].map(|name| format!("runs/latest/store-s1/{name}.toml"));
+    let mut tar = std::process::Command::new("tar");
+    output(
+        0,
+        tar.args(["xf", "runs/latest/store-s1.tar.gz"])
+            .current_dir(&place.0),
+    );
+    // The archive brings its own files.
+    std::fs::remove_file(place.0.join("store.py")).expect("it is there");
+    let [past, trial] = ["before-1", "min-schedule"].map(|name| format!("store-s1/{name}.toml"));
     has(
         &schism(
             &place,
