@@ -79,7 +79,7 @@ impl Linearizable {
         let mut orders = Vec::new();
         for (place, &known) in kinds.list.iter().enumerate() {
             group.place = place;
-            let (algorithm, model) = ways(known, calls, in_order);
+            let (algorithm, model) = ways(known, calls, budget, in_order);
             match algorithm {
                 Some((_, exact)) => group.ordered(known, &*exact, &*model, &mut orders),
                 None => {

@@ -8,9 +8,10 @@
 //! cannot be filled, two reads and the number of changes between them prove it (Hall's
 //! condition, and the windows are intervals).
 //!
-//! Changes by different amounts make the question as hard as that of subset sums. Then only
-//! what each read can have seen at least and at most is compared; a counter that passes is
-//! for the general search, unless nothing changed it during any of the reads.
+//! Changes by different amounts make the question as hard as that of subset sums. Then each
+//! read is compared with what it can have seen at least and at most, and with earlier reads
+//! (`floors.rs`). If some outcomes are unknown, a beam search looks for an order (`beam.rs`).
+//! What is still open is for the general search.
 //!
 //! **Names**: "stale-read" (a read that counts too few), "future-read" (one that counts
 //! changes which began only after it), "phantom-read" (one that counts more than there were),
@@ -18,6 +19,10 @@
 //!
 //! **Source**: earliest deadline first is optimal for such windows (Jackson, "Scheduling a
 //! production line to minimize maximum tardiness", 1955).
+
+mod beam;
+mod floors;
+
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -26,6 +31,7 @@ use super::grouping::{
     add_once, at, function, high_half, interleave, low_half, narrow, pack, result,
     sorted_by_number, strange,
 };
+use crate::Budget;
 use crate::calls::{BEFORE, Calls, NEVER, NO_VALUE, Rank};
 use crate::history::Kind;
 use crate::history::dictionary::Interned;
@@ -34,12 +40,14 @@ use crate::history::dictionary::Interned;
 ///
 /// **Cost**: O(n log c) for c changes under way at once; at most 24 bytes an operation. With
 /// different steps O(n log n).
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Counters {
     add: u16,
     increment: u16,
     decrement: u16,
     read: u16,
+    /// None if changes by different amounts get only the bounds of each read.
+    budget: Option<Budget>,
 }
 
 /// How many changes are listed as evidence.
@@ -52,7 +60,22 @@ impl Counters {
             increment: function(calls, "increment"),
             decrement: function(calls, "decrement"),
             read: function(calls, "read"),
+            budget: None,
         }
+    }
+
+    pub(super) fn within(calls: &Calls, budget: &Budget) -> Self {
+        Self {
+            budget: Some(budget.clone()),
+            ..Self::new(calls)
+        }
+    }
+
+    /// The general search is quick where all outcomes are known.
+    fn beam(&self, rows: &[Row], sign: i64, wanted: bool) -> Option<Vec<u32>> {
+        let is_open = |row: &Row| is_change(row) && !row.is_required();
+        let budget = self.budget.as_ref().filter(|_| rows.iter().any(is_open))?;
+        beam::order(rows, sign, wanted, budget)
     }
 }
 
@@ -135,9 +158,16 @@ impl Exact for Counters {
             return held;
         }
         let Some(step) = steps.step else {
-            return match judge.bounds() {
+            let quiet = judge.bounds().and_then(|quiet| {
+                if !quiet && steps.sign != 0 && self.budget.is_some() {
+                    floors::check(calls, rows, steps.sign)?;
+                }
+                Ok(quiet)
+            });
+            return match quiet {
                 Err(contradiction) => contradiction.into(),
                 Ok(true) => held,
+                Ok(false) if self.beam(rows, steps.sign, false).is_some() => held,
                 Ok(false) => Finding::Search("it changes by different amounts".to_owned()),
             };
         };
@@ -157,10 +187,14 @@ impl Exact for Counters {
             required.map(|row| row.call).collect()
         };
         let steps = Steps::of(rows).ok()?;
-        let Some(step) = steps.step.filter(|_| steps.reads > 0) else {
-            return Some(required(rows));
-        };
         let judge = Judge { calls, rows };
+        let Some(step) = steps.step.filter(|_| steps.reads > 0) else {
+            if judge.bounds().ok()? {
+                return Some(required(rows));
+            }
+            let places = self.beam(rows, steps.sign, true)?.into_iter();
+            return Some(places.map(|place| rows[place as usize].call).collect());
+        };
         let windows = judge.windows(step, steps.adds).ok()?;
         let taken = windows.fill(rows).ok()?;
         let mut is_taken = vec![false; rows.len()];
@@ -221,6 +255,8 @@ fn count(row: &Row, step: i64) -> u32 {
 struct Steps {
     /// None if there are different ones.
     step: Option<i64>,
+    /// 1 if it only rises, -1 if it only falls, and else 0.
+    sign: i64,
     adds: u32,
     reads: u32,
 }
@@ -228,11 +264,12 @@ struct Steps {
 impl Steps {
     fn of(rows: &[Row]) -> Result<Self, String> {
         let (mut step, mut mixed, mut sum) = (0, false, 0_i128);
-        let (mut adds, mut reads) = (0, 0);
+        let (mut adds, mut reads, mut turns) = (0, 0, false);
         for row in rows {
             if is_change(row) {
                 let by = number(row);
                 mixed |= step != 0 && step != by;
+                turns |= step.signum() == -by.signum();
                 step = by;
                 sum += i128::from(by).abs();
                 adds += 1;
@@ -247,6 +284,7 @@ impl Steps {
         let step = if step == 0 { 1 } else { step };
         Ok(Self {
             step: (!mixed).then_some(step),
+            sign: if turns { 0 } else { step.signum() },
             adds,
             reads,
         })
@@ -583,6 +621,10 @@ mod tests {
         }
     }
 
+    fn counters(calls: &Calls) -> Counters {
+        Counters::within(calls, &Budget::unlimited())
+    }
+
     fn trial(ask: fn(&mut ChaCha8Rng, i64) -> (&'static str, Value)) -> Trial<Counter> {
         Trial {
             initial: Counter::default(),
@@ -619,7 +661,18 @@ mod tests {
             5 => ("decrement", int(1)),
             _ => ("add", int(1)),
         });
-        mixed.agrees("counter of several steps", 4, Counters::new, 0.6);
+        mixed.agrees("counter of several steps", 4, counters, 0.6);
+        let rising = trial(|rng, _| match rng.random_range(0..8) {
+            0..4 => ("read", Value::Nil),
+            _ => ("add", int(rng.random_range(0..4))),
+        });
+        rising.agrees("rising by several steps", 2, counters, 0.3);
+        rising.agrees_at_large("rising by several steps", counters);
+        let falling = trial(|rng, _| match rng.random_range(0..8) {
+            0..4 => ("read", Value::Nil),
+            _ => ("decrement", int(rng.random_range(1..4))),
+        });
+        falling.agrees("falling by several steps", 4, counters, 0.3);
         let twos = trial(|rng, _| match rng.random_range(0..8) {
             0..4 => ("read", Value::Nil),
             _ => ("decrement", int(2)),
@@ -629,7 +682,7 @@ mod tests {
 
     #[test]
     fn what_a_read_counts_wrongly_has_a_name() {
-        let name = |text: &str| match finding(Counters::new, text) {
+        let name = |text: &str| match finding(counters, text) {
             Finding::Violated(found) => found.listed[0].name,
             other => panic!("{text}: {other:?}"),
         };
@@ -642,5 +695,9 @@ mod tests {
             "not-linearizable"
         );
         assert_eq!(name("0:a5@x 0:ok 1:a2@x 1:ok 1:r 1:ok=5"), "stale-read");
+        assert_eq!(
+            name("0:a5@x 1:r 1:ok=5 2:a2@x 2:ok 1:r 1:ok=5"),
+            "stale-read"
+        );
     }
 }

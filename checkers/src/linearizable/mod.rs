@@ -216,7 +216,7 @@ struct Group<'a> {
 /// and the model, by which search judges the rest.
 type Ways = (Option<(&'static str, Box<dyn Exact>)>, Box<dyn AnyModel>);
 
-fn ways(known: Known, calls: &Calls, in_order: bool) -> Ways {
+fn ways(known: Known, calls: &Calls, budget: &Budget, in_order: bool) -> Ways {
     fn by<E: Exact + 'static, M: Model>(
         in_order: bool,
         name: &'static str,
@@ -279,7 +279,7 @@ fn ways(known: Known, calls: &Calls, in_order: bool) -> Ways {
         Known::Counter => by(
             in_order,
             "deadlines",
-            Counters::new(calls),
+            Counters::within(calls, budget),
             model::Counter::default(),
         ),
         Known::AppendList => by(
@@ -314,7 +314,7 @@ impl<'a> Group<'a> {
 
 impl Group<'_> {
     fn by(&mut self, known: Known, in_order: bool) {
-        let (algorithm, model) = ways(known, self.calls, in_order);
+        let (algorithm, model) = ways(known, self.calls, self.budget, in_order);
         if in_order && known != Known::MultiRegister {
             let keys = self
                 .kinds
