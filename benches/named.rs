@@ -14,7 +14,7 @@ use std::process::Command;
 use std::time::Instant;
 
 /// A history, and the most seconds and megabytes that it may take.
-const NAMES: [(&str, f64, u64); 17] = [
+const NAMES: [(&str, f64, u64); 22] = [
     ("append-1000000-c10", 2.0, 350),
     ("kv1000-1000000-c50", 1.0, 230),
     ("uniq-1000000-c10", 2.0, 300),
@@ -29,9 +29,14 @@ const NAMES: [(&str, f64, u64); 17] = [
     ("staleuniq-10000-c10", 0.05, 2048),
     ("crash0.05-bad-1000-c10", 0.1, 2048),
     ("crash0.002-bad-10000-c10", 0.5, 2048),
-    ("crash0.05-10000-c10", 10.0, 2048),
+    ("crash0.05-10000-c10", 2.0, 2048),
     ("crash0.05-bad-10000-c10", 10.0, 2048),
     ("kv100-100000-c10", 0.26, 74),
+    ("crash0.02-counter-4000-c10", 1.0, 100),
+    ("bank-1000000-c10", 3.0, 300),
+    ("kv1000-uniq-1000000-c10.csv", 1.9, 107),
+    ("crash0.001-uniq-300000-c10", 0.5, 100),
+    ("slips-crash0.001-uniq-300000-c10", 0.5, 100),
 ];
 
 fn main() {
@@ -43,7 +48,8 @@ fn main() {
     println!("| history | verdict | seconds | limit | MB at the peak | limit |");
     println!("| --- | --- | ---: | ---: | ---: | ---: |");
     for (name, seconds, megabytes) in NAMES {
-        let file = Path::new(&directory).join(format!("{name}.edn"));
+        let ending = if name.ends_with(".csv") { "" } else { ".edn" };
+        let file = Path::new(&directory).join(format!("{name}{ending}"));
         let made = Command::new("scripts/bench-history").arg(&file).status();
         assert!(
             made.is_ok_and(|status| status.success()),
