@@ -17,7 +17,7 @@ pub(crate) struct FieldArgs {
     #[arg(long, value_name = "FIELD")]
     pub key: Option<String>,
     /// What a column or a field of a record is, such as worker=client: client, f, key, value, result,
-    /// start, end, time, type, node, error or none. Can be repeated. Left out: inferred.
+    /// start, end, time, type, node, error, success or none. Can be repeated. Left out: inferred.
     #[arg(long = "field", value_name = "NAME=FIELD", value_parser = field)]
     pub fields: Vec<(String, String)>,
     /// The unit of times that are numbers. Left out: inferred.

@@ -23,7 +23,7 @@ impl Check {
         recording: &Recording,
     ) -> Result<(Vec<Reading>, Option<Format>), Refusal> {
         watch::progress("reading", None, || {
-            let (mut all, format, inferred) = self.keyed(recording, &self.hints)?;
+            let (mut all, format, inferred) = self.granted(recording, &self.hints)?;
             let claims = &self.request.claims;
             let is_timed = claims
                 .iter()
@@ -36,7 +36,7 @@ impl Check {
                     hints.unit = Some(*unit);
                     // In this unit the history may last too long to be one.
                     all.extend(
-                        self.keyed(recording, &hints)
+                        self.granted(recording, &hints)
                             .into_iter()
                             .flat_map(|one| one.0),
                     );
@@ -48,6 +48,34 @@ impl Check {
             }
             Ok((all, format))
         })
+    }
+
+    /// The readings as they are, and with each unknown field that may say whether a call succeeded.
+    fn granted(&self, recording: &Recording, hints: &Hints) -> Result<Loaded, Refusal> {
+        let (mut all, format, inferred) = self.keyed(recording, hints)?;
+        let plain = all.len();
+        for name in &inferred.successes {
+            let flag = format!("--field {name}=none");
+            all[..plain]
+                .iter_mut()
+                .for_each(|one| one.flags.push(flag.clone()));
+            let mut hints = hints.clone();
+            hints.fields.push((name.clone(), "success".to_owned()));
+            for mut one in self
+                .keyed(recording, &hints)
+                .into_iter()
+                .flat_map(|one| one.0)
+            {
+                one.flags.push(format!("--field {name}=success"));
+                one.said
+                    .push((format!("false in {name} as a refusal"), "--field"));
+                all.push(one);
+            }
+        }
+        if all.len() > plain {
+            all = Reading::plausible(all);
+        }
+        Ok((all, format, inferred))
     }
 
     /// The readings without a key, and with each unknown field that may be one.
@@ -97,6 +125,7 @@ impl Check {
             .iter()
             .map(|claim| claim.checker())
             .collect();
+        given.initial.clone_from(&self.request.initial);
         given.nil_is_unknown = self.request.nil_is_unknown;
         given.keys_are_databases =
             loaded.format != Some(Format::CallLines) && loaded.format != Some(Format::JsonLines);

@@ -15,6 +15,7 @@ mod place;
 mod program;
 mod properties;
 mod reading;
+mod shapes;
 
 use std::fs;
 use std::path::Path;

@@ -1,12 +1,12 @@
 //! Operations and results that the reading does not explain. They support neither a pass nor an accusation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::shapes::{
     ACKNOWLEDGEMENT, LIST, MAP, NOTHING, NUMBER, Profile, STEPS, Shapes, fields, items, number,
     of_argument, only, shape, text,
 };
-use super::{Reading, meanings, names};
+use super::{Given, Reading, meanings, names};
 use crate::by_key::narrow;
 use crate::calls::functions::Function;
 use crate::calls::operations::Role;
@@ -27,7 +27,11 @@ pub(super) struct Doubts {
     withheld: Option<String>,
 }
 
-pub(super) fn find(reading: &mut Reading) {
+pub(super) fn find(reading: &mut Reading, given: &Given) {
+    reads_without_key(reading);
+    if given.model.is_none() {
+        queue_as_stack(reading);
+    }
     let (calls, doubts) = (&reading.calls, &mut reading.doubts);
     let is_log = meanings::is_log(calls);
     for ((f, name), profile) in (0..).zip(calls.fs.list()).zip(&reading.profiles) {
@@ -85,6 +89,57 @@ pub(super) fn find(reading: &mut Reading) {
     }
 }
 
+/// If all changes have keys, a read without one is compared with none of them.
+fn reads_without_key(reading: &mut Reading) {
+    let calls = &reading.calls;
+    if !reading.profiles.iter().any(|one| one.has_keys) {
+        return;
+    }
+    let (roles, mut first) = (Role::all(calls), None);
+    for at in (0..calls.len()).filter(|at| calls.key[*at] == NIL) {
+        match roles[usize::from(calls.f[at])] {
+            Role::Read | Role::Get | Role::ReadSet if calls.outcome[at] == Kind::Ok => {
+                first = first.or(Some(at));
+            }
+            Role::Read | Role::Get | Role::ReadSet => {}
+            role if role.is_operator() => {}
+            _ => return,
+        }
+    }
+    if let Some(at) = first {
+        let why = "has no key, but all changes have one; record one read for each key";
+        reading.doubts.add(calls, at, Some(NIL), why);
+    }
+}
+
+/// Many queues call their operations push and pop.
+fn queue_as_stack(reading: &mut Reading) {
+    let (Some((push, _)), Some((pop, _))) = (reading.profile("push"), reading.profile("pop"))
+    else {
+        return;
+    };
+    let (calls, mut stacks) = (&reading.calls, BTreeMap::<u32, Vec<u32>>::new());
+    let (mut oldest, mut newest) = (0, 0);
+    for at in (0..calls.len().min(2_000)).filter(|at| calls.outcome[*at] == Kind::Ok) {
+        let stack = stacks.entry(calls.key[at]).or_default();
+        let place = stack.iter().rposition(|one| *one == calls.result[at]);
+        if calls.f[at] == push {
+            stack.push(calls.argument[at]);
+        } else if let Some(place) = place.filter(|_| calls.f[at] == pop) {
+            oldest += usize::from(2 * place + 1 < stack.len());
+            newest += usize::from(2 * place + 1 > stack.len());
+            stack.remove(place);
+        }
+    }
+    if oldest > 2 + 2 * newest {
+        reading.doubts.withhold(
+            "it is violated with --model stack, but pop mostly returns the oldest element; for a \
+             queue, give --model fifo-queue"
+                .to_owned(),
+        );
+    }
+}
+
 impl Doubts {
     pub(super) fn add(&mut self, calls: &Calls, at: usize, key: Option<u32>, why: &str) {
         let call = narrow(at);
@@ -106,13 +161,23 @@ impl Doubts {
         own: impl Iterator<Item = usize>,
     ) {
         let observes = meanings::only_observes(name, profile);
-        let why = match observes {
-            true => format!(
-                "is no operation that schism knows; say which it is, as in --as {name}=read, or \
+        let meaning = match names::of_function(name) {
+            _ if only(profile.arguments, NOTHING) && profile.has_data() => "read",
+            names::Hint::Means([meaning, ..]) | names::Hint::Resembles([meaning, ..]) => meaning,
+            _ if observes => "read",
+            _ => "write",
+        };
+        let why = match (names::of_function(name), observes) {
+            (names::Hint::Means(_), false) => format!(
+                "fits no model together with the other operations; say which it is with --as, or \
+                 {OWN_MODEL}"
+            ),
+            (_, true) => format!(
+                "is no operation that schism knows; say which it is, as in --as {name}={meaning}, or \
                  leave it out with --ignore {name}"
             ),
-            false => format!(
-                "is no operation that schism knows; say which it is, as in --as {name}=write, or \
+            (_, false) => format!(
+                "is no operation that schism knows; say which it is, as in --as {name}={meaning}, or \
                  {OWN_MODEL}"
             ),
         };
@@ -136,17 +201,23 @@ impl Doubts {
     /// A list whose items come back one by one was no single element.
     fn batches(&mut self, calls: &Calls, f: u16, own: impl Iterator<Item = usize>) {
         let others = (0..calls.len()).filter(|at| calls.f[*at] != f && !calls.is_echo(*at));
-        let mut returned = BTreeSet::new();
-        for result in others.map(|at| calls.result[at]) {
-            returned.insert(result);
-            returned.extend(items(calls, result));
+        let own = Vec::from_iter(own);
+        let parts = |at: usize| match calls.second[at] {
+            NO_VALUE => items(calls, calls.argument[at]).to_vec(),
+            second => vec![calls.argument[at], second],
+        };
+        let whole: BTreeSet<Vec<u32>> = own.iter().map(|at| parts(*at)).collect();
+        let is_read = |at: usize| !matches!(calls.name(narrow(at)), "dequeue" | "pop");
+        let mut apart = BTreeSet::new();
+        for (at, result) in others.map(|at| (at, calls.result[at])) {
+            apart.insert(result);
+            if is_read(at) || !whole.contains(items(calls, result)) {
+                apart.extend(items(calls, result));
+            }
         }
         for at in own {
-            let first = match calls.second[at] {
-                NO_VALUE => items(calls, calls.argument[at]).first(),
-                _ => Some(&calls.argument[at]),
-            };
-            if first.is_some_and(|first| *first != NIL && returned.contains(first)) {
+            let is_apart = |first: &u32| *first != NIL && apart.contains(first);
+            if parts(at).first().is_some_and(is_apart) {
                 let why = "adds several elements at once; record one operation for each";
                 self.add(calls, at, Some(calls.key[at]), why);
             }

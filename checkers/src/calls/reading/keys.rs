@@ -6,14 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::names::{self, Hint};
-use super::shapes::{self, COMPOSITE, NOTHING, SCALAR, fields, items, only, shape};
+use super::shapes::{self, COMPOSITE, MAP, NOTHING, SCALAR, fields, items, only, shape};
+use super::values::name_of;
 use super::{FIRST, Given, NO_KEY, Reading, steps};
 use crate::by_key::narrow;
 use crate::calls::functions::Function;
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NO_VALUE};
-use crate::history::Kind;
 use crate::history::dictionary::NIL;
+use crate::history::{Kind, Process};
 
 /// How many calls are looked at.
 const SAMPLE: usize = 2_000;
@@ -114,7 +115,7 @@ pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
     })
 }
 
-/// Whether some process acquires with different arguments, which then are not its own name.
+/// Whether the arguments of acquires may be other than the names of their clients.
 fn may_name_locks(reading: &Reading) -> bool {
     let calls = &reading.calls;
     let is_lock = |name: &str| {
@@ -124,24 +125,46 @@ fn may_name_locks(reading: &Reading) -> bool {
         )
     };
     let mut functions = calls.fs.list().iter().zip(&reading.profiles);
+    if !functions.all(|(name, profile)| is_lock(name) && only(profile.arguments, SCALAR)) {
+        return false;
+    }
     let mut first = BTreeMap::new();
-    functions.all(|(name, profile)| is_lock(name) && only(profile.arguments, SCALAR))
-        && (0..calls.len()).any(|at| {
-            *first.entry(calls.process[at]).or_insert(calls.argument[at]) != calls.argument[at]
-        })
+    if (0..calls.len()).any(|at| {
+        *first.entry(calls.process[at]).or_insert(calls.argument[at]) != calls.argument[at]
+    }) {
+        return true;
+    }
+    // Each process keeps to one name. Many that share none would never contend.
+    let names = BTreeSet::from_iter(first.values()).len();
+    let is_own = |at: usize| {
+        let name = calls.value(calls.argument[at]).to_string();
+        let digits = name.trim_matches(|c: char| !c.is_ascii_digit());
+        digits.parse().map(Process::Client) == Ok(calls.process(narrow(at)))
+    };
+    let has_crashed = calls.outcome.contains(&Kind::Info);
+    names > 1
+        && (first.len() == 2 || names < first.len() && !has_crashed)
+        && !(0..calls.len().min(SAMPLE)).all(is_own)
 }
 
 fn infer(reading: &mut Reading) -> Vec<Option<Place>> {
     let calls = &mut reading.calls;
     let names = calls.fs.list().to_vec();
     // The arguments of these have a form of their own.
+    let is_updated = |name: &str| {
+        matches!(
+            names::of_function(name),
+            Hint::Means(["write" | "put" | "delete", ..])
+        )
+    };
+    let has_rows = names.iter().any(|name| is_updated(name));
     let has_own_form = |name: &str| {
         use Role::{Assign, GuardedWrite, Insert, Poll, Subscribe, Transfer};
         let role = Function::named(name).map(|function| function.role);
         matches!(
             role,
-            Some(Assign | GuardedWrite | Insert | Poll | Subscribe | Transfer)
-        )
+            Some(Assign | GuardedWrite | Poll | Subscribe | Transfer)
+        ) || role == Some(Insert) && !has_rows
     };
     if names.iter().any(|name| has_own_form(name)) {
         return Vec::new();
@@ -152,14 +175,32 @@ fn infer(reading: &mut Reading) -> Vec<Option<Place>> {
     let sample = (0..calls.len()).filter(|at| counts[usize::from(calls.f[*at])]);
     let sample: Vec<usize> = sample.take(SAMPLE).collect();
     let maps = sample.iter().filter(|at| calls.second[**at] == NO_VALUE);
-    let mut maps = maps.map(|at| fields(calls, calls.argument[*at]));
-    let places: Vec<Place> = match maps.find(|fields| !fields.is_empty()) {
+    let maps = maps.map(|at| fields(calls, calls.argument[*at]));
+    let maps = maps.filter(|fields| !fields.is_empty());
+    // All that a read names, if a write has more.
+    let most = maps.clone().map(<[_]>::len).max().unwrap_or(0);
+    let whole = maps.clone().min_by_key(|fields| fields.len());
+    let whole = whole.filter(|fields| (2..most).contains(&fields.len()));
+    let whole = whole.map(|fields| Place::Fields(fields.iter().map(|one| one[0]).collect()));
+    let places: Vec<Place> = match maps.into_iter().next() {
         Some(fields) => {
             let names = fields.iter().take(16);
             names.map(|[name, _]| Place::Fields(vec![*name])).collect()
         }
         None => vec![Place::First],
     };
+    let is_read = |at: &usize| names::reads(&names[usize::from(calls.f[*at])]);
+    let mut readers = sample.iter().copied().filter(is_read);
+    let named = readers
+        .next()
+        .map(|at| fields(calls, calls.argument[at]).len());
+    let whole =
+        whole.filter(|place| matches!(place, Place::Fields(all) if Some(all.len()) == named));
+    if let Some(place) =
+        whole.filter(|place| evidence(calls, &sample, place) == Some(Evidence::Asked))
+    {
+        return vec![Some(place)];
+    }
     let found = places.into_iter();
     let found = found.filter_map(|place| Some((evidence(calls, &sample, &place)?, place)));
     let (asked, answered): (Vec<_>, Vec<_>) = found.partition(|(how, _)| *how == Evidence::Asked);
@@ -184,6 +225,8 @@ fn infer(reading: &mut Reading) -> Vec<Option<Place>> {
 fn evidence(calls: &mut Calls, sample: &[usize], place: &Place) -> Option<Evidence> {
     let (mut written, mut writes, mut keyed) = (BTreeSet::new(), 0, 0);
     let (mut asked, mut answered, mut has_steps) = (Vec::new(), 0, false);
+    // The names in maps that may hold all keys.
+    let mut listed = BTreeSet::new();
     for &at in sample {
         let (argument, result) = (calls.asked(at), calls.answered(at));
         let has_answer = calls.outcome[at] == Kind::Ok && result != NIL;
@@ -205,19 +248,23 @@ fn evidence(calls: &mut Calls, sample: &[usize], place: &Place) -> Option<Eviden
                 asked.extend((result != argument).then_some(argument));
             }
             None if argument != NIL => return None,
-            None if has_answer => {
-                place.split(calls, result)?;
-                answered += 1;
-            }
+            None if has_answer && place.split(calls, result).is_some() => answered += 1,
+            None if has_answer && shape(calls, result) != MAP => return None,
+            None if has_answer => listed.extend(fields(calls, result).iter().map(|one| one[0])),
             None => {}
         }
+    }
+    let mut keys = written.iter().take_while(|_| !listed.is_empty());
+    let is_listed = keys.any(|key| listed.contains(&name_of(calls, *key)));
+    if !is_listed && !listed.is_empty() {
+        return None;
     }
     let is_named = matches!(place, Place::Fields(_)) && names::is_key(&place.name(calls));
     let known = asked.iter().filter(|key| written.contains(key)).count();
     let is_asked = !asked.is_empty() && (is_named || 3 * known >= asked.len());
     // Locks have a key and no value.
     let is_all = writes == 0 && keyed == sample.len();
-    if answered == 0 && (is_all || writes > 0 && (is_asked || is_named || has_steps)) {
+    if answered == 0 && (is_all || writes > 0 && (is_asked || is_named || has_steps || is_listed)) {
         return Some(Evidence::Asked);
     }
     let repeats = is_named || 2 * written.len() <= writes;

@@ -298,6 +298,15 @@ fn candidates<'n>(
         Hint::Neutral if !is_own => (&GUESSES, true),
         Hint::Aside | Hint::Special | Hint::Neutral => (&[], false),
     };
+    // What is inserted is an element if lists are read, and else a row.
+    let has_lists = reading.profiles.iter().any(|one| one.answers & LIST != 0);
+    let meanings = match meanings {
+        ["add", "write", ..] if has_lists => &meanings[..1],
+        ["put", others @ .., "add"] if profile.arguments & COMPOSITE != 0 => {
+            &meanings[..=others.len()]
+        }
+        _ => meanings,
+    };
     let fitting = meanings.iter().filter(|meaning| {
         !(is_own && **meaning == name) && admits(meaning, profile, is_guess, calls, f)
     });
@@ -305,6 +314,13 @@ fn candidates<'n>(
         meaning: Some(meaning),
         is_guess,
         is_change: is_known || is_own && is_settled,
+    }));
+    // One last read of a queue finds what a drain would.
+    let is_last = names::is_final(name) && names::reads(name) && profile.calls == 1;
+    let drains = is_last && !is_own && admits("drain", profile, true, calls, f);
+    all.extend(drains.then_some(Candidate {
+        is_change: true,
+        ..sure("drain")
     }));
     all.extend((!is_own).then_some(UNKNOWN));
     all
@@ -332,7 +348,8 @@ fn admits(meaning: &str, profile: Profile, is_guess: bool, calls: &Calls, f: u16
             .all(|(argument, of)| *argument == NIL || *of == f)
     };
     match meaning {
-        "read" | "get" | "generate" => returns,
+        "read" | "get" => returns,
+        "generate" => returns && (!is_guess || takes(NOTHING)),
         "dequeue" => returns && (!is_guess || results & LIST == 0 || !is_last()),
         "pop" => returns && (!is_guess || results & LIST == 0),
         "drain" => returns && only(results, LIST | NOTHING) && (!is_guess || is_last()),
@@ -389,7 +406,8 @@ fn is_coherent(group: &[(&str, Profile)], given: &Given, is_literal: bool) -> bo
     // Only linearizability knows get and put, which are needed only beside append.
     let for_others = given.checkers.iter().any(|name| *name != "linearizable");
     let is_needless = has(&["get", "put"]) && !has(&["append", "txn"]) && given.model.is_none();
-    if !of_model || !of_family || is_needless && (for_others || !is_literal) {
+    let is_stack = has(&["push", "pop"]) && given.checkers.contains(&"queue");
+    if !of_model || !of_family || is_stack || is_needless && (for_others || !is_literal) {
         return false;
     }
     let of = |names: &[&str], part: fn(&Profile) -> Shapes| {
@@ -414,8 +432,8 @@ fn is_coherent(group: &[(&str, Profile)], given: &Given, is_literal: bool) -> bo
     } else if has(&["add", "append", "remove"]) {
         only(read, LIST)
     } else {
-        // A register returns what was written, perhaps as a row.
-        written == 0 || read & (MAP | PAIR) == 0 || written & COMPOSITE != 0
+        // A register returns what was written, perhaps as a row or in a record.
+        written == 0 || read & PAIR == 0 || written & COMPOSITE != 0
     }
 }
 
@@ -484,15 +502,40 @@ fn choose<'n>(reading: &Reading, given: &Given, all: &[Vec<Candidate<'n>>]) -> V
         let is_confirmed = |(fit, choice): &Choice<'_>| {
             let mut each = choice.iter().zip(&fit.support).zip(&reading.profiles);
             each.all(|((one, support), profile)| {
-                !one.is_guess || *support > 0 || profile.effective == 0
+                // Any first result is a new id.
+                let least = match one.meaning {
+                    Some("generate") => 2 * fit.surprises.max(1),
+                    _ => 0,
+                };
+                !one.is_guess || *support > least || profile.effective == 0
             })
         };
         let confirmed: Vec<Choice<'n>> = fitted.filter(is_confirmed).collect();
         if !confirmed.is_empty() {
-            return distinct(fit::plausible(confirmed), &reading.profiles);
+            return distinct(
+                prefer_reads(fit::plausible(confirmed), &reading.profiles),
+                &reading.profiles,
+            );
         }
     }
     fallback
+}
+
+/// In a record with one value, every read could be a write. It is not if it nearly always has the value
+/// that is there already.
+fn prefer_reads<'n>(mut choices: Vec<Choice<'n>>, profiles: &[Profile]) -> Vec<Choice<'n>> {
+    for (f, profile) in profiles.iter().enumerate() {
+        let reads = |(fit, choice): &Choice<'_>| {
+            let is_confirmed = fit.support[f] >= 5 && 5 * fit.support[f] >= 4 * profile.effective;
+            choice[f].meaning == Some("read") && is_confirmed && 5 * fit.surprises <= fit.support[f]
+        };
+        let writes =
+            |choice: &[Candidate<'_>]| choice[f].is_guess && choice[f].meaning == Some("write");
+        if choices.iter().any(reads) {
+            choices.retain(|(_, choice)| !writes(choice));
+        }
+    }
+    choices
 }
 
 /// Keeps one of the choices that differ only in functions whose calls all failed.

@@ -11,7 +11,9 @@
 //! | the shapes of each function | `shapes` |
 //! | a key inside the values | `keys` |
 //! | the meanings that shapes and `names` allow, and that explain the results (`fit`) | `meanings` |
+//! | several keys in one call | `several` |
 //! | transactions | `steps` |
+//! | results inside records | `wrappers` |
 //! | refusals, empty results, batches | `results` |
 //! | documents, balances | `values` |
 //! | what is left unexplained | `doubts` |
@@ -23,9 +25,11 @@ mod keys;
 mod meanings;
 pub(crate) mod names;
 mod results;
+mod several;
 mod shapes;
 mod steps;
 mod values;
+mod wrappers;
 
 use super::Calls;
 use super::operations::Role;
@@ -50,6 +54,8 @@ pub struct Given {
     pub model: Option<Known>,
     /// The checkers that will judge it; none if the history decides that.
     pub checkers: Vec<&'static str>,
+    /// What registers held before the first call.
+    pub initial: Option<Value>,
     /// Whether a read of nil did not record what it found.
     pub nil_is_unknown: bool,
     /// Whether the key of a transaction names an independent database, as in Jepsen.
@@ -109,12 +115,14 @@ impl Reading {
         let mut all: Vec<Self> = keyed.flat_map(|one| meanings::read(one, given)).collect();
         keys::drop_needless(&mut all);
         let all = Self::plausible(all).into_iter().flat_map(|mut one| {
+            several::read(&mut one, given);
             steps::read(&mut one, given);
+            wrappers::read(&mut one);
             results::read(one, given)
         });
         let finished = all.map(|mut one| {
             values::read(&mut one, given);
-            doubts::find(&mut one);
+            doubts::find(&mut one, given);
             one.calls.values.forget_index();
             one
         });

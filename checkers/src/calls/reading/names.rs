@@ -16,15 +16,15 @@ pub(crate) enum Hint {
     Neutral,
 }
 
-const OPERATIONS: [(&str, &[&str]); 27] = [
+const OPERATIONS: [(&str, &[&str]); 26] = [
     (
-        "read r fetch load select query lookup find",
+        "read r fetch load select query lookup find mget",
         &["read", "get"],
     ),
     ("get", &["get", "read"]),
     ("readset members smembers elements lrange", &["read"]),
     (
-        "write w store upsert assign overwrite save",
+        "write w store upsert assign overwrite save mset",
         &["write", "put"],
     ),
     ("set update", &["write", "put"]),
@@ -37,7 +37,7 @@ const OPERATIONS: [(&str, &[&str]); 27] = [
     ("remove rm srem discard disj", &["remove", "delete"]),
     ("add", &["add", "enqueue"]),
     ("sadd conj", &["add"]),
-    ("insert", &["add"]),
+    ("insert create", &["add", "write", "put"]),
     ("contains has member ismember sismember", &["contains"]),
     ("increment inc incr incrby", &["increment"]),
     ("decrement dec decr decrby subtract", &["decrement"]),
@@ -52,12 +52,11 @@ const OPERATIONS: [(&str, &[&str]); 27] = [
     ("txn tx transaction", &["txn"]),
     ("transfer", &["transfer"]),
     ("generate", &["generate"]),
-    ("scan", &["scan"]),
 ];
 
 /// Words that do not change what an operation does.
 const FILLERS: &str = "final last all full strong try do op by value val key item element \
-    message msg register reg counter set list queue kv db client accounts balances";
+    message msg register reg counter set list queue kv db client accounts balances many multi batch bulk";
 const SPECIAL: &str = "if nx setnx xx unless and or cond conditional max min range count size len \
     length stale local weak dirty relaxed swap getset mul multiply";
 const ASIDE: &str = "status resolve nodelog echo crash unsubscribe debugtopicpartitions ping \
@@ -144,10 +143,35 @@ pub(crate) fn is_circumstance(field: &str) -> bool {
     words(field).iter().any(|word| has(WORDS, word))
 }
 
+/// Whether a field of this name is likely to hold the value.
+pub(super) fn is_value(field: &str) -> bool {
+    has("value val v data body payload", field)
+}
+
+/// Whether a word says that this operation was done, as `acquired` and `stored` do.
+pub(super) fn is_success(word: &str, operation: &str) -> bool {
+    let word = words(word).concat();
+    let is_verb = |ending| {
+        let verb = word.strip_suffix(ending);
+        verb.is_some_and(
+            |verb| matches!(of_function(verb), Hint::Means(all) if all.contains(&operation)),
+        )
+    };
+    is_done(&word)
+        || has("succeeded applied swapped granted", &word)
+        || is_verb("d")
+        || is_verb("ed")
+}
+
 /// Whether a field of a compare-and-set holds the expected value.
-pub(super) fn is_expected(field: &str) -> bool {
+pub(crate) fn is_expected(field: &str) -> bool {
     let is = |word: &String| has("old from expected expect prev previous compare", word);
     words(field).iter().any(is)
+}
+
+/// Whether it holds the new value.
+pub(crate) fn is_new(field: &str) -> bool {
+    is_one_of("new to next desired update", field)
 }
 
 /// The two accounts and the amount of a transfer.

@@ -1,10 +1,11 @@
 //! Results that say that an operation did nothing: refusals, and what stands for an empty queue.
+//! Other words may say that it was done.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::names;
 use super::shapes::{
-    ACKNOWLEDGEMENT, LIST, NO, NOTHING, NUMBER, SCALAR, STEPS, TEXT, YES, items, number,
+    ACKNOWLEDGEMENT, DONE, LIST, NO, NOTHING, NUMBER, SCALAR, STEPS, TEXT, YES, items, number,
     of_argument, only, shape, text,
 };
 use super::{Given, Reading};
@@ -12,7 +13,7 @@ use crate::calls::functions::{Access, Function};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NO_VALUE};
 use crate::hash::Table;
-use crate::history::dictionary::{FALSE, NIL};
+use crate::history::dictionary::{FALSE, NIL, TRUE};
 use crate::history::{Kind, Value};
 
 /// Results of functions that did nothing, by the numbers of both.
@@ -20,6 +21,7 @@ type Refusals = BTreeSet<(u16, u32)>;
 
 pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
     late_arguments(&mut reading);
+    acknowledgements(&mut reading, given);
     let (mut sure, mut possible) = (Refusals::new(), Refusals::new());
     for (f, name) in (0..).zip(reading.calls.fs.list().to_vec()) {
         let Some(function) = Function::named(&name) else {
@@ -40,7 +42,10 @@ pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
                 );
             }
             (None, Access::Writes) => {
-                of_write(&reading, f, function.role, &mut sure, &mut possible)
+                of_write(&reading, f, function.role, &mut sure, &mut possible);
+                if observer(&reading, given, function.role).is_some() {
+                    possible.extend(sure.take(&(f, FALSE)));
+                }
             }
             (None, Access::Takes) => of_take(&reading, f, &mut sure, &mut possible),
             _ => {}
@@ -67,6 +72,10 @@ pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
                 .extend(results.is_empty().then(|| "--refusal=none".to_owned()));
         }
         refuse(reading, &refusals);
+        if is_choice || given.refusals.is_some() {
+            grants(reading);
+        }
+        observations(reading, given);
         batches(reading);
     })
 }
@@ -107,6 +116,126 @@ fn answers(calls: &Calls, f: u16) -> BTreeSet<u32> {
     own.map(|at| calls.result[at]).collect()
 }
 
+/// The one word with which a change is answered means that it was done, if the word says so or its effect
+/// shows.
+fn acknowledgements(reading: &mut Reading, given: &Given) {
+    for (f, name) in (0..).zip(reading.calls.fs.list().to_vec()) {
+        let (profile, role) = (reading.profiles[usize::from(f)], Role::of(&name));
+        let writes = Function::named(&name).is_some_and(|one| one.access == Access::Writes);
+        let is_own = matches!(role, Role::Generate | Role::Send | Role::Other);
+        if !writes || is_own || profile.answers & (TEXT | YES | DONE) != TEXT {
+            continue;
+        }
+        let calls = &mut reading.calls;
+        let released = (role == Role::Acquire).then(|| Sequels::of(calls, f).released);
+        let mut words = answers(calls, f);
+        words.retain(|result| {
+            let is_named = |all: &Vec<Value>| all.contains(&calls.value(*result));
+            let Some(word) = text(calls, *result).filter(|_| !given.refusals.iter().any(is_named))
+            else {
+                return false;
+            };
+            let is_refusal = names::is_refusal(word) || names::is_unknown(word);
+            match &released {
+                // "locked" may mean either.
+                Some(released) => {
+                    released.contains(result) && (!is_refusal || names::is_success(word, &name))
+                }
+                None => !is_refusal,
+            }
+        });
+        let [word] = Vec::from_iter(words)[..] else {
+            continue;
+        };
+        let mut own = calls.of_function(f);
+        own.retain(|at| calls.outcome[*at] == Kind::Ok && calls.result[*at] == word);
+        let is_said = text(calls, word).is_some_and(|word| names::is_success(word, &name));
+        // A swap returns what an earlier call wrote.
+        if calls.argument.contains(&word) && role != Role::Acquire
+            || released.is_none() && !is_said && !comes_back(calls, f, &own)
+        {
+            continue;
+        }
+        own.into_iter().for_each(|at| calls.result[at] = TRUE);
+        let phrase = format!("{} from {name} as done", calls.value(word));
+        reading.said.push((phrase, "--refusal"));
+        reading.survey();
+    }
+}
+
+/// Whether another function returns a value that only these calls wrote.
+fn comes_back(calls: &Calls, f: u16, own: &[usize]) -> bool {
+    let new = |at: usize| match calls.second[at] {
+        NO_VALUE => (calls.key[at], calls.argument[at]),
+        new => (calls.key[at], new),
+    };
+    let mut written: BTreeSet<_> = own.iter().map(|at| new(*at)).collect();
+    for at in (0..calls.len()).filter(|at| own.binary_search(at).is_err()) {
+        written.remove(&new(at));
+    }
+    (0..calls.len()).filter(|at| calls.f[*at] != f).any(|at| {
+        let mut returned = items(calls, calls.result[at])
+            .iter()
+            .chain([&calls.result[at]]);
+        returned.any(|value| *value != NIL && written.contains(&(calls.key[at], *value)))
+    })
+}
+
+/// Once the refusals are named, any other word grants a lock.
+fn grants(reading: &mut Reading) {
+    let own = reading.profile("acquire");
+    let Some((f, _)) = own.filter(|(_, one)| one.answers & TEXT != 0) else {
+        return;
+    };
+    let calls = &mut reading.calls;
+    for at in calls.of_function(f) {
+        let word = text(calls, calls.result[at]).filter(|_| !calls.is_echo(at));
+        if word.is_some_and(|word| !names::is_unknown(word) && !names::is_refusal(word)) {
+            calls.result[at] = TRUE;
+        }
+    }
+    reading.survey();
+}
+
+/// The read that a change amounts to if it returns false because it had nothing to do, and its result.
+fn observer(reading: &Reading, given: &Given, role: Role) -> Option<(&'static str, u32)> {
+    let has = |name| reading.profile(name).is_some();
+    let (read, result) = match role {
+        Role::Remove => ("contains", FALSE),
+        Role::Add if has("remove") || has("contains") => ("contains", TRUE),
+        Role::Delete if has("write") => ("read", NIL),
+        _ => return None,
+    };
+    let fits = given
+        .model
+        .is_none_or(|model| model.functions().contains(&read));
+    let is_judged = given.checkers.iter().all(|name| *name == "linearizable");
+    (fits && is_judged && !given.nil_is_unknown).then_some((read, result))
+}
+
+/// Where false is no refusal, it says that an element was there already, or was not.
+fn observations(reading: &mut Reading, given: &Given) {
+    for name in ["add", "remove", "delete"] {
+        let own = reading
+            .profile(name)
+            .filter(|(_, one)| one.answers & NO != 0);
+        let (Some((f, _)), Some((read, result))) = (own, observer(reading, given, Role::of(name)))
+        else {
+            continue;
+        };
+        let calls = &mut reading.calls;
+        for at in calls.of_function(f) {
+            if calls.outcome[at] == Kind::Ok && calls.result[at] == FALSE && !calls.is_echo(at) {
+                calls.result[at] = result;
+                calls.recast(at, read);
+            }
+        }
+        let phrase = format!("false from {name} as having nothing to do");
+        reading.said.push((phrase, "--refusal"));
+        reading.survey();
+    }
+}
+
 fn of_write(reading: &Reading, f: u16, role: Role, sure: &mut Refusals, possible: &mut Refusals) {
     let (calls, profile) = (&reading.calls, reading.profiles[usize::from(f)]);
     if role == Role::Generate {
@@ -115,7 +244,9 @@ fn of_write(reading: &Reading, f: u16, role: Role, sure: &mut Refusals, possible
     if profile.answers & NO != 0 {
         sure.insert((f, FALSE));
     }
-    if profile.answers & TEXT == 0 && !(is_tried(role) && profile.answers & (NUMBER | YES) != 0) {
+    if profile.answers & TEXT == 0
+        && !(is_tried(role) && profile.answers & (NUMBER | YES | DONE) != 0)
+    {
         return;
     }
     let all = answers(calls, f);
@@ -128,32 +259,56 @@ fn of_write(reading: &Reading, f: u16, role: Role, sure: &mut Refusals, possible
     }
     let numbers: Vec<i64> = all.iter().filter_map(|one| number(calls, *one)).collect();
     let is_flag = numbers.len() == 2 && numbers.contains(&0) && numbers.contains(&1);
-    let is_granted = profile.results & YES != 0 || numbers.iter().any(|token| *token > 0);
+    let is_granted = profile.results & (YES | DONE) != 0 || numbers.iter().any(|token| *token > 0);
     let suspects = all
         .iter()
         .copied()
         .filter(|one| number(calls, *one).is_some_and(|n| n <= 0));
     let nil = (profile.results & NOTHING != 0).then_some(NIL);
-    for result in suspects.chain(nil).filter(|_| is_granted) {
-        // Who releases a lock believes that it was granted.
-        match role == Role::Acquire && is_released(calls, f, result) {
-            true => {}
-            false if is_flag && result != NIL => drop(sure.insert((f, result))),
-            false => drop(possible.insert((f, result))),
+    let words = all.iter().copied().filter(|one| shape(calls, *one) == TEXT);
+    let words = words.filter(|one| role == Role::Acquire && !sure.contains(&(f, *one)));
+    let suspects = Vec::from_iter(suspects.chain(nil).chain(words).filter(|_| is_granted));
+    let sequels = match role {
+        Role::Acquire => Sequels::of(calls, f),
+        _ => Sequels::default(),
+    };
+    for result in suspects {
+        if sequels.released.contains(&result) {
+            continue;
         }
+        let is_zero = is_flag && number(calls, result).is_some();
+        match is_zero || sequels.retried.contains(&result) {
+            true => sure.insert((f, result)),
+            false => possible.insert((f, result)),
+        };
     }
 }
 
-/// Whether some process released a lock right after this result of its acquire.
-fn is_released(calls: &Calls, acquire: u16, result: u32) -> bool {
-    let mut last: Table<(u32, u32), bool> = Table::default();
-    let release = calls.function("release");
-    (0..calls.len()).any(|at| {
-        let is_it =
-            (calls.f[at], calls.outcome[at], calls.result[at]) == (acquire, Kind::Ok, result);
-        let before = last.insert((calls.process[at], calls.key[at]), is_it);
-        before == Some(true) && Some(calls.f[at]) == release && calls.outcome[at] == Kind::Ok
-    })
+/// The results of acquires, by what their process did next with that lock.
+#[derive(Default)]
+struct Sequels {
+    /// It believed that it had the lock.
+    released: BTreeSet<u32>,
+    /// It believed that it had not.
+    retried: BTreeSet<u32>,
+}
+
+impl Sequels {
+    fn of(calls: &Calls, acquire: u16) -> Self {
+        let (mut sequels, mut last) = (Self::default(), Table::default());
+        let release = calls.function("release");
+        for at in 0..calls.len() {
+            let (f, is_ok) = (calls.f[at], calls.outcome[at] == Kind::Ok);
+            let result = (f == acquire && is_ok).then_some(calls.result[at]);
+            let before = last.insert((calls.process[at], calls.key[at]), result);
+            if f == acquire {
+                sequels.retried.extend(before.flatten());
+            } else if Some(f) == release && is_ok {
+                sequels.released.extend(before.flatten());
+            }
+        }
+        sequels
+    }
 }
 
 /// A result that nobody put in stands for an empty queue if it is unlike the elements.

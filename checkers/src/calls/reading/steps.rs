@@ -84,6 +84,58 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
     }
     if reading.profiles[usize::from(txn)].arguments & STEPS != 0 {
         wrap_singles(reading);
+        documents(&mut reading.calls, txn);
+    }
+}
+
+/// A map or list that a step writes is one value. It is compared as text, as outside transactions.
+fn documents(calls: &mut Calls, txn: u16) {
+    if !calls.values.has_composites() {
+        return;
+    }
+    let steps = |calls: &Calls, value| match calls.values.get(value) {
+        Interned::Steps(steps) => Vec::from_iter(steps.iter()),
+        _ => Vec::new(),
+    };
+    let mut keys = BTreeSet::new();
+    for at in (0..calls.len()).filter(|at| calls.f[*at] == txn) {
+        if let Interned::Steps(steps) = calls.values.get(calls.argument[at]) {
+            // A list that is written and appended to stays a list.
+            if steps
+                .iter()
+                .any(|step| step.writes() && step.act() != Act::Write)
+            {
+                return;
+            }
+            let writes = steps.iter().filter(|step| step.act() == Act::Write);
+            keys.extend(
+                writes
+                    .filter(|step| calls.is_composite(step.value()))
+                    .map(Step::key),
+            );
+        }
+    }
+    if keys.is_empty() {
+        return;
+    }
+    for at in calls.of_function(txn) {
+        let [asked, answered] = [calls.asked(at), calls.answered(at)].map(|value| {
+            let mut steps = steps(calls, value);
+            for step in &mut steps {
+                let is_plain = matches!(step.act(), Act::Read | Act::Write);
+                if is_plain && keys.contains(&step.key()) && calls.is_composite(step.value()) {
+                    let text = calls.value(step.value()).to_string();
+                    *step = Step::new(step.act(), step.key(), calls.values.text(&text));
+                }
+            }
+            if steps.is_empty() {
+                value
+            } else {
+                calls.values.of_steps(&steps)
+            }
+        });
+        calls.ask(at, asked);
+        calls.result[at] = answered;
     }
 }
 

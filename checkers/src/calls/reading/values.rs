@@ -17,7 +17,8 @@ use crate::history::{Kind, Value};
 pub(super) fn read(reading: &mut Reading, given: &Given) {
     named_pairs(reading);
     documents(reading);
-    plain_reads(reading);
+    rows(reading);
+    absent_values(reading, given);
     if !given.nil_is_unknown {
         empty_objects(reading);
     }
@@ -27,22 +28,27 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
     }
 }
 
-/// `{:old 1, :new 2}` as the argument of a compare-and-set.
+/// `{:old 1, :new 2}` or `1->2` as the argument of a compare-and-set.
 fn named_pairs(reading: &mut Reading) {
     let Some((cas, _)) = reading
         .profile("cas")
-        .filter(|(_, one)| one.arguments & MAP != 0)
+        .filter(|(_, one)| one.arguments & (MAP | TEXT) != 0)
     else {
         return;
     };
     let calls = &mut reading.calls;
     for at in calls.of_function(cas) {
+        let halves = text(calls, calls.argument[at]).and_then(halves);
+        let halves = halves.map(|both| both.map(|half| calls.values.number(&half)));
         let is_old = |name| text(calls, name).is_some_and(names::is_expected);
         let pair = match *fields(calls, calls.argument[at]) {
             _ if calls.second[at] != NO_VALUE => continue,
             [[one, old], [other, new]] if is_old(one) && !is_old(other) => [old, new],
             [[one, new], [other, old]] if !is_old(one) && is_old(other) => [old, new],
-            _ => continue,
+            _ => match halves {
+                Some(pair) => pair,
+                None => continue,
+            },
         };
         let (is_echo, pair) = (calls.is_echo(at), calls.values.list(&pair));
         calls.ask(at, pair);
@@ -51,6 +57,17 @@ fn named_pairs(reading: &mut Reading) {
         }
     }
     reading.survey();
+}
+
+/// The two integers of a text such as `1->2` or `1 2`. The first may be nil.
+fn halves(text: &str) -> Option<[Value; 2]> {
+    let mut marks = ["->", "=>", "→", ":", "/", "|", ";", ",", " "].into_iter();
+    let (old, new) = marks.find_map(|mark| text.split_once(mark))?;
+    let [old, new] = [old, new].map(|half| match half.trim() {
+        half if names::is_empty(half) => Some(Value::Nil),
+        half => half.parse().ok().map(Value::Int),
+    });
+    Some([old?, new?])
 }
 
 /// A map or list that is written to a register is one value. It is compared as text, because checkers take
@@ -127,16 +144,15 @@ fn documents(reading: &mut Reading) {
     reading.survey();
 }
 
-/// Reads of a register that return a list of at most one row, or a word for an absent value.
-fn plain_reads(reading: &mut Reading) {
+/// Reads of a register that return a list of at most one row.
+fn rows(reading: &mut Reading) {
     for (read, write) in [("read", "write"), ("get", "put")] {
         let (Some((f, reads)), Some((_, writes))) = (reading.profile(read), reading.profile(write))
         else {
             continue;
         };
         let has_rows = only(reads.results, OTHER_LIST | NOTHING) && reads.results != NOTHING;
-        let has_words = reads.results & TEXT != 0 && writes.arguments == NUMBER;
-        if !has_rows && !has_words || writes.arguments & COMPOSITE != 0 {
+        if !has_rows || writes.arguments & COMPOSITE != 0 {
             continue;
         }
         let calls = &mut reading.calls;
@@ -148,18 +164,71 @@ fn plain_reads(reading: &mut Reading) {
         {
             continue;
         }
-        let mut phrase = None;
         for at in own {
-            let result = calls.result[at];
-            if has_rows && result != NIL && calls.outcome[at] == Kind::Ok {
-                calls.result[at] = items(calls, result).first().copied().unwrap_or(NIL);
-                phrase.get_or_insert_with(|| format!("lists from {read} as rows"));
-            } else if let Some(word) = text(calls, result).filter(|word| names::is_empty(word)) {
-                phrase.get_or_insert_with(|| format!("{word:?} from {read} as nil"));
-                calls.result[at] = NIL;
+            if calls.outcome[at] == Kind::Ok {
+                let row = items(calls, calls.result[at]).first();
+                calls.result[at] = row.copied().unwrap_or(NIL);
             }
         }
-        reading.said.extend(phrase.map(|phrase| (phrase, "--as")));
+        let phrase = format!("lists from {read} as rows");
+        reading.said.push((phrase, "--as"));
+        reading.survey();
+    }
+}
+
+/// What reads return in place of nil, and nobody writes: a word such as `not-found`, or, where keys are
+/// deleted and no read returns nil, 0 or -1.
+fn absent_values(reading: &mut Reading, given: &Given) {
+    for read in ["read", "get"] {
+        let Some((f, reads)) = reading.profile(read) else {
+            continue;
+        };
+        let has_numbers = reading.profile("delete").is_some() && reads.results & NOTHING == 0;
+        if reads.results & TEXT == 0 && !has_numbers {
+            continue;
+        }
+        // The key-value model begins with empty text.
+        let has_text = |name| {
+            reading
+                .profile(name)
+                .is_some_and(|(_, one)| one.arguments & TEXT != 0)
+        };
+        let keeps_blank = read == "get" && (has_text("put") || has_text("append"));
+        let (calls, mut is_known) = (&mut reading.calls, Vec::new());
+        let initial = given.initial.as_ref().map(|one| calls.values.number(one));
+        is_known.resize(calls.values.len(), false);
+        is_known[initial.unwrap_or(NIL) as usize] = true;
+        let cas = calls.function("cas");
+        for at in (0..calls.len()).filter(|at| calls.f[*at] != f) {
+            let new = Some(calls.second[at]).filter(|new| *new != NO_VALUE);
+            is_known[new.unwrap_or(calls.argument[at]) as usize] = true;
+        }
+        let results =
+            (0..calls.len()).filter(|at| calls.f[*at] == f && calls.outcome[*at] == Kind::Ok);
+        let mut strangers = results.map(|at| calls.result[at]).filter(|result| {
+            let known = is_known.get_mut(*result as usize);
+            known.is_some_and(|known| !std::mem::replace(known, true))
+        });
+        let Some(absent) = strangers.find(|result| match text(calls, *result) {
+            Some("") => !keeps_blank,
+            Some(word) => word.len() < 16 && names::is_empty(word),
+            None => has_numbers && matches!(number(calls, *result), Some(-1 | 0)),
+        }) else {
+            continue;
+        };
+        for at in 0..calls.len() {
+            if calls.f[at] == f && calls.result[at] == absent {
+                calls.result[at] = NIL;
+            } else if Some(calls.f[at]) == cas && calls.argument[at] == absent {
+                let is_echo = calls.is_echo(at);
+                calls.argument[at] = NIL;
+                if is_echo {
+                    calls.result[at] = calls.asked(at);
+                }
+            }
+        }
+        let phrase = format!("{} from {read} as nil", calls.value(absent));
+        reading.said.push((phrase, "--as"));
         reading.survey();
     }
 }
@@ -302,8 +371,8 @@ fn bank(reading: &mut Reading, transfer: u16) {
     }
 }
 
-/// An account as the name of a field.
-fn name_of(calls: &mut Calls, account: u32) -> u32 {
+/// An account or a key as the name of a field.
+pub(super) fn name_of(calls: &mut Calls, account: u32) -> u32 {
     match text(calls, account) {
         Some(_) => account,
         None => calls.values.text(&calls.value(account).to_string()),

@@ -15,8 +15,9 @@ mod times;
 use super::hints::{Hints, Inferred};
 use super::stream::Parse;
 use crate::history::{Ending, ReadError, Sink, ValueRef};
+pub(super) use layout::may_be_result;
 use layout::{Layout, Sample};
-pub(super) use objects::{Object, first_object};
+pub(super) use objects::{Object, first_object, is_wrapped};
 use record::Records;
 pub(super) use table::is_table;
 

@@ -61,7 +61,7 @@ pub(super) struct Fields<'a> {
     pub(super) name: Option<&'a str>,
     /// The flag that it has set, of those that checkers know.
     pub(super) mark: Option<&'static str>,
-    /// The unknown fields that hold a single value.
+    /// The unknown fields that are neither nil nor true.
     pub(super) others: Vec<(&'a str, Node<'a>, &'a str)>,
     pub(super) kind: Option<Kind>,
     pub(super) f: Option<Node<'a>>,
@@ -154,10 +154,8 @@ impl<'a> Fields<'a> {
                     .mark
                     .or([FINAL, REWINDS].into_iter().find(|mark| *mark == name))
             }
-            Node::Int(_) | Node::Str(_) | Node::Scratch { .. } => {
-                self.others.push((name, node, source))
-            }
-            _ => {}
+            Node::Nil | Node::Odd(_) => {}
+            _ => self.others.push((name, node, source)),
         }
     }
 

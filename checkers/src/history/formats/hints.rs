@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::calls::reading::names;
+use crate::calls::reading::names::{self, Hint};
 
 /// What the user says of a file.
 #[derive(Clone, Debug, Default)]
@@ -20,9 +20,9 @@ pub struct Hints {
 
 impl Hints {
     /// What a field of a record can be.
-    pub const FIELDS: [&str; 12] = [
+    pub const FIELDS: [&str; 13] = [
         "client", "f", "key", "value", "result", "start", "end", "time", "type", "node", "error",
-        "none",
+        "success", "none",
     ];
 }
 
@@ -34,6 +34,8 @@ pub struct Inferred {
     pub said: Vec<(String, &'static str)>,
     /// Unknown fields that may hold the key.
     pub keys: Vec<String>,
+    /// Unknown fields in which false may say that an operation did nothing.
+    pub successes: Vec<String>,
     /// The plausible units of time, if there are several. The first was used.
     pub units: Vec<Unit>,
 }
@@ -114,5 +116,30 @@ impl Spare {
             (2..*count).contains(&values.len()) && !names::is_circumstance(name)
         });
         groups.map(|(name, _)| name.clone()).take(3).collect()
+    }
+}
+
+/// Unknown fields that were false in an acknowledged call, each with its function.
+#[derive(Default)]
+pub(super) struct Denials(Vec<(String, String)>);
+
+impl Denials {
+    pub(super) fn note(&mut self, name: &str, f: &str) {
+        let is_new = !self.0.iter().any(|one| one.0 == name && one.1 == f);
+        if is_new && self.0.len() < Spare::FIELDS {
+            self.0.push((name.to_owned(), f.to_owned()));
+        }
+    }
+
+    /// Those of operations that a healthy system refuses.
+    pub(super) fn successes(&self) -> Vec<String> {
+        let refused = self.0.iter().filter(|(name, f)| {
+            let hint = names::of_function(f);
+            matches!(hint, Hint::Means(["cas" | "acquire" | "transfer"]))
+                && !names::is_circumstance(name)
+                && !names::is_unknown(name)
+        });
+        let all: BTreeSet<&String> = refused.map(|(name, _)| name).collect();
+        all.into_iter().take(3).cloned().collect()
     }
 }

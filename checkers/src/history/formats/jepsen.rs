@@ -12,10 +12,11 @@
 
 use std::collections::BTreeMap;
 
+use super::call_lines::may_be_result;
 use super::fields::{Field, Fields};
-use super::hints::{Hints, Inferred, Spare, Unit};
+use super::hints::{Denials, Hints, Inferred, Spare, Unit};
 use crate::calls::reading::names;
-use crate::history::event::{Event, Tape, ValueRef};
+use crate::history::event::{Event, Node, Tape, ValueRef};
 use crate::history::read::{ReadError, Warning};
 use crate::history::{Kind, Process, Sink, Value};
 
@@ -61,6 +62,9 @@ pub(super) struct Conventions {
     key: Option<String>,
     has_keys: bool,
     spare: Spare,
+    denials: Denials,
+    /// The unknown field that was taken for a result.
+    result: Option<String>,
 }
 
 impl Conventions {
@@ -90,8 +94,14 @@ impl Conventions {
             .key
             .iter()
             .map(|name| (format!("{name} as the key"), "--key"));
+        let result = self.result.iter();
+        let result = result.map(|name| (format!("{name} as result"), "--field"));
         Inferred {
-            said: key.chain(self.unit().map(Unit::said)).collect(),
+            said: key
+                .chain(result)
+                .chain(self.unit().map(Unit::said))
+                .collect(),
+            successes: self.denials.successes(),
             keys: if self.has_keys {
                 Vec::new()
             } else {
@@ -108,12 +118,50 @@ impl Conventions {
         };
         let is_free = hints.key.is_none() && self.independent != Some(true);
         for &(name, node, source) in &fields.others {
+            if !matches!(node, Node::Int(_) | Node::Str(_) | Node::Scratch { .. }) {
+                continue;
+            }
             let given = hints.key.as_deref().or(self.key.as_deref());
             if given.map_or(is_free && names::is_key(name), |key| key == name) {
                 self.key.get_or_insert_with(|| name.to_owned());
                 fields.key = Some(node);
             } else if is_free && fields.kind == Some(Kind::Invoke) {
                 self.spare.note(name, source);
+            }
+        }
+    }
+
+    /// Looks for the result among the unknown fields of a completion.
+    fn find_result<'a>(&mut self, fields: &mut Fields<'a>, tape: &Tape<'a>) {
+        let Some(hints) = self
+            .hints
+            .as_ref()
+            .filter(|_| fields.kind == Some(Kind::Ok))
+        else {
+            return;
+        };
+        for &(name, node, _) in &fields.others {
+            let given = hints.fields.iter().rfind(|(other, _)| other == name);
+            let f = match fields.f.map(|f| tape.view(f)) {
+                Some(ValueRef::Str(f)) => f,
+                _ => "",
+            };
+            let is_false = matches!(node, Node::Bool(false));
+            let is_taken = match given.map(|(_, field)| &**field) {
+                Some("result") => true,
+                Some("success") => is_false && !names::reads(f),
+                Some(_) => false,
+                None if is_false => {
+                    self.denials.note(name, f);
+                    false
+                }
+                None => matches!(fields.value, Node::Nil) && may_be_result(name) && names::reads(f),
+            };
+            if is_taken {
+                fields.value = node;
+                if given.is_none() {
+                    self.result.get_or_insert_with(|| name.to_owned());
+                }
             }
         }
     }
@@ -127,6 +175,7 @@ impl Conventions {
         sink: &mut impl Sink,
     ) -> Result<(), String> {
         if fields.process != Some(Process::Nemesis) {
+            self.find_result(fields, tape);
             fields.value = tape.with_fractions(fields.value);
             self.find_key(fields);
         }
@@ -142,7 +191,7 @@ impl Conventions {
         }
         if fields.f.is_none() && is_transaction(tape.view(fields.value)) {
             self.without_f.get_or_insert(fields.line);
-            let f = crate::history::event::Node::Str("txn");
+            let f = Node::Str("txn");
             fields.set(Field::F, f, || "txn", tape)?;
         }
         self.give(fields.event(tape)?, fields.name.is_some(), sink)

@@ -281,6 +281,7 @@ impl Format {
             }
             (Some('{'), Some('"'), _) if is_our_line(text) => Ok(Self::JsonLines),
             (Some('{'), Some('"'), _) if sessions::is_dbcop(text) => Ok(Self::Dbcop),
+            (Some('{'), Some('"'), _) if call_lines::is_wrapped(text) => Ok(Self::CallLines),
             (Some('{'), Some('"'), _) => match call_lines::first_object(text) {
                 Object::Call => Ok(Self::CallLines),
                 Object::Entry => Ok(Self::JepsenJson),

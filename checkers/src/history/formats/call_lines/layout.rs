@@ -24,7 +24,12 @@ pub(super) enum Field {
     Type,
     Node,
     Error,
+    /// False if the operation did nothing.
+    Success,
     Unused,
+    /// The two values of a compare-and-set, if they have fields of their own.
+    Expected,
+    New,
     /// Whether an event is an invocation. It may give the outcome too.
     Phase,
 }
@@ -95,6 +100,10 @@ fn rank(name: &str, field: Field) -> Option<(usize, Option<Unit>)> {
 
 pub(super) fn may_be(name: &str, field: Field) -> bool {
     rank(name, field).is_some()
+}
+
+pub(in crate::history::formats) fn may_be_result(name: &str) -> bool {
+    may_be(name, Field::Result)
 }
 
 pub(super) fn is_field(name: &str) -> bool {
@@ -360,6 +369,7 @@ impl Layout {
             Type,
             Node,
             Error,
+            Field::Success,
             Unused,
         ];
         let place = |name: &str| sample.columns.iter().position(|column| column.name == name);
@@ -476,6 +486,7 @@ impl Layout {
         self.infer(sample, Field::F, |column| {
             is_full(column) && column.distinct() > 1 && column.is_mostly(is_plain)
         });
+        self.infer_pair(sample);
         self.infer_value(sample)?;
         let needed: &[Field] = match self.has(Field::Phase) {
             true => &[Field::Client, Field::F],
@@ -575,6 +586,38 @@ impl Layout {
                     self.take(place, field);
                 }
             }
+        }
+    }
+
+    /// Only a compare-and-set has an expected value, and perhaps a new one.
+    fn infer_pair(&mut self, sample: &Sample) {
+        let Some(fs) = self.place(Field::F).map(|f| &sample.columns[f].cells) else {
+            return;
+        };
+        let is_cas = |row| {
+            fs.get(row)
+                .is_some_and(|f| names::of_function(f) == Hint::Means(&["cas"]))
+        };
+        let mut own = self.free(sample);
+        own.retain(|(_, one)| {
+            !one.cells.is_empty() && one.cells.keys().all(is_cas) && !one.is_mostly(is_status)
+        });
+        let (expected, new): (Vec<_>, Vec<_>) = own
+            .into_iter()
+            .partition(|(_, one)| names::is_expected(&one.name));
+        let [(expected, _)] = expected[..] else {
+            return;
+        };
+        let new = new.iter().find(|(_, one)| names::is_new(&one.name));
+        let new = new.map(|(place, _)| (*place, Field::New, "new"));
+        for (place, field, what) in [(expected, Field::Expected, "expected")]
+            .into_iter()
+            .chain(new)
+        {
+            self.columns[place].1 = Some(field);
+            let name = &self.columns[place].0;
+            self.said
+                .push((format!("{name} as the {what} value"), "--field"));
         }
     }
 

@@ -1,4 +1,5 @@
-//! Records as JSON objects: one after another, on one line or several, or in an array.
+//! Records as JSON objects: one after another, on one line or several, or in an array, which
+//! may be a field of one object.
 
 use super::layout::{self, Field as Meaning};
 use super::{Cell, Each, SAMPLE, wrong};
@@ -15,6 +16,10 @@ pub(super) struct Objects {
     /// Whether the file ends within a record or the array.
     pub(super) is_cut: bool,
     frame: Frame,
+    /// Whether the array is a field of an object.
+    is_wrapped: bool,
+    /// Whether the function is inside the input; the first record decides.
+    is_nested: Option<bool>,
 }
 
 impl Default for Objects {
@@ -23,6 +28,8 @@ impl Default for Objects {
             line: 1,
             is_cut: false,
             frame: Frame::Unknown,
+            is_wrapped: false,
+            is_nested: None,
         }
     }
 }
@@ -44,10 +51,32 @@ impl Objects {
                 self.is_cut |= last && matches!(self.frame, Frame::Open(_));
                 return Ok(if last { text.len() } else { start });
             };
+            if self.frame == Frame::Unknown && is_wrapped(&text[start..]) {
+                json.expect(b'{', "an object")
+                    .map_err(|stop| self.error(stop))?;
+                to_records(&mut json).map_err(|stop| self.error(stop))?;
+                self.is_wrapped = true;
+                continue;
+            }
             match (self.frame, byte) {
                 (Frame::Unknown, b'[') => self.frame = Frame::Open(b']'),
                 (Frame::Open(close), byte) if byte == close => self.frame = Frame::Closed,
                 (Frame::Open(_) | Frame::None, b',') => {}
+                (Frame::Closed, _) if self.is_wrapped && !last => return Ok(start),
+                (Frame::Closed, _) if self.is_wrapped => {
+                    let more = json.another_field().map_err(|stop| self.error(stop))?;
+                    let more = more && to_records(&mut json).map_err(|stop| self.error(stop))?;
+                    if more || json.between().is_ok() {
+                        let reason =
+                            "more records follow the list of records; join them into one list"
+                                .to_owned();
+                        return Err(ReadError::Line {
+                            line: json.line,
+                            reason,
+                        });
+                    }
+                    return Ok(text.len());
+                }
                 (Frame::Closed, _) => {
                     return Err(self.error(json.wrong("nothing after the end of the history")));
                 }
@@ -55,7 +84,14 @@ impl Objects {
                     if self.frame == Frame::Unknown {
                         self.frame = Frame::None;
                     }
+                    tape.clear();
+                    nodes.clear();
                     match object(&mut json, &mut tape, &mut nodes) {
+                        Ok(()) if self.is_nested != Some(false) => {
+                            let is =
+                                unnest(&mut tape, &mut nodes).map_err(|stop| self.error(stop))?;
+                            self.is_nested.get_or_insert(is);
+                        }
                         Ok(()) => {}
                         Err(Stop::Short) if !last => return Ok(start),
                         Err(Stop::Short) if is_only_cut(&text[start..]) => {
@@ -88,6 +124,33 @@ impl Objects {
     }
 }
 
+/// Whether the records are a field of an object, as in `{"name": "run 1", "history": […]}`.
+pub(in crate::history::formats) fn is_wrapped(text: &str) -> bool {
+    let mut json = Json::new(text, 1);
+    json.expect(b'{', "an object").is_ok() && to_records(&mut json).unwrap_or(false)
+}
+
+/// Passes over fields, up to a list of records or behind the end of the object. Says which.
+fn to_records(json: &mut Json<'_>) -> Result<bool, Stop> {
+    let mut tape = Tape::default();
+    loop {
+        json.field(&mut tape)?;
+        let is_own = layout::is_field(json.name());
+        if json.peek()? == b'[' && !is_own {
+            let (mut first, mut nodes) = (Json::new(&json.text()[json.at + 1..], 1), Vec::new());
+            drop(object(&mut first, &mut Tape::default(), &mut nodes));
+            let has = |field| nodes.iter().any(|one| layout::may_be(one.0, field));
+            if has(Meaning::Client) && (has(Meaning::Start) || has(Meaning::Type)) {
+                return Ok(true);
+            }
+        }
+        json.value(&mut tape, 0)?;
+        if !json.another_field()? {
+            return Ok(false);
+        }
+    }
+}
+
 /// Whether an unfinished record was cut off while it was written. If its line ends, or another record
 /// begins inside it, a bracket is missing instead.
 fn is_only_cut(record: &str) -> bool {
@@ -102,8 +165,6 @@ fn object<'a>(
     tape: &mut Tape<'a>,
     nodes: &mut Vec<(&'a str, &'a str, Node<'a>)>,
 ) -> Result<(), Stop> {
-    tape.clear();
-    nodes.clear();
     json.expect(b'{', "an object")?;
     loop {
         json.field(tape)?;
@@ -114,6 +175,32 @@ fn object<'a>(
             return Ok(());
         }
     }
+}
+
+/// Makes the fields of an input such as Porcupine's `{"op": "put", "key": "x"}` fields of the record.
+fn unnest<'a>(
+    tape: &mut Tape<'a>,
+    nodes: &mut Vec<(&'a str, &'a str, Node<'a>)>,
+) -> Result<bool, Stop> {
+    let has_f = |nodes: &[(&str, &str, Node<'_>)]| {
+        let is_name = |one: &&(&str, &str, Node<'_>)| matches!(one.2, Node::Str(word) if !layout::is_status(word));
+        nodes
+            .iter()
+            .filter(is_name)
+            .any(|one| layout::may_be(one.0, Meaning::F))
+    };
+    let is_input = |one: &(&str, &str, Node<'_>)| {
+        matches!(one.2, Node::Map { len: 1.., .. }) && layout::may_be(one.0, Meaning::Value)
+    };
+    if let Some(place) = nodes.iter().position(is_input).filter(|_| !has_f(nodes)) {
+        let mut inner = Vec::new();
+        object(&mut Json::new(nodes[place].1, 1), tape, &mut inner)?;
+        if has_f(&inner) {
+            nodes.splice(place..=place, inner);
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// What the objects of a JSON text are.

@@ -11,9 +11,9 @@ use crate::calls::operations::Role;
 use crate::calls::reading::names::{self, Hint};
 use crate::hash::Table;
 use crate::history::columns::Names;
-use crate::history::dictionary::{Dictionary, Interned, NIL};
+use crate::history::dictionary::{Dictionary, FALSE, Interned, NIL};
 use crate::history::event::Tape;
-use crate::history::formats::hints::{Hints, Inferred, Spare, Unit};
+use crate::history::formats::hints::{Denials, Hints, Inferred, Spare, Unit};
 use crate::history::{COUNTED, Event, Kind, Nanos, Process, ReadError, Sink, ValueRef, Warning};
 
 /// One operation. Texts and values are numbers of the dictionary, and nil if there are none.
@@ -39,6 +39,11 @@ struct Form {
     is_bare: bool,
     /// A result is a count, even if it equals the argument.
     counts: bool,
+    compares: bool,
+}
+
+fn is_false(text: &str) -> bool {
+    text.eq_ignore_ascii_case("false")
 }
 
 pub(super) struct Records {
@@ -53,6 +58,7 @@ pub(super) struct Records {
     /// Unknown fields, each with the first line that has it.
     ignored: BTreeMap<String, usize>,
     spare: Spare,
+    denials: Denials,
     /// The first line of the nemesis.
     nemesis: Option<usize>,
 }
@@ -92,6 +98,7 @@ impl Records {
             open: Table::default(),
             ignored: BTreeMap::new(),
             spare: Spare::default(),
+            denials: Denials::default(),
             nemesis: None,
         }
     }
@@ -133,7 +140,10 @@ impl Records {
             end: Stamp::NEVER,
             line: u32::try_from(line).map_err(|_| "there are too many lines before it")?,
             client: self.values.text(client),
-            f: self.function(&cells)?,
+            f: match (invokes, cells.get(Field::F)) {
+                (false, None) => self.open_function(client)?,
+                _ => self.function(&cells)?,
+            },
             key: self.key(&cells),
             argument: self.value(&cells, Field::Value)?,
             result: self.value(&cells, Field::Result)?,
@@ -141,12 +151,29 @@ impl Records {
             error,
             kind: Kind::Info,
         };
+        if self.forms[usize::from(row.f)].compares && self.layout.has(Field::Expected) && invokes {
+            let new = [Field::New, Field::Value]
+                .into_iter()
+                .find(|new| cells.get(*new).is_some());
+            let pair = [
+                self.value(&cells, Field::Expected)?,
+                self.value(&cells, new.unwrap_or(Field::New))?,
+            ];
+            row.argument = self.values.list(&pair);
+        }
+        let is_refused = cells.text(Field::Success).is_some_and(is_false);
+        if is_refused && !self.forms[usize::from(row.f)].is_bare {
+            row.result = FALSE;
+        }
         if is_event {
             return self.event(row, &cells, invokes);
         }
         cells.need(Field::Start)?;
         row.start = self.stamp(&cells, Field::Start)?;
         let is_endless = cells.text(Field::End).is_some_and(Stamp::is_never);
+        let is_blank = |end: &str| !end.contains(|c: char| c.is_ascii_digit());
+        let is_unknown = || cells.text(Field::Type).and_then(status) == Some(Kind::Info);
+        let is_endless = is_endless || cells.text(Field::End).is_some_and(is_blank) && is_unknown();
         if !is_endless {
             row.end = self.stamp(&cells, Field::End)?;
         }
@@ -204,6 +231,9 @@ impl Records {
             if !self.ignored.contains_key(cell.name) && self.ignored.len() < 10 {
                 misspelled(cell.name, |field| known.0[field as usize].is_none())?;
                 self.ignored.insert(cell.name.to_owned(), line);
+            }
+            if let Some(f) = known.text(Field::F).filter(|_| is_false(text)) {
+                self.denials.note(cell.name, f);
             }
             if invokes && cell.json.is_none_or(ValueRef::is_scalar) {
                 self.spare.note(cell.name, text);
@@ -287,9 +317,17 @@ impl Records {
                 is_bare: function.is_some_and(|function| !function.has_argument),
                 counts: function
                     .is_some_and(|one| matches!(one.role, Role::Increment | Role::Decrement)),
+                compares: function.is_some_and(|one| one.role == Role::Cas),
             });
         }
         Ok(f)
+    }
+
+    /// A completion need not repeat the function.
+    fn open_function(&mut self, client: &str) -> Result<u16, String> {
+        let open = self.open.get(&self.values.text(client));
+        let f = open.map(|open| self.rows[*open].f);
+        f.ok_or_else(|| format!("an operation of client {client} ends but never began"))
     }
 
     fn key(&mut self, cells: &Cells<'_>) -> u32 {
@@ -392,6 +430,7 @@ impl Records {
     ) -> Result<Inferred, ReadError> {
         let mut inferred = Inferred {
             said: std::mem::take(&mut self.layout.said),
+            successes: self.denials.successes(),
             ..Inferred::default()
         };
         if self.layout.may_have_key && !self.layout.has(Field::Key) {

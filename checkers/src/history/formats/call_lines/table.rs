@@ -124,7 +124,8 @@ impl Table {
         let (names, separator) = (&self.names, char::from(self.separator));
         let is_comment = row.len() < names.len() && row[0].starts_with('#');
         if is_comment
-            || sources().all(str::is_empty)
+            // Markdown has a rule below its header.
+            || sources().all(|cell| cell.bytes().all(|byte| b"-:".contains(&byte)))
             || sources().eq(names.iter().map(|name| &**name))
         {
             return Ok(true);

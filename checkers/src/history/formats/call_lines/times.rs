@@ -54,7 +54,8 @@ impl Stamp {
         if !text.contains(':') {
             return None;
         }
-        let (notation, nanos) = if let Ok(time) = text.parse::<Timestamp>() {
+        let zoned = text.parse::<Timestamp>().ok().or_else(|| of_go(text));
+        let (notation, nanos) = if let Some(time) = zoned {
             (Notation::Zoned, time.as_nanosecond())
         } else if let Ok(time) = text.trim_end_matches(" UTC").parse::<DateTime>() {
             (
@@ -112,7 +113,8 @@ pub(super) fn units(first: Stamp, some: &[(Stamp, Stamp)]) -> Vec<Unit> {
         .unwrap_or(ONE);
     let nanos = |scaled: i128, unit: Unit| scaled * i128::from(unit.nanos()) / ONE;
     let epoch = Unit::of_epoch(first.scaled() / ONE);
-    if let Some(unit) = epoch.filter(|unit| nanos(median, *unit) <= HOUR) {
+    let epoch = epoch.filter(|unit| nanos(median, *unit) <= HOUR);
+    if let Some(unit) = epoch.filter(|unit| nanos(median, *unit) <= 2 * SECOND) {
         return vec![unit];
     }
     // Scripts write seconds with fractions.
@@ -132,8 +134,21 @@ pub(super) fn units(first: Stamp, some: &[(Stamp, Stamp)]) -> Vec<Unit> {
         nanos if *unit == Unit::Seconds && nanos <= 10 * SECOND => 0,
         nanos => nanos.ilog2().abs_diff(5_000_000_u32.ilog2()) + 1,
     });
+    // Dates of slow operations may as well be a finer clock with fast ones.
+    if let Some(epoch) = epoch {
+        all.retain(|unit| *unit != epoch);
+        all.insert(0, epoch);
+    }
     all.extend(all.is_empty().then_some(Unit::Nanoseconds));
     all
+}
+
+/// A time as Go prints it: `2026-03-01 10:00:01.25 +0100 CET m=+0.01`.
+fn of_go(text: &str) -> Option<Timestamp> {
+    let mut parts = text.split(' ');
+    let (date, time, offset) = (parts.next()?, parts.next()?, parts.next()?);
+    offset.strip_prefix(['+', '-'])?;
+    format!("{date}T{time}{offset}").parse().ok()
 }
 
 fn decimal(text: &str) -> Option<i128> {
