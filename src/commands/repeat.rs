@@ -72,6 +72,12 @@ pub(super) fn with_hosts(
     })
 }
 
+fn has_left_data(run: &Path) -> bool {
+    [LEFT, UNFINISHED]
+        .iter()
+        .any(|file| run.join(file).exists())
+}
+
 fn remove(directory: &Path) -> Result<(), Refused> {
     match std::fs::remove_dir_all(directory) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(Refused::failed(
@@ -119,10 +125,7 @@ impl Repeater<'_> {
 
     /// Only a run's directory knows what it left on an attached system.
     fn left_nothing(&self) -> Result<(), Refused> {
-        match [LEFT, UNFINISHED]
-            .iter()
-            .any(|file| self.last.join(file).exists())
-        {
+        match has_left_data(&self.last) {
             true => Err(Refused::not_valid(format!(
                 "an episode left its data on the system, so no other follows; remove it with `schism clean {}`",
                 self.last.display()
@@ -142,11 +145,25 @@ impl Repeater<'_> {
         let has_recovered = verdict
             .claim(crate::trial::claim::Claim::RECOVERS)
             .is_some_and(|of| of.verdict != Verdict::Violated);
-        if plan.is_attached() && !has_recovered && !self.is_stopped() {
+        let is_healthy = has_recovered && verdict.unrecovered().is_none();
+        if plan.is_attached() && !is_healthy && !self.is_stopped() {
             self.say("the attached system may be unhealthy, so it gets no more faults");
             self.episodes.context.stop.store(true, Ordering::Relaxed);
         }
         Ok(verdict)
+    }
+
+    /// Moves the last run away. If that has left data on an attached system, no other follows.
+    pub(super) fn keep(&self, place: &Path) -> Result<(), Refused> {
+        move_run(&self.last, place)?;
+        if has_left_data(place) {
+            self.say(&format!(
+                "it left its data on the system; remove that with `schism clean {}`",
+                place.display()
+            ));
+            self.episodes.context.stop.store(true, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Runs the trial on a new cluster, after the episodes of `past`.
@@ -199,7 +216,7 @@ impl Repeater<'_> {
             }
             let verdict = self.anew(past, plan)?;
             if finding.is_shown_by(&verdict) {
-                move_run(&self.last, place)?;
+                self.keep(place)?;
                 let shown = Shown::of(plan, finding.claim, &verdict);
                 self.say(&format!("  smaller  {}", shown.size()));
                 return Ok(Some(shown));

@@ -71,7 +71,7 @@ impl Search<'_, '_> {
             true => (self.aside(&name), "suspect"),
             false => (self.directory.join(&name), "found"),
         };
-        move_run(&self.repeater.last, &run)?;
+        self.repeater.keep(&run)?;
         self.repeater
             .say(&format!("  {word}  {signature}: {}", run.display()));
         let mut found = Found {

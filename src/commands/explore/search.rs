@@ -239,7 +239,7 @@ impl Search<'_, '_> {
         if self.args.into.is_none() || self.args.partition.is_none() {
             merge::conclude(self.directory, None, false, console)?;
         }
-        let code = if self.repeater.is_stopped() && code != 1 {
+        let code = if self.repeater.is_stopped() && code != 1 && !self.summary.has_open_suspect() {
             INTERRUPTED
         } else {
             code

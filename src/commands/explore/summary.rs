@@ -222,7 +222,7 @@ impl Summary {
         });
     }
 
-    fn has_open_suspect(&self) -> bool {
+    pub(super) fn has_open_suspect(&self) -> bool {
         self.suspects.iter().any(|found| !found.is_cleared())
     }
 
