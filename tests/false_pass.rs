@@ -294,7 +294,7 @@ fn a_history_that_could_not_refute_anything_is_never_held() {
         fs::write(place.0.join("h.jsonl"), text).expect("it can be written");
         let reason = match name {
             "blank lines" => "nothing but blanks",
-            "unknown functions" => "(change with --as)",
+            "unknown functions" => "--as frobnicate=write",
             "no history at all" => "the file begins with \"hello\"",
             _ => "NOTHING TO CHECK",
         };
