@@ -94,19 +94,33 @@ impl Check {
                 "no operation has {key} as a field or in its value; correct the name after --key"
             )));
         }
-        if inferred.keys.is_empty() || has_keys() {
+        if has_keys() {
             return Ok((all, format, inferred));
         }
-        all.iter_mut()
-            .for_each(|one| one.flags.push(format!("--key {NO_KEY}")));
-        for key in &inferred.keys {
+        // An unlikely key must explain what no key explains, so most files are not read again for it.
+        let surprises = match inferred.unlikely_keys.is_empty() {
+            true => 0,
+            false => all[0].surprises(),
+        };
+        let unlikely = inferred.unlikely_keys.iter().filter(|_| surprises > 0);
+        let plain = all.len();
+        for key in inferred.keys.iter().chain(unlikely) {
             let mut hints = hints.clone();
             hints.key = Some(key.clone());
             for mut one in self.read(recording, &hints)?.0 {
-                one.flags.push(format!("--key {key}"));
-                all.push(one);
+                if inferred.keys.contains(key) || one.confirms_keys() && one.surprises() < surprises
+                {
+                    one.flags.push(format!("--key {key}"));
+                    all.push(one);
+                }
             }
         }
+        if all.len() == plain {
+            return Ok((all, format, inferred));
+        }
+        all[..plain]
+            .iter_mut()
+            .for_each(|one| one.flags.push(format!("--key {NO_KEY}")));
         Ok((Reading::plausible(all), format, inferred))
     }
 

@@ -177,3 +177,36 @@ fn records_may_be_nested_or_spread() {
         has(&place.run(3, "check h"), &["one list"]);
     }
 }
+
+#[test]
+fn a_key_may_have_the_name_of_a_circumstance() {
+    let place = Place::new("shapes-unlikely-key");
+    let table = |name: &str, calls: &str| {
+        let rows = (1..).zip(calls.split(' '));
+        let rows = rows.map(|(at, call)| format!("1,{call},{at}.0,{at}.5,ok\n"));
+        format!(
+            "client,f,{name},value,start,end,type\n{}",
+            String::from_iter(rows)
+        )
+    };
+    for name in ["host", "session", "index"] {
+        place.file("h", &table(name, "write,a,1 write,b,2 read,a,1 read,b,2"));
+        has(
+            &place.run(2, "check h"),
+            &[&format!("held with --key {name}")],
+        );
+        // Here it is where a stale read was served.
+        place.file("h", &table(name, "write,a,1 read,a,1 write,a,2 read,b,"));
+        place.run(1, "check h");
+    }
+}
+
+#[test]
+fn times_with_fractions_may_be_milliseconds() {
+    let place = Place::new("shapes-milliseconds");
+    let rows = "a,write,1,900.25,900.75,ok\na,write,2,901.25,901.75,ok\nb,read,1,904.25,904.75,ok";
+    place.file("h", &format!("client,f,value,start,end,type\n{rows}"));
+    let said = place.run(2, "check h --claim stale-reads<=500ms");
+    has(&said, &["held with --time-unit ms"]);
+    place.run(1, "check h --claim stale-reads<=1ms");
+}

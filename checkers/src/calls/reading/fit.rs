@@ -22,6 +22,8 @@ pub(super) struct Fit {
     pub(super) support: Vec<usize>,
     pub(super) expected: usize,
     pub(super) surprises: usize,
+    /// How many objects have a result that is as expected.
+    pub(super) objects: usize,
 }
 
 impl Fit {
@@ -60,9 +62,13 @@ impl Fit {
         let horizon = calls.begins.get(CALLS).copied().unwrap_or(NEVER);
         for (_, is_end, at) in events.into_iter().take_while(|event| event.0 < horizon) {
             let object = objects.entry(calls.key[at]).or_default();
+            let expected = sweep.fit.expected;
             match is_end {
                 false => sweep.invoke(object, role(at), at),
                 true => sweep.complete(object, role(at), at),
+            }
+            if sweep.fit.expected > expected && !std::mem::replace(&mut object.is_confirmed, true) {
+                sweep.fit.objects += 1;
             }
             if sweep.elements > ELEMENTS {
                 break;
@@ -107,6 +113,7 @@ struct Source {
 #[derive(Default)]
 struct Object {
     roles: u64,
+    is_confirmed: bool,
     past: Past,
     sources: Table<u32, Source>,
     /// Acknowledged elements, in order.

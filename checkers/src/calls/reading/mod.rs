@@ -140,6 +140,18 @@ impl Reading {
         kept.map(|(_, one)| one).collect()
     }
 
+    /// How many results it does not explain.
+    #[must_use]
+    pub fn surprises(&self) -> usize {
+        self.fit().surprises
+    }
+
+    /// Whether results confirm that the history has several objects.
+    #[must_use]
+    pub fn confirms_keys(&self) -> bool {
+        self.fit().objects > 1
+    }
+
     /// Withdraws a verdict that depends on something that was not understood.
     pub fn qualify(&self, report: &mut Report) {
         self.doubts.apply(report, &self.calls);

@@ -34,6 +34,8 @@ pub struct Inferred {
     pub said: Vec<(String, &'static str)>,
     /// Unknown fields that may hold the key.
     pub keys: Vec<String>,
+    /// Those that may hold it although their names speak of something else, such as `host`.
+    pub unlikely_keys: Vec<String>,
     /// Unknown fields in which false may say that an operation did nothing.
     pub successes: Vec<String>,
     /// The plausible units of time, if there are several. The first was used.
@@ -110,12 +112,17 @@ impl Spare {
         }
     }
 
-    /// Those that divide the operations into groups, as a key does.
-    pub(super) fn keys(&self) -> Vec<String> {
-        let groups = self.0.iter().filter(|(name, (values, count))| {
-            (2..*count).contains(&values.len()) && !names::is_circumstance(name)
-        });
-        groups.map(|(name, _)| name.clone()).take(3).collect()
+    /// Notes those that divide the operations into groups, as a key does.
+    pub(super) fn offer_keys(&self, inferred: &mut Inferred) {
+        for (name, (values, count)) in &self.0 {
+            let keys = match names::is_circumstance(name) {
+                true => &mut inferred.unlikely_keys,
+                false => &mut inferred.keys,
+            };
+            if (2..*count).contains(&values.len()) && keys.len() < 3 {
+                keys.push(name.clone());
+            }
+        }
     }
 }
 

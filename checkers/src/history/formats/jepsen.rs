@@ -96,19 +96,18 @@ impl Conventions {
             .map(|name| (format!("{name} as the key"), "--key"));
         let result = self.result.iter();
         let result = result.map(|name| (format!("{name} as result"), "--field"));
-        Inferred {
+        let mut inferred = Inferred {
             said: key
                 .chain(result)
                 .chain(self.unit().map(Unit::said))
                 .collect(),
             successes: self.denials.successes(),
-            keys: if self.has_keys {
-                Vec::new()
-            } else {
-                self.spare.keys()
-            },
-            units: Vec::new(),
+            ..Inferred::default()
+        };
+        if !self.has_keys {
+            self.spare.offer_keys(&mut inferred);
         }
+        inferred
     }
 
     /// Looks for the key among the unknown fields of a client's entry.

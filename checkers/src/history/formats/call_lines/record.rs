@@ -434,7 +434,7 @@ impl Records {
             ..Inferred::default()
         };
         if self.layout.may_have_key && !self.layout.has(Field::Key) {
-            inferred.keys = self.spare.keys();
+            self.spare.offer_keys(&mut inferred);
         }
         self.values.forget_index();
         // The last is the first, so that memory is given back while the sink fills.

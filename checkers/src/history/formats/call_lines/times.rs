@@ -117,9 +117,11 @@ pub(super) fn units(first: Stamp, some: &[(Stamp, Stamp)]) -> Vec<Unit> {
     if let Some(unit) = epoch.filter(|unit| nanos(median, *unit) <= 2 * SECOND) {
         return vec![unit];
     }
-    // Scripts write seconds with fractions.
+    // Scripts write seconds with fractions, and some clocks milliseconds.
     if median < ONE {
-        return vec![Unit::Seconds];
+        let is_late = some.iter().any(|(start, _)| start.scaled() >= 100 * ONE);
+        let count = if median >= ONE / 20 && is_late { 2 } else { 1 };
+        return Unit::ALL[..count].to_vec();
     }
     let mut all = Unit::ALL.to_vec();
     all.retain(|unit| (50..=HOUR).contains(&nanos(median, *unit)));
