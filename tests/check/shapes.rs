@@ -207,6 +207,6 @@ fn times_with_fractions_may_be_milliseconds() {
     let rows = "a,write,1,900.25,900.75,ok\na,write,2,901.25,901.75,ok\nb,read,1,904.25,904.75,ok";
     place.file("h", &format!("client,f,value,start,end,type\n{rows}"));
     let said = place.run(2, "check h --claim stale-reads<=500ms");
-    has(&said, &["held with --time-unit ms"]);
+    has(&said, &["violated with --time-unit s;"]);
     place.run(1, "check h --claim stale-reads<=1ms");
 }
