@@ -44,8 +44,12 @@ pub(super) struct Arrived {
 }
 
 /// Whether this process has one thread only, as forking into namespaces demands.
-pub(super) fn is_single_threaded() -> bool {
-    fs::read_dir("/proc/self/task").is_ok_and(|tasks| tasks.count() == 1)
+fn is_single_threaded() -> bool {
+    // A thread that was joined is listed until the kernel has run it once more, which is late on a busy machine.
+    (0..500).any(|attempt| {
+        std::thread::sleep(std::time::Duration::from_millis(attempt.min(10)));
+        fs::read_dir("/proc/self/task").is_ok_and(|tasks| tasks.count() == 1)
+    })
 }
 
 fn refuse_threads() -> io::Result<()> {
