@@ -1,4 +1,4 @@
-//! The standard trials on a store that schism does not ship. Its server is in `../shared/cases`.
+//! The standard trials on stores that schism does not ship.
 
 #[expect(dead_code, reason = "other tests need the files of a run")]
 #[path = "runs/place.rs"]
@@ -42,4 +42,38 @@ fn reads_at_a_deposed_leader_are_found_without_a_trial() {
         let said = output(code, run.envs(std::env::vars()));
         has(&Vec::from_iter(said.split_whitespace()).join(" "), &parts);
     }
+}
+
+const SLOW_STORE: &str = r#"#!/usr/bin/env python3
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+data = {}
+class Handler(BaseHTTPRequestHandler):
+    def do_PUT(self):
+        data[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
+        time.sleep(3.3)
+        self.do_GET()
+    def do_GET(self):
+        body = data.get(self.path, b"null")
+        self.send_response(200)
+        self.send_header("Content-Length", len(body))
+        self.end_headers()
+        self.wfile.write(body)
+ThreadingHTTPServer.request_queue_size = 100
+ThreadingHTTPServer(("", 7000), Handler).serve_forever()
+"#;
+
+#[test]
+fn a_store_whose_writes_outlast_the_timeout_gets_a_longer_one() {
+    let place = Place::new("standard-slow");
+    place.file("store.py", SLOW_STORE);
+    place.file(
+        "system.toml",
+        "name = 'slow'\nport = 7000\nnodes = 1\nequals = true\nupload = { 'store.py' = 'store.py' }\n\
+         process.run = 'python3 store.py'\n[client.http]\nbase = 'http://{address}:{port}'\n\
+         read = { path = '/{key}', value = '' }\nwrite = { method = 'PUT', path = '/{key}', body = '{value}' }\n",
+    );
+    let mut run = place.command("run system.toml --only contention");
+    let said = output(0, run.envs(std::env::vars()));
+    has(&said, &["timed out before any fault", "HELD"]);
 }

@@ -160,13 +160,10 @@ async fn patiently(
 ) -> Result<RunVerdict, StoreError> {
     for attempt in 1..=pace::REPEATS {
         let verdict = run::run(&plan, nodes.clone(), place, context).await?;
-        let Some((longer, missed)) = pace::again(&plan, &verdict) else {
+        let Some((longer, wrong)) = pace::again(&plan, &verdict) else {
             return Ok(verdict);
         };
-        tracing::warn!(
-            "{} missed the situation {missed}, and is repeated with more time",
-            plan.name
-        );
+        tracing::warn!("{} {wrong}, and is repeated with more time", plan.name);
         set_aside(place, attempt).map_err(|source| StoreError::Io {
             doing: "set aside",
             path: place.to_owned(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::nemesis::fault::Trigger;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::trial::Scenario;
+use crate::trial::evidence::load::was_too_slow;
 use crate::trial::situation::Situations;
 
 /// How often a trial that misses a situation is repeated, each time with twice the time.
@@ -53,16 +54,22 @@ pub(super) fn adapted(plan: &Scenario, earlier: &[RunVerdict]) -> Scenario {
     plan
 }
 
-/// The trial with more time, and what it missed, if that is all that can be done about its verdict.
+/// The trial with more time, and what went wrong, if that is all that can be done about its verdict.
 pub(super) fn again(plan: &Scenario, verdict: &RunVerdict) -> Option<(Scenario, String)> {
     let is_open = matches!(verdict.status, Status::Undecided | Status::NotValid)
         && !verdict.refutes()
         && !verdict.cut_short;
-    let situations = verdict
-        .situations()
-        .filter(|_| is_open && verdict.operations() > 0 && !plan.is_attached())?;
-    let missed = situations.first_missed(&plan.reach)?.situation.to_string();
+    if !is_open || plan.reach.is_empty() || verdict.operations() == 0 || plan.is_attached() {
+        return None;
+    }
     let mut plan = plan.clone();
+    let wrong = if verdict.why.as_deref().is_some_and(was_too_slow) {
+        plan.load.rate = plan.load.rate.map(|rate| rate.div_ceil(2));
+        "timed out before any fault".to_owned()
+    } else {
+        let missed = verdict.situations()?.first_missed(&plan.reach)?.situation;
+        format!("missed the situation {missed}")
+    };
     stretch_fixed(&mut plan, 2);
     plan.load.timeout *= 2;
     if plan.faults.is_empty() {
@@ -74,7 +81,7 @@ pub(super) fn again(plan: &Scenario, verdict: &RunVerdict) -> Option<(Scenario, 
             .flatten()
             .for_each(|time| *time *= 2);
     }
-    plan.validate().is_ok().then_some((plan, missed))
+    plan.validate().is_ok().then_some((plan, wrong))
 }
 
 /// Stretches the faults that no event ends.

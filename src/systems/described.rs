@@ -53,7 +53,7 @@ pub(super) const ERRORS: &[(&str, bool)] = &[
     ("held by another", true),
     ("not held", true),
     ("refused", true),
-    ("no answer in time", false),
+    (super::clients::TIMED_OUT, false),
     ("connection lost", false),
     ("the client program ended", false),
 ];

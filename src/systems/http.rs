@@ -45,7 +45,7 @@ pub(super) fn no_answer(error: &reqwest::Error) -> NoAnswer {
 /// reqwest's own message names the URL and hides the reason behind it.
 pub(super) fn in_words(error: &reqwest::Error) -> String {
     if error.is_timeout() {
-        return "no answer in time".into();
+        return super::clients::TIMED_OUT.into();
     }
     tls::in_words(error)
 }

@@ -39,6 +39,7 @@ pub(crate) const ANY_NODE: &str = "cluster";
 pub(crate) const NO_TABLE: &str = "refused: the table is missing";
 /// The error of an operation that a follower refused.
 pub(crate) const NOT_LEADER: &str = "not the leader";
+pub(crate) const TIMED_OUT: &str = "no answer in time";
 
 /// What came of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +60,7 @@ impl Answer {
     pub(super) fn none(why: NoAnswer) -> Self {
         match why {
             NoAnswer::NotSent(reason) => Self::Fail(reason),
-            NoAnswer::TimedOut => Self::Unknown("no answer in time".into()),
+            NoAnswer::TimedOut => Self::Unknown(TIMED_OUT.into()),
             NoAnswer::Lost(reason) => Self::Unknown(reason),
         }
     }

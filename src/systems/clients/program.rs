@@ -38,6 +38,7 @@ const END_LIMIT: Duration = Duration::from_secs(2);
 const GRACE: Duration = Duration::from_millis(100);
 /// After so many processes that ended without an answer between them the run ends.
 const MOST_CRASHES: u32 = 5;
+pub(crate) const NOT_READY: &str = "not sent: no process of the client program was ready";
 /// So much of its standard error is kept.
 const LOG_LIMIT: usize = 1 << 20;
 
@@ -538,8 +539,7 @@ impl Seat {
             self.process = self.programs.room(deadline).await;
         }
         let Some(process) = &self.process else {
-            let reason = "not sent: no process of the client program was ready".to_owned();
-            return Answer::none(NoAnswer::NotSent(reason));
+            return Answer::none(NoAnswer::NotSent(NOT_READY.to_owned()));
         };
         let id = self.programs.ids.fetch_add(1, Ordering::Relaxed);
         let order = line(&Invoke {

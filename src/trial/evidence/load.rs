@@ -9,10 +9,21 @@ use checkers::faults::{Event, Meaning};
 use checkers::history::{Kind, Nanos};
 
 use crate::nemesis::scheduler::record::Record;
-use crate::systems::clients::NOT_LEADER;
+use crate::systems::clients::program::NOT_READY;
+use crate::systems::clients::{NOT_LEADER, TIMED_OUT};
 
 /// A pass needs at least this many acknowledged writes.
 const FEWEST_WRITES: usize = 10;
+
+const OUTSIDE_FAULTS: &str = "operations failed while no fault was in force";
+
+/// Whether a run is undecided because its operations timed out before any fault.
+pub(crate) fn was_too_slow(why: &str) -> bool {
+    why.contains(OUTSIDE_FAULTS)
+        && [TIMED_OUT, NOT_READY]
+            .iter()
+            .any(|error| why.contains(error))
+}
 
 /// An example of the most frequent kind of error. The kind is the text before the first colon.
 pub(crate) fn most_frequent<'e>(errors: impl IntoIterator<Item = &'e str>) -> Option<&'e str> {
@@ -135,9 +146,7 @@ impl<'c> Outcomes<'c> {
         });
         let (f, (_, Tally { all, failed })) =
             failing.max_by_key(|(_, (_, outside))| outside.failed)?;
-        Some(format!(
-            "{failed} of {all} {f} operations failed while no fault was in force"
-        ))
+        Some(format!("{failed} of {all} {f} {OUTSIDE_FAULTS}"))
     }
 }
 
