@@ -27,13 +27,17 @@ pub(super) fn make_bridge() -> Result<(), LabError> {
 }
 
 /// Lays a cable to each of those nodes. The hardware addresses are fixed: a node that comes
-/// back must not look dead until its neighbours forget the old one (68 s, seen).
+/// back must not look dead until its neighbours forget the old one (68 s, seen). The control host
+/// is told the address: an ARP request from while the node was off would fail its next connection.
 pub(super) fn connect(nodes: &[(usize, Pid)]) -> Result<(), LabError> {
     let lines = nodes.iter().map(|(node, pid)| {
+        let hardware = format!("02:73:63:68:00:{node:02x}");
         format!(
-            "link add v{node} type veth peer name eth0 address 02:73:63:68:00:{node:02x} \
-             netns {}\nlink set v{node} master {BRIDGE} up\n",
-            pid.as_raw_nonzero()
+            "link add v{node} type veth peer name eth0 address {hardware} netns {}\n\
+             link set v{node} master {BRIDGE} up\n\
+             neigh replace {} lladdr {hardware} dev {BRIDGE} nud reachable\n",
+            pid.as_raw_nonzero(),
+            address(*node)
         )
     });
     batch(&lines.collect::<String>())
