@@ -102,6 +102,14 @@ class PostgreSQL(lab.Case):
         until(lambda: sql("n3", "table orders", "postgres") == ["7"])
         self.assertEqual((sql("n1", BESIDES), sql("n1", TABLES, "other")), (before, []))
 
+    def test_beside_a_publication_a_crash_loses_what_psql_counts(self):
+        sql("n1", "create table orders (id int primary key); create publication p for all tables; create database other owner app")
+        before = sql("n1", BESIDES)
+        said = self.drill(1, URL.replace("/app?", "/other?"), failover(*CRASH), "--keep")
+        (table,) = [name for name in sql("n2", TABLES, "other") if name.endswith("elements")]
+        self.assert_counts_the_loss(said, sql("n2", f"select v from {table}", "other"))
+        self.assertEqual((sql("n2", BESIDES), sql("n2", "select tablename from pg_publication_tables")), (before, ["orders"]))
+
     def test_a_name_moves_away_from_a_primary_that_stays_up(self):
         """Old connections still find every write there."""
         command = f"{failover(PROMOTE)} && {point('n2')}"

@@ -122,7 +122,7 @@ class Redis(lab.Case):
         self.assert_passes(self.drill(0, URL, failover(("n1", f"{CLI} failover to {IP['n2']} 6379"))))
         self.assertEqual(keys("n2"), [])
 
-    def test_schism_partitions_the_primary_of_sentinel(self):
+    def with_sentinels(self):
         with_replicas()
         for host in HOSTS:
             start(host, f"""sentinel monitor cache {IP['n1']} 6379 2
@@ -131,7 +131,15 @@ class Redis(lab.Case):
                 sentinel failover-timeout cache 2000""", 26379, "--sentinel")
         for host in HOSTS:
             until(lambda host=host: "slaves=2,sentinels=3" in on(host, f"{CLI} -p 26379 info sentinel"))
-        url = URL.replace("db.test", "db.test:26379")
+        return URL.replace("db.test", "db.test:26379")
+
+    def test_with_sentinel_and_wait_a_crash_loses_nothing(self):
+        kill = ("n1", "pkill -9 -f 'redis-server .*:[6]379$'")
+        self.assert_passes(self.drill(0, self.with_sentinels() + "&wait=1", failover(kill)))
+        until(lambda: keys("n2") + keys("n3") == [])
+
+    def test_schism_partitions_the_primary_of_sentinel(self):
+        url = self.with_sentinels()
         said = self.drill(1, url, None, "--inventory", str(lab.INVENTORY), "--time", "20s", "--keep")
         self.assert_counts_the_loss(said, elements("n2"))
 

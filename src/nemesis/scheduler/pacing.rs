@@ -10,13 +10,15 @@ use super::life::Life;
 use super::{Scheduler, Shared};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::{Stage, State};
-use crate::nemesis::effects::Outage;
+use crate::nemesis::effects::{Effect, Outage};
 use crate::nemesis::fault::{Fault, Trigger};
 
 /// The number of acknowledged writes that shows that a cluster works.
 const WRITES: usize = 10;
 /// How long a load that ends after its faults waits for the trigger of the last one.
 const IDLE: Duration = Duration::from_secs(1);
+/// How long clients may take to find the new primary after a failover. Drivers look for it every 10 s.
+const REDISCOVERY: Duration = Duration::from_secs(15);
 
 impl Scheduler {
     /// Whether any fault waits for writes.
@@ -27,7 +29,7 @@ impl Scheduler {
                 .flatten();
             triggers.any(|trigger| {
                 matches!(trigger, Trigger::WritesDuring(_) | Trigger::WritesAfter(_))
-            })
+            }) || matches!(fault.effect, Effect::Failover(_))
         };
         self.shared.ends_after_faults || self.shared.faults.iter().any(waits)
     }
@@ -175,9 +177,13 @@ impl<B: Backend> Life<'_, B> {
 
     /// After the fault has ended: waits until writes are acknowledged again, if anything depends on that.
     pub(super) async fn await_recovery(&self) {
-        if self.shared.ends_after_faults || self.is_awaited(Trigger::WritesAfter) {
-            let since = self.board.now();
-            let limit = since.saturating_add(self.shared.recovery);
+        let is_awaited = self.shared.ends_after_faults || self.is_awaited(Trigger::WritesAfter);
+        if is_awaited || matches!(self.fault.effect, Effect::Failover(_)) {
+            let (since, recovery) = (self.board.now(), self.shared.recovery);
+            let limit = since.saturating_add(match is_awaited {
+                true => recovery,
+                false => recovery.min(REDISCOVERY),
+            });
             let is_over = |state: &mut State| {
                 state.has_writes(&self.shards(), since, &[]) || state.is_past(limit)
             };

@@ -253,6 +253,14 @@ impl Attached for Operator {
                     .map(|name| format!("{name} leads now"));
                 return Ok(new.inspect(|_| known.epochs = leaders));
             }
+            // Each question costs a login, and the nodes are asked all the time who leads.
+            let epochs = Vec::from_iter(held(&self.roles).values().flatten().cloned());
+            if epochs
+                .iter()
+                .all(|epoch| epoch.is_empty() || held(&self.known).epochs.contains(epoch))
+            {
+                return Ok(None);
+            }
             let limit = held(&self.pace).timeout();
             let servers = self.describe_all(nodes, limit).await;
             Ok(nodes.iter().zip(servers).find_map(|(node, server)| {
