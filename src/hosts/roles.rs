@@ -9,4 +9,7 @@ pub trait Roles: Send + Sync {
 
     /// Which of these nodes leads a role, by position.
     fn leader_of<'a>(&'a self, role: &'a str, nodes: &'a [Node]) -> Job<'a, Option<usize>>;
+
+    /// Shell text that gives a command on this node the variables, the directory and the programs of its steps.
+    fn environment(&self, node: &Node) -> String;
 }

@@ -89,6 +89,7 @@ pub(crate) struct FaultTable {
     /// With `kind = "failover"`: a shell command on the control node.
     /// With `kind = "command"` and `"action"`: a shell command that runs as root on each target. `$NODE` is its
     /// name, `$ADDRESS` its address, `$PORT` its port, and `$OTHERS` has those of the other nodes.
+    /// An action also has the variables and the programs of the system's steps.
     run: Option<String>,
     /// With `run`: the command that heals the fault. The host runs it itself if schism has exited.
     undo: Option<String>,

@@ -88,8 +88,8 @@ impl Injection for Action {
     }
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
-        let (script, name) = (Script::new(site, Self::ROW.name), &site.node().name);
-        let calm = site.spot.calm();
+        let script = Script::new(site, Self::ROW.name).like_steps();
+        let (name, calm) = (&site.node().name, site.spot.calm());
         site.spot.applied();
         let act = async {
             script.expect(&self.run, true, "the command failed").await?;

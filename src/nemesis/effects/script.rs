@@ -43,6 +43,15 @@ impl<'a> Script<'a> {
         }
     }
 
+    /// Its commands see what the steps of the system file see, too.
+    pub(super) fn like_steps(mut self) -> Self {
+        if let Some(roles) = self.site.cluster.db.roles() {
+            self.variables
+                .insert_str(0, &roles.environment(self.site.node()));
+        }
+        self
+    }
+
     /// Injects the fault; `proof` must succeed then.
     pub(super) async fn inject(&self, run: &str, undo: &str, proof: &str) -> Proof {
         self.start(run, undo).await?;

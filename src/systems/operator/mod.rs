@@ -683,6 +683,11 @@ impl Roles for Operator {
         (!control.stage.role().processes.is_empty() || self.has_containers).then_some(control as _)
     }
 
+    fn environment(&self, node: &Node) -> String {
+        let stage = &self.first_control(node).stage;
+        stage.variables(node, None) + &stage.surroundings(node)
+    }
+
     fn leader_of<'a>(&'a self, role: &'a str, nodes: &'a [Node]) -> Job<'a, Option<usize>> {
         Box::pin(async move {
             let stage = self
