@@ -17,6 +17,7 @@ use serde_json::{Value as Data, json};
 use self::aim::Aim;
 use super::deck::Decks;
 use super::templates::{Lines, Templates};
+use crate::nemesis::effects::Outage;
 use crate::nemesis::fault::Fault;
 use crate::report::metric::Metric;
 use crate::suites::promises::Promises;
@@ -312,7 +313,7 @@ impl Swarm {
     }
 
     /// Gives up the kinds of fault that this system or machine cannot have, such as a slow disk where nothing syncs.
-    fn strike(&mut self, verdict: &RunVerdict) {
+    fn strike(&mut self, plan: &Scenario, verdict: &RunVerdict) {
         for kind in Vec::from_iter(self.kinds()) {
             let steps = Vec::from_iter(verdict.faults.iter().filter(|step| step.fault == kind));
             let is_basic = KINDS[..5].iter().any(|(basic, _)| *basic == kind);
@@ -320,6 +321,13 @@ impl Swarm {
                 continue;
             }
             let is_proven = steps.iter().any(|step| step.record().proven);
+            // Its nodes may have been down just then.
+            let takes_down = |fault: &Fault| {
+                fault.kind() != kind && fault.effect.nature().outage == Outage::Down
+            };
+            if !is_proven && plan.faults.iter().any(takes_down) {
+                continue;
+            }
             let strikes = self.strikes.entry(kind).or_default();
             *strikes = if is_proven { 0 } else { *strikes + 1 };
             let is_certain =
@@ -337,9 +345,9 @@ impl Swarm {
         let has_maintenance = plan.faults.iter().any(|fault| fault.kind() == "action");
         self.templates.learn(logged, &causes, has_maintenance);
         if let Some(situations) = verdict.situations().filter(|_| verdict.is_judged()) {
-            self.aim.learn(&situations);
+            self.aim.learn(plan, &situations);
         }
-        self.strike(verdict);
+        self.strike(plan, verdict);
         if plan.load.rate >= Some(FULL_RATE)
             && let Some(acknowledged) = verdict
                 .metric(Metric::WritesOk)

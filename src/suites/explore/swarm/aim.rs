@@ -36,7 +36,7 @@ pub(crate) struct Aim {
 }
 
 impl Aim {
-    pub(super) fn learn(&mut self, situations: &Situations) {
+    pub(super) fn learn(&mut self, plan: &Scenario, situations: &Situations) {
         let with = |status| situations.with(status).map(|one| one.situation);
         for first in with(Reach::Reached) {
             self.reached.insert(first);
@@ -46,8 +46,12 @@ impl Aim {
                     .map(|second| [first, second]),
             );
         }
-        self.inapplicable.extend(with(Reach::NotApplicable));
-        self.never_fails_over |= situations.no_failover_ms.is_some();
+        // What a smaller cluster cannot do, the usual one may.
+        let is_smaller = |usual: &Scenario| plan.data_count() < usual.data_count();
+        if !self.standard.first().is_some_and(is_smaller) {
+            self.inapplicable.extend(with(Reach::NotApplicable));
+            self.never_fails_over |= situations.no_failover_ms.is_some();
+        }
     }
 
     fn is_possible(&self, situation: Situation) -> bool {
