@@ -8,6 +8,7 @@ use super::Story;
 use super::markup::{Cell, Long, Markup, table, text};
 use super::windows::{Window, is_fault};
 use crate::report::describe::{self, checked, counts};
+use crate::report::metric::Metric;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::{ClaimVerdict, Outcomes, RunVerdict, Status};
 use crate::report::words::{capital, many, seconds, share, spaced};
@@ -313,9 +314,12 @@ pub(crate) fn tested(story: &Story<'_>) -> Markup {
         let seed = verdict.seed.to_string();
         fact("Seed", &seed, "fixes operations, keys and faults");
     }
-    let load = match is_run {
-        true => format!("of it {} of load", planned("load.time")),
-        false => String::new(),
+    let load = match verdict.metric(Metric::LoadMs).filter(|_| is_run) {
+        Some(ms) => format!(
+            "{} of it under load",
+            seconds(ms.unsigned_abs() * 1_000_000)
+        ),
+        None => String::new(),
     };
     fact("Length", &seconds(story.length), &load);
     let outcomes = verdict.coverage.values();
@@ -407,13 +411,8 @@ pub(crate) fn reproduce(story: &Story<'_>) -> Markup {
     } else {
         let faults = many(story.windows.len(), "fault");
         page.add("none was searched for; the plan has {}. ", &[&faults]);
-        if on_hosts {
-            page.add("Take faults out of a copy of its plan and run that:", &[]);
-            format!("cp {place}/plan.toml smaller.toml && schism run smaller.toml")
-        } else {
-            page.add("Search for it in memory, and draw this page again:", &[]);
-            format!("schism shrink {place} && schism report {place}")
-        }
+        page.add("Search for it, and draw this page again:", &[]);
+        format!("schism shrink {place} && schism report {place}")
     };
     page.add("</p>", &[]);
     line(&mut page, 2, &command);
