@@ -24,6 +24,8 @@ const LONGEST_FAILOVER: Nanos = 40 * SECOND;
 const FEW: usize = 3;
 /// A node that has missed so many writes lags.
 const MANY: usize = 30;
+/// A call that began at most so long before an outage may have run into it.
+const JUST_BEFORE: Nanos = 1_000_000_000;
 
 /// A call of a client.
 struct Call<'c> {
@@ -520,8 +522,12 @@ impl<'c> Course<'c> {
 
     fn without_quorum(&self, outage: &Outage) -> Option<String> {
         let (nodes, away) = (self.size(outage), outage.nodes.len());
-        let writes = self
-            .during(outage)
+        // With a long timeout, every client may be waiting already.
+        let waiting = self
+            .between(outage.from.saturating_sub(JUST_BEFORE), outage.from + 1)
+            .filter(|call| outage.concerns(call) && call.ended > outage.from.midpoint(outage.to));
+        let writes = waiting
+            .chain(self.during(outage))
             .filter(|call| call.is_write && !outage.has(call.node))
             .count();
         (outage.is_total()
@@ -531,7 +537,7 @@ impl<'c> Course<'c> {
             && self.has_writes_after(outage.to))
         .then(|| {
             format!(
-                "{writes} writes were sent during the absence of {}, and writes succeeded afterwards",
+                "{writes} writes were sent or waiting during the absence of {}, and writes succeeded afterwards",
                 outage.whom()
             )
         })
