@@ -67,9 +67,9 @@ impl Probe<'_> {
         );
         if (SLOW..2 * SLOW).contains(&slow) {
             self.say(
-                Mark::Wrong,
+                Mark::Open,
                 format!(
-                    "each answer takes {slow:.0?}: set TCP_NODELAY in the client and the server"
+                    "each answer takes {slow:.0?}; unless the server is that slow, set TCP_NODELAY in the client and the server"
                 ),
             );
         }
