@@ -13,6 +13,9 @@ use crate::systems::description::roles::Role;
 use crate::systems::layout::Layout;
 use crate::systems::reference::CLIENT_PORT;
 
+/// A panic of Go, and what a shell prints when its child dies of SIGSEGV or SIGABRT.
+const USUALLY_FATAL: &str = r"^panic: |^(Segmentation fault|Aborted)( \(core dumped\))?$";
+
 impl Scenario {
     fn roles(&self) -> Vec<Role> {
         self.system
@@ -226,15 +229,15 @@ impl Scenario {
                 }
             }
         }
+        let mut fatal = Vec::from_iter(system.explore.fatal.iter().cloned().map(String::from));
+        // A process that a wrapper replaces within milliseconds leaves no other trace.
+        let is_logged = |service: &Service| !service.logs.is_empty() && !service.may_restart;
+        if fatal.is_empty() && system.deploy && all.iter().all(is_logged) {
+            fatal.push(USUALLY_FATAL.to_owned());
+        }
         Services {
             all,
-            fatal: system
-                .explore
-                .fatal
-                .iter()
-                .cloned()
-                .map(String::from)
-                .collect(),
+            fatal,
             is_promoted_by_steps: self
                 .faults
                 .iter()

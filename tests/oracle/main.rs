@@ -247,6 +247,14 @@ fn a_crash_that_a_supervisor_hides_during_a_restart_is_no_pass() {
 }
 
 #[test]
+fn a_crash_before_the_server_listens_shows_in_its_log() {
+    let case = Case::new("none", Mistake::Supervisor, "kill");
+    let crash = "[ ! -e started ] || python3 -c \"import os; os.abort()\"; touch started; for try";
+    let system = case.system().replace("for try", crash);
+    assert_says(&system, &case.trial(), 1, &["crashed", "Aborted"]);
+}
+
+#[test]
 fn a_cluster_that_takes_no_more_writes_violates_recovers() {
     let case = Case::new("never-recovers", Mistake::None, "kill");
     assert_case(

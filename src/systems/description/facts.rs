@@ -100,7 +100,8 @@ pub(crate) struct Exploring {
     pub vary: BTreeMap<String, Vec<Word>>,
     /// Maintenance commands for the shell of a node, by name.
     pub actions: BTreeMap<String, String>,
-    /// Regular expressions for log lines that count as a crash.
+    /// Regular expressions for log lines that count as a crash. Default, if it is deployed and never restarts by
+    /// design: a panic of Go, and the lines `Aborted` and `Segmentation fault` of a shell.
     pub fatal: Vec<Pattern>,
     /// The cluster sizes to draw from, in a lab. Default: 3.
     pub nodes: Vec<u8>,
