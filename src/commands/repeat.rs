@@ -31,6 +31,8 @@ pub(super) struct Repeater<'c> {
     pub last: PathBuf,
     /// How long the last run on a new cluster took.
     pub took: Duration,
+    /// The verdict of the last repeat.
+    pub repeated: Option<RunVerdict>,
     pub progress: Mode,
 }
 
@@ -64,6 +66,7 @@ pub(super) fn with_hosts(
             console,
             last: scratch.join("run"),
             took: Duration::ZERO,
+            repeated: None,
             progress: Mode::Auto,
         };
         let code = work(&mut repeater);
@@ -197,7 +200,9 @@ impl Repeater<'_> {
             true => verdict.is_judged(),
             false => verdict.claim(finding.claim).is_some(),
         };
-        Ok((is_shown || could_have && !verdict.cut_short).then_some(is_shown))
+        let counts = is_shown || could_have && !verdict.cut_short;
+        self.repeated = Some(verdict);
+        Ok(counts.then_some(is_shown))
     }
 
     /// Whether a candidate of the shrinker still shows the finding. Its run is then kept in `place`.

@@ -88,8 +88,35 @@ impl Search<'_, '_> {
             // A node that is only slow gets there.
             found.shown.plan.load.recovery = Some(Span(plan.load.recovery() * 2));
         }
+        self.repeater.repeated = None;
         let confirmed = self.confirm(&mut found, self.begun + self.args.time);
-        self.file(found).and(confirmed)
+        let (plan, instead) = (found.shown.plan.clone(), self.violations_instead(&found));
+        self.file(found).and(confirmed)?;
+        match self
+            .repeater
+            .repeated
+            .take()
+            .filter(|_| !instead.is_empty())
+        {
+            Some(verdict) => self.note(Sighting {
+                plan: &plan,
+                verdict: &verdict,
+                signatures: instead,
+                past: Vec::new(),
+                logged: Lines::of_run(&self.repeater.last),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    /// What the last repeat of a suspect showed in its place. A slow node can hide a loss from the final reads.
+    fn violations_instead(&mut self, found: &Found) -> Vec<Signature> {
+        let promises = self.swarm().promises.clone();
+        let verdict = self.repeater.repeated.iter();
+        let verdict = verdict.filter(|_| found.signature.is_suspect && !found.is_repeated());
+        let shown = verdict
+            .flat_map(|verdict| Signature::of_episode(&found.shown.plan, verdict, &promises));
+        shown.filter(|signature| !signature.is_suspect).collect()
     }
 
     fn confirm(&mut self, found: &mut Found, deadline: Instant) -> Result<(), Refused> {
@@ -134,6 +161,12 @@ impl Search<'_, '_> {
             found.repeats += 1;
             let shown = self.repeater.shows(&past, plan, &found.signature)?;
             [&mut found.replayed, &mut found.rate][usize::from(past.is_empty())].add(shown);
+            if shown != Some(true) && !self.violations_instead(found).is_empty() {
+                // Such a run must not clear it, and is not to be overwritten.
+                (found.rate, found.replayed) = Default::default();
+                found.repeats = REPEATS;
+                break;
+            }
             let logged = Lines::of_run(&self.repeater.last);
             match shown {
                 Some(true) => found.logged.keep_common(&logged),
