@@ -556,3 +556,9 @@ fn a_wrong_call_is_answered_with_a_right_one() {
     let unknown = Format::detect(b"{\"worker\":1,\"op\":\"put\"}\n").unwrap_err();
     assert!(unknown.to_string().ends_with(right), "{unknown}");
 }
+
+#[test]
+fn an_entry_of_a_log_is_no_header_row() {
+    let log = b"0\t:invoke\t:f\t[\"T\"]\n";
+    assert_eq!(Format::detect(log), Ok(Format::JepsenLog));
+}

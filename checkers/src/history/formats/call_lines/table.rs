@@ -26,7 +26,8 @@ fn is_header(line: &str, below: &str, separator: u8) -> bool {
     let cells =
         |line| str::split(line, char::from(separator)).map(|cell| cell.trim().trim_matches('"'));
     let is_word = |cell: &str| cell.starts_with(char::is_alphabetic) && !cell.contains([':', ' ']);
-    cells(line).filter(|cell| is_field(cell)).count() >= 3
+    let is_of_log = cells(line).any(|cell| [":invoke", ":ok", ":fail", ":info"].contains(&cell));
+    cells(line).filter(|cell| is_field(cell)).count() >= 3 && !is_of_log
         || cells(line).count() >= 5
             && cells(line).all(is_word)
             && cells(below).count() >= cells(line).count()
