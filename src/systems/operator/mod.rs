@@ -270,11 +270,8 @@ impl Operator {
             let roles = Arc::clone(&self.roles);
             let names = Vec::from_iter(nodes.iter().map(|node| Arc::clone(&node.name)));
             let (directory, promoted) = (Arc::clone(&self.directory), Arc::clone(&self.promoted));
-            let every = if leads.is_by_client() && !options.deploy {
-                EVERY / 5
-            } else {
-                EVERY
-            };
+            let is_attached = leads.is_by_client() && !options.deploy;
+            let group = self.group_of(at);
             watches.push(tokio::spawn(async move {
                 let mut led = false;
                 loop {
@@ -297,8 +294,14 @@ impl Operator {
                         });
                     }
                     led = said.unwrap_or(led);
+                    // Each question costs a login, so it is frequent only while the leader is unknown.
+                    let is_leader =
+                        |at: &usize| matches!(held(&roles).get(&*names[*at]), Some(Some(_)));
+                    let every = match is_attached && !group.iter().any(is_leader) {
+                        true => EVERY / 5,
+                        false => EVERY,
+                    };
                     // A slow step must leave the processor to the system under test.
-
                     let took = said.map_or(every, |_| asked.elapsed());
                     tokio::time::sleep(every.max(took)).await;
                 }
