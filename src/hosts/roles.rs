@@ -10,6 +10,6 @@ pub trait Roles: Send + Sync {
     /// Which of these nodes leads a role, by position.
     fn leader_of<'a>(&'a self, role: &'a str, nodes: &'a [Node]) -> Job<'a, Option<usize>>;
 
-    /// Shell text that gives a command on this node the variables, the directory and the programs of its steps.
+    /// A shell prelude that sets the environment variables, working directory and `PATH` of this node's steps.
     fn environment(&self, node: &Node) -> String;
 }
