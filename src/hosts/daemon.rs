@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::hosts::footprint::{CHILDREN, IS_GONE, SERVER, as_user};
+use crate::hosts::footprint::{CHILDREN, IS_GONE, REBOOTED, SERVER, as_user};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 
@@ -89,7 +89,8 @@ impl Daemon {
                 unit = quote(unit)
             ),
             Found::PidFile(file) => format!(
-                "pid=$(head -n 1 {file}) && grep -qs '^State:[[:space:]]*[^ZX[:space:]]' /proc/$pid/status \
+                "pid=$(head -n 1 {file}) && [ ! {REBOOTED} -nt {file} ] \
+                 && grep -qs '^State:[[:space:]]*[^ZX[:space:]]' /proc/$pid/status \
                  || {{ echo \"the process of \"{file}\" is not running\" >&2; exit 8; }}\n",
                 file = quote(file)
             ),

@@ -34,6 +34,8 @@ pub const MARK: &str = "SCHISM_DEPLOYED";
 pub(crate) const DATA: &str = "/var/lib/schism-data";
 /// What is known of the process of each such command, by its name. It is in memory, so a reboot forgets it.
 pub(crate) const SERVER: &str = "/run/schism-server";
+/// Written when a host has rebooted. An older pid file may name any process.
+pub(crate) const REBOOTED: &str = "/run/schism-rebooted";
 /// On a node with several processes: a script that prints the id of each.
 pub(crate) const PROCESSES: &str = "/var/lib/schism/processes";
 

@@ -10,6 +10,7 @@ use super::process::restart;
 use super::script::Script;
 use super::{Injection, Nature, Outage, Overlap, Row, released, row};
 use crate::hosts::agent;
+use crate::hosts::footprint::REBOOTED;
 use crate::hosts::lab::{self, LabError};
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::Site;
@@ -207,7 +208,8 @@ async fn cut_power(site: &Site<'_>) -> Proof {
     site.excuse().await;
     site.run(&format!(": >{IN_MEMORY}")).await?;
     site.spot.reboot(in_lab(site, lab::cut_power)).await?;
-    site.run(&format!("[ ! -e {IN_MEMORY} ]")).await?;
+    site.run(&format!("[ ! -e {IN_MEMORY} ] && : >{REBOOTED}"))
+        .await?;
     Ok("its disk took no more writes, and it began anew".into())
 }
 
