@@ -358,6 +358,10 @@ fn answer(request: &Request, reply: RedisReply) -> Answer {
                 None => request.with_answers(items.iter().map(value)),
             }
         }
+        // Nothing was replicated, so a deposed primary says so, too.
+        RedisReply::Number(0) if request.f == "remove" => {
+            Answer::Unknown("the command reports no removed element".into())
+        }
         reply => match refused(request.f) {
             Some(reason) if matches!(reply, RedisReply::Nil | RedisReply::Number(0)) => {
                 Answer::Fail(reason.into())

@@ -510,8 +510,9 @@ async fn perform(link: &Link, call: &Call, request: &Request) -> Answer {
         (f, _) if count == 0 && refused(f).is_some() => {
             Answer::Fail(refused(f).unwrap_or_default().into())
         }
-        // An update finds no row, and a call of a procedure never reports any.
-        ("write" | "add" | "enqueue" | "increment" | "decrement", _) if count == 0 => {
+        // An update finds no row, and a call of a procedure never reports any. A statement that changed
+        // nothing has waited for no standby, so a deposed primary acknowledges it, too.
+        ("write" | "add" | "remove" | "enqueue" | "increment" | "decrement", _) if count == 0 => {
             Answer::Unknown("the statement reports no changed row".into())
         }
         (_, Ok(values)) => Answer::Ok(values.into_iter().next().unwrap_or_default()),
