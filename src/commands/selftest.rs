@@ -122,12 +122,25 @@ struct Row {
     operations: usize,
 }
 
+/// A terminal that is narrower than this gets only the columns of a bug that are no `DETAILS`.
+const WIDE: usize = 150;
+const DETAILS: [&str; 5] = [BUGS[1], BUGS[2], BUGS[3], BUGS[6], BUGS[7]];
+
 fn table(head: &[&str], rows: &[Row], console: &Console) -> String {
+    let is_brief = console.width < WIDE && head[0] == BUGS[0];
+    let shown =
+        Vec::from_iter((0..head.len()).filter(|at| !(is_brief && DETAILS.contains(&head[*at]))));
     let rows = rows.iter().map(|row| {
         let sign = if row.problem.is_none() { "✓" } else { "✗" };
-        [&row.cells[..], &[sign.to_owned()]].concat()
+        Vec::from_iter(
+            shown
+                .iter()
+                .map(|at| row.cells[*at].clone())
+                .chain([sign.to_owned()]),
+        )
     });
-    console.table(&[head, &[""]].concat(), &rows.collect::<Vec<_>>())
+    let head = Vec::from_iter(shown.iter().map(|at| head[*at]).chain([""]));
+    console.table(&head, &Vec::from_iter(rows))
 }
 
 /// The first cells of a row about a bug.
