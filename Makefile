@@ -52,12 +52,12 @@ tutorial:
 	@scripts/setup tests
 	cargo test --workspace --test containers -- tutorial
 
-# The tables of docs/databases.md. It continues with the runs in runs/databases; delete those to measure anew.
+# The tables of docs/databases.md and trials/findings. It continues with the runs in runs/databases; delete those to measure anew.
 findings: setup
 	cargo build --release --workspace
 	scripts/measure-databases
 
-# The tables of docs/standard-trials.md: which known bugs they find. It takes hours, and continues as `findings` does.
+# The tables of benches/power: which known bugs the standard trials find. It takes hours, and continues as `findings` does.
 power: setup
 	cargo build --release --workspace
 	scripts/bench-power
