@@ -148,3 +148,20 @@ fn quotations_stand_only_in_promises() {
         );
     }
 }
+
+#[test]
+fn only_the_step_state_compares_replicas_that_forward_reads() {
+    for (state, code, verdict) in [
+        ("same", 0, "convergence ✓ held"),
+        ("$INDEX", 1, "version-conflict"),
+    ] {
+        let system = format!("client.forwards = true\n{SYSTEM}state = 'echo 7 {state}'\n");
+        let place = store("conform-forwards", &system);
+        place.file(
+            "t.toml",
+            "name = 't'\nsystem = 'system.toml'\nexpect.convergence = 'held'\nlab.nodes = 2\n\
+            load = { workload = 'set', rate = 100, time = '2s', recovery = '3s' }",
+        );
+        has(&schism(&place, code, "run t.toml"), &[verdict]);
+    }
+}

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use checkers::calls::Calls;
 use checkers::compose::side_by_side;
 use checkers::faults::events_of;
-use checkers::{Budget, Report, Verdict};
+use checkers::{Availability, Budget, Checker, Report, Verdict};
 use serde::{Deserialize, Serialize};
 
 use self::course::Run;
@@ -382,6 +382,13 @@ impl Scenario {
             .as_ref()
             .and_then(|observed| observed.settling.as_ref());
         let is_at_rest = end.is_some_and(|end| end.stable && end.leadership().is_ok());
+        // No final read names a node then. States that differ leave every claim undecided.
+        let is_by_state = is_at_rest
+            && !self.has_failover()
+            && !self.may_differ()
+            && self
+                .system
+                .is(|system| system.client.forwards && system.steps.state.is_some());
         // Reads that another node may have served agree whatever the replicas hold.
         let if_compared = |report: Report| match end.and_then(|end| end.uncompared.as_deref()) {
             Some(why)
@@ -389,6 +396,12 @@ impl Scenario {
                     && report.verdict != Verdict::Violated =>
             {
                 Report::undecided(&report.checker, why)
+            }
+            None if is_by_state
+                && report.checker == Claim::CONVERGENCE.reported_as()
+                && report.verdict == Verdict::Undecided =>
+            {
+                Report::new(&report.checker, Verdict::Held)
             }
             _ => report,
         };
@@ -399,6 +412,13 @@ impl Scenario {
             .filter(|report| expects_convergence || report.verdict != Verdict::Undecided);
         let reports = self.load.build().checker.judge(calls, budget).flatten();
         let mut reports = Vec::from_iter(reports.into_iter().map(if_compared));
+        if reports
+            .iter()
+            .all(|report| report.checker != Availability.name())
+        {
+            // Not every workload measures it.
+            reports.push(Availability.judge(calls, budget));
+        }
         if let Some(layout) = observed
             .as_ref()
             .and_then(|observed| observed.layout.as_ref())
