@@ -21,6 +21,7 @@ use crate::run::progress::Mode;
 use crate::run::{self, RunContext};
 use crate::store;
 use crate::suites::explore::finding::{Rate, Signature};
+use crate::suites::explore::swarm::Spent;
 use crate::systems::clients::left::{LEFT, UNFINISHED};
 use crate::trial::Scenario;
 
@@ -34,6 +35,8 @@ pub(super) struct Repeater<'c> {
     /// The verdict of the last repeat.
     pub repeated: Option<RunVerdict>,
     pub progress: Mode,
+    /// The loads of all runs.
+    pub spent: Spent,
 }
 
 /// Works on the hosts of the first trial, which has the most nodes. The trials must be equipped.
@@ -68,6 +71,7 @@ pub(super) fn with_hosts(
             took: Duration::ZERO,
             repeated: None,
             progress: Mode::Auto,
+            spent: Spent::default(),
         };
         let code = work(&mut repeater);
         repeater.left_nothing()?;
@@ -145,6 +149,7 @@ impl Repeater<'_> {
             .episodes
             .run(plan, &self.last)
             .map_err(Refused::failed)?;
+        self.spent.add(&verdict);
         let has_recovered = verdict
             .claim(crate::trial::claim::Claim::RECOVERS)
             .is_some_and(|of| of.verdict != Verdict::Violated);

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use checkers::Verdict;
+use workloads::finals::Keys;
 
+use super::phases::earlier;
 use super::{RunContext, record};
 use crate::hosts::footprint::Run;
 use crate::hosts::remote::on_all;
@@ -13,6 +15,7 @@ use crate::hosts::{DbError, Node, docker};
 use crate::nemesis::fault::Fault;
 use crate::report::verdict::RunVerdict;
 use crate::store::StoreError;
+use crate::systems::clients::request::prefix_of;
 use crate::systems::described::Tenure;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
@@ -25,6 +28,8 @@ pub(crate) struct Episodes {
     pub tested: Duration,
     /// The episodes that the cluster has had.
     pub past: Vec<Scenario>,
+    /// Some keys of each of them.
+    keys: Vec<Keys>,
     run: Run,
     /// The trial that started the cluster, if one runs, and its nodes.
     started_by: Option<(Scenario, Vec<Node>)>,
@@ -66,6 +71,7 @@ impl Episodes {
             context,
             tested: Duration::ZERO,
             past: Vec::new(),
+            keys: Vec::new(),
             run: Run::new("explore"),
             started_by: None,
             runs: BTreeMap::new(),
@@ -78,13 +84,13 @@ impl Episodes {
         plan: &Scenario,
         directory: &Path,
     ) -> Result<RunVerdict, StoreError> {
-        let earlier = self.runs.entry((plan.name.clone(), plan.seed)).or_default();
+        let alike = self.runs.entry((plan.name.clone(), plan.seed)).or_default();
         let tenure = match &self.started_by {
             _ if plan.is_attached() => Tenure::Whole,
-            Some(_) => Tenure::Later(*earlier),
+            Some(_) => Tenure::Later(*alike),
             None => Tenure::First,
         };
-        *earlier += 1;
+        *alike += 1;
         let nodes = match &self.started_by {
             Some((_, nodes)) if plan.in_docker() => nodes.clone(),
             _ => self.nodes_of(plan),
@@ -94,7 +100,7 @@ impl Episodes {
             nodes,
             directory,
             &self.context,
-            (self.run.clone(), tenure),
+            (self.run.clone(), tenure, earlier::chosen(plan, &self.keys)),
         ))?;
         self.tested += record.tested;
         self.past
@@ -103,7 +109,12 @@ impl Episodes {
         if let Some(nodes) = record.nodes.clone().filter(|_| tenure == Tenure::First) {
             self.started_by = Some((plan.clone(), nodes));
         }
-        let verdict = record.judge(plan, directory, &self.context)?;
+        let verdict = record.judge(plan, directory, &self.context, |calls| {
+            if tenure != Tenure::Whole {
+                let prefix = prefix_of(&tenure.start_of_id(&plan.name, plan.seed));
+                self.keys.push(earlier::left_by(plan, calls, &prefix));
+            }
+        })?;
         let has_survived = Claim::OF_EVERY_RUN.into_iter().all(|claim| {
             verdict
                 .claim(claim)
@@ -129,6 +140,7 @@ impl Episodes {
     pub(crate) fn wipe(&mut self) {
         self.runs.clear();
         self.past.clear();
+        self.keys.clear();
         let Some((plan, nodes)) = self.started_by.take() else {
             return;
         };

@@ -27,6 +27,7 @@ use std::time::{Duration, Instant, SystemTime};
 use checkers::calls::Calls;
 
 use checkers::history::Value;
+use workloads::finals::Keys;
 
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
@@ -81,10 +82,10 @@ pub(crate) async fn run(
         nodes,
         directory,
         context,
-        (Run::new(&plan.name), Tenure::Whole),
+        (Run::new(&plan.name), Tenure::Whole, Keys::default()),
     )
     .await?;
-    let verdict = record.judge(plan, directory, context)?;
+    let verdict = record.judge(plan, directory, context, |_| {})?;
     html::write_or_warn(directory);
     Ok(verdict)
 }
@@ -107,7 +108,7 @@ async fn record(
     nodes: Vec<Node>,
     directory: &Path,
     context: &RunContext,
-    (run, tenure): (Run, Tenure),
+    (run, tenure, earlier_keys): (Run, Tenure, Keys),
 ) -> Result<Record, StoreError> {
     store::write_file(&directory.join(PLAN), plan.to_toml().as_bytes())?;
     let mut recorder = Recorder::new(Some(Journal::create(&directory.join(HISTORY))?));
@@ -159,6 +160,7 @@ async fn record(
                 cluster,
                 run,
                 tenure,
+                earlier_keys,
                 ready_at: None,
                 is_in_place: false,
                 is_drill: plan.purpose == crate::trial::scenario::Purpose::Drill,
@@ -205,11 +207,13 @@ async fn record(
 }
 
 impl Record {
+    /// `inspect` gets the history, if that can be read.
     fn judge(
         self,
         plan: &Scenario,
         directory: &Path,
         context: &RunContext,
+        inspect: impl FnOnce(&Calls),
     ) -> Result<RunVerdict, StoreError> {
         let Self {
             recorded,
@@ -231,6 +235,7 @@ impl Record {
         let calls = loaded.as_ref().map(|loaded| &loaded.calls);
         let mut verdict = phases::judge(plan, recorded, calls.map_err(Clone::clone));
         if let Ok(calls) = calls {
+            inspect(calls);
             draw(plan, &verdict, calls, directory);
             if let Err(error) = ledger::write_to(calls, directory) {
                 tracing::warn!("failed to {error}");
@@ -269,6 +274,7 @@ struct HostTestbed {
     witness: Arc<Witness>,
     run: Run,
     tenure: Tenure,
+    earlier_keys: Keys,
     ready_at: Option<Instant>,
     /// Whether the hosts belong to this run. Until then they may be those of another one.
     is_in_place: bool,
@@ -413,6 +419,10 @@ impl Observable for HostTestbed {
 
     fn reads_locally(&self, f: &str) -> bool {
         self.clients.reads_locally(f)
+    }
+
+    fn earlier_keys(&self) -> Keys {
+        self.earlier_keys.clone()
     }
 
     fn keep_data(&self) {

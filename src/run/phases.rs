@@ -3,6 +3,7 @@
 //! A run on hosts and a simulated run go through the same code; what they run on is a
 //! [`Testbed`].
 
+pub(super) mod earlier;
 mod overtime;
 mod recovery;
 mod revisit;
@@ -14,6 +15,7 @@ use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::history::{Columns, Kind, Op, Process, Value};
+use workloads::finals::Keys;
 use workloads::generator::{Context, Generator, Next, rate, time_limit};
 
 use self::overtime::Load;
@@ -89,6 +91,11 @@ pub(crate) trait Observable: Testbed {
 
     /// See [`Connect::reads_locally`](crate::systems::client::Connect::reads_locally).
     fn reads_locally(&self, f: &str) -> bool;
+
+    /// The keys of earlier episodes that this one reads again.
+    fn earlier_keys(&self) -> Keys {
+        Keys::default()
+    }
 
     /// The data could not be read back, and must stay for that.
     fn keep_data(&self) {}
@@ -194,6 +201,7 @@ impl<T: Observable> Phases<'_, T> {
         self.testbed.set_up().await?;
         let before = self.first_roles().await;
         let mut interpreter = Interpreter::new(load.clients, &Seeds::new(self.plan.seed));
+        self.adopt_earlier_keys(&mut interpreter).await?;
 
         self.begin("load");
         let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());

@@ -123,7 +123,7 @@ impl Sampler {
 
     /// Draws the size and the options of the next cluster on hosts.
     pub(crate) fn new_cluster(&mut self) {
-        if let Some(swarm) = &self.swarm {
+        if let Some(swarm) = &mut self.swarm {
             swarm.vary(&mut self.base, &mut self.rng);
         }
     }

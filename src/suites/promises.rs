@@ -61,8 +61,9 @@ impl Promises {
                 .collect::<Result<_, _>>()
                 .map_err(|why| format!("explore.claims: {why}"))?;
         }
-        let is_comparable =
-            !base.is_sharded() && base.system.described().is_none_or(compares_replicas);
+        let is_comparable = !base.is_sharded()
+            && base.data_count() != 1
+            && base.system.described().is_none_or(compares_replicas);
         claims.extend(
             Claim::OF_EVERY_RUN
                 .into_iter()
@@ -88,6 +89,23 @@ impl Promises {
         {
             self.0
                 .extend(INVARIANTS.iter().flat_map(|name| name.parse::<Claim>()));
+        }
+        self
+    }
+
+    /// Adds that there is no write skew, if that follows. Only its workload decides by a row that is absent.
+    pub(crate) fn with_write_skew(mut self) -> Self {
+        let mut levels = self
+            .0
+            .iter()
+            .filter_map(|claim| Level::find(claim.checker()));
+        if levels.any(|level| {
+            matches!(
+                level,
+                Level::Serializable | Level::StrongSessionSerializable | Level::StrictSerializable
+            )
+        }) {
+            self.0.extend("write-skew".parse::<Claim>());
         }
         self
     }

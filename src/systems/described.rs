@@ -16,7 +16,7 @@ use super::attach::{self, access::Access};
 use super::clients::left::{UNFINISHED, UNREAD};
 use super::clients::program::{self, Programs, Surroundings};
 use super::clients::redis::READ_AT_REPLICAS;
-use super::clients::request::{Names, OPERATIONS};
+use super::clients::request::{Names, OPERATIONS, prefix_of};
 use super::clients::template::{Places, Target};
 use super::clients::{Clients, Shared, sql};
 use super::description::{Client, SystemFile, shipped};
@@ -77,6 +77,16 @@ impl Tenure {
     pub(crate) fn is_new(self) -> bool {
         !matches!(self, Self::Later(_))
     }
+
+    /// The first eight characters of the id of a run on a deployed cluster.
+    pub(crate) fn start_of_id(self, trial: &str, seed: u64) -> String {
+        let earlier = match self {
+            Self::Later(earlier) => earlier,
+            Self::Whole | Self::First => 0,
+        };
+        let hash = Sha256::digest(format!("{trial} {seed} {earlier}"));
+        String::from_iter(hash[..4].iter().map(|byte| format!("{byte:02x}")))
+    }
 }
 
 impl SystemFile {
@@ -92,15 +102,7 @@ impl SystemFile {
         let targets = nodes.iter().map(|node| self.target(node)).collect();
         let mut run = nonce();
         if self.deploy {
-            let earlier = match tenure {
-                Tenure::Later(earlier) => earlier,
-                Tenure::Whole | Tenure::First => 0,
-            };
-            let hash = Sha256::digest(format!("{trial} {} {earlier}", clientele.seed));
-            run.replace_range(
-                ..8,
-                &String::from_iter(hash[..4].iter().map(|byte| format!("{byte:02x}"))),
-            );
+            run.replace_range(..8, &tenure.start_of_id(trial, clientele.seed));
         }
         let shared = self.share(targets, clientele, &run, Arc::clone(&directory.shards))?;
         let names = nodes[..shared.data]
@@ -233,7 +235,7 @@ impl SystemFile {
             }
         }
         let names = Names {
-            prefix: format!("schism-{}-", &run[..8]).into(),
+            prefix: prefix_of(run).into(),
             workload: clientele.workload,
             shards,
         };

@@ -1,15 +1,20 @@
 //! Searches on hosts.
 
-use super::{SYSTEM, has, json, output, schism, store};
+use super::{Place, SYSTEM, has, json, output, schism, store};
 
-#[test]
-fn a_search_finds_confirms_and_compares_a_loss() {
-    let place = store("explore-loss", SYSTEM);
-    // Sets only: a register may be overwritten before its loss is read.
+/// A register may be overwritten before its loss is read.
+fn store_of_sets(name: &str) -> Place {
+    let place = store(name, SYSTEM);
     place.file(
         "client.py",
         &include_str!("client.py").replace("def write", "def _write"),
     );
+    place
+}
+
+#[test]
+fn a_search_finds_confirms_and_compares_a_loss() {
+    let place = store_of_sets("explore-loss");
     let said = schism(
         &place,
         1,
@@ -39,11 +44,7 @@ fn a_search_finds_confirms_and_compares_a_loss() {
 
 #[test]
 fn a_finding_that_needs_an_old_cluster_is_repeated_after_its_past() {
-    let place = store("explore-past", SYSTEM);
-    place.file(
-        "client.py",
-        &include_str!("client.py").replace("def write", "def _write"),
-    );
+    let place = store_of_sets("explore-past");
     let said = schism(
         &place,
         1,
@@ -92,6 +93,44 @@ fn a_node_that_does_not_recover_is_a_finding_once_a_repeat_confirms_it() {
     has(
         &said,
         &["suspect no-recovery", "1 FINDING", "again in 1 of 1 runs"],
+    );
+}
+
+#[test]
+fn a_loss_in_the_repeat_of_a_suspect_is_a_finding() {
+    let place = store_of_sets("explore-instead");
+    place.file(
+        "trial.toml",
+        "name = 't'\nsystem = 'system.toml'\nload.recovery = '2s'",
+    );
+    let said = schism(
+        &place,
+        1,
+        "explore trial.toml --nodes 1 --options bug=worsens --claim no-lost-writes --stop-on-first --time 5m --follow-up 0s",
+    );
+    has(
+        &said,
+        &[
+            "suspect no-recovery",
+            "1 FINDING",
+            "lost-element violates no-lost-writes",
+        ],
+    );
+}
+
+#[test]
+fn the_keys_of_an_earlier_episode_are_read_again() {
+    let said = schism(
+        &store_of_sets("explore-old-keys"),
+        1,
+        "explore system.toml --nodes 1 --options bug=drops-old --claim no-lost-writes --stop-on-first --time 5m --follow-up 0s",
+    );
+    has(
+        &said,
+        &[
+            "lost-element violates no-lost-writes",
+            "in 1 of 1 after the cluster's earlier",
+        ],
     );
 }
 

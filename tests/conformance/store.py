@@ -6,6 +6,7 @@ import socketserver
 import threading
 
 ADDRESS, (FIRST, *OTHERS), PORT = os.environ["ADDRESS"], os.environ["ADDRESSES"].split(), int(os.environ["PORT"])
+BUG = os.environ["BUG"]
 JOURNAL = os.open("journal", os.O_CREAT | os.O_RDWR | os.O_APPEND)
 data, lock = {}, threading.Lock()
 
@@ -32,9 +33,9 @@ def connect(address, timeout=None):
 
 def respond(line):
     f, key, value = json.loads(line)
-    if f == "cas" and os.environ["BUG"] == "refuses":
+    if f == "cas" and BUG == "refuses":
         return False
-    if entries and os.environ["BUG"] == "sulks":
+    if entries and BUG == "sulks":
         raise ConnectionError("it sulks")
     with lock:
         if f != "read":
@@ -62,9 +63,14 @@ class Handler(socketserver.StreamRequestHandler):
 
 
 entries = [json.loads(entry) for entry in os.fdopen(os.dup(JOURNAL))]
-if os.environ["BUG"] == "ages" and len({key.rpartition("-")[0] for _, key, _ in entries}) > 1:
+if BUG == "drops-old":
+    entries = [entry for entry in entries if entry[1].rpartition("-")[0] == entries[-1][1].rpartition("-")[0]]
+if BUG == "worsens" and entries:  # only its first restart on this host sulks
+    BUG = "forgets" if os.path.exists("/var/tmp/sulked") else "sulks"
+    open("/var/tmp/sulked", "w").close()
+if BUG == "ages" and len({key.rpartition("-")[0] for _, key, _ in entries}) > 1:
     print("ERROR: the journal is too old", flush=True)
-elif os.environ["BUG"] != "forgets":
+elif BUG != "forgets":
     for entry in entries:
         apply(*entry)
 socketserver.ThreadingTCPServer.allow_reuse_address = True

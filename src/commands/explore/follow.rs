@@ -88,8 +88,13 @@ impl Search<'_, '_> {
             // A node that is only slow gets there.
             found.shown.plan.load.recovery = Some(Span(plan.load.recovery() * 2));
         }
+        self.decide(found, self.begun + self.args.time)
+    }
+
+    /// Repeats and files it. A violation that a repeat shows in its place is noted, too.
+    fn decide(&mut self, mut found: Found, deadline: Instant) -> Result<(), Refused> {
         self.repeater.repeated = None;
-        let confirmed = self.confirm(&mut found, self.begun + self.args.time);
+        let confirmed = self.confirm(&mut found, deadline);
         let (plan, instead) = (found.shown.plan.clone(), self.violations_instead(&found));
         self.file(found).and(confirmed)?;
         match self
@@ -121,8 +126,9 @@ impl Search<'_, '_> {
 
     fn confirm(&mut self, found: &mut Found, deadline: Instant) -> Result<(), Refused> {
         let plan = found.shown.plan.clone();
+        let load = self.swarm().expected(&plan);
         self.repeat(found, &plan, |found| {
-            found.is_repeated() || found.is_cleared() || Instant::now() >= deadline
+            found.is_repeated() || found.is_cleared() || Instant::now() + load >= deadline
         })
     }
 
@@ -185,13 +191,19 @@ impl Search<'_, '_> {
             .suspects
             .extract_if(.., |found| !found.is_cleared());
         let mut done = Ok(());
-        for mut found in Vec::from_iter(self.summary.findings.drain(..).chain(open)) {
-            let deadline = Instant::now() + self.args.follow_up;
-            done = done.and_then(|()| self.confirm(&mut found, deadline));
-            let count = self.summary.findings.len();
-            done = self.file(found).and(done);
-            if let Some(mut found) = self.summary.findings.split_off(count).pop() {
-                done = done.and_then(|()| self.follow_up(&mut found, deadline));
+        for found in Vec::from_iter(self.summary.findings.drain(..).chain(open)) {
+            let (deadline, count) = (
+                Instant::now() + self.args.follow_up,
+                self.summary.findings.len(),
+            );
+            done = match done {
+                Ok(()) => self.decide(found, deadline),
+                Err(error) => self.file(found).and(Err(error)),
+            };
+            for mut found in self.summary.findings.split_off(count) {
+                done = done
+                    .and_then(|()| self.confirm(&mut found, deadline))
+                    .and_then(|()| self.follow_up(&mut found, deadline));
                 self.summary.findings.push(found);
             }
         }

@@ -48,7 +48,7 @@ pub(super) fn on_hosts(
         base.load.recovery = Some(Span(RECOVERY));
     }
     let mut swarm = Promises::of(&base, &args.claims)
-        .and_then(|promises| Swarm::new(&base, promises))
+        .and_then(|promises| Swarm::new(&base, promises.with_write_skew()))
         .map_err(Refused::usage)?;
     args.skip
         .iter()
@@ -214,7 +214,7 @@ pub(super) struct Search<'s, 'c> {
 impl Search<'_, '_> {
     fn run(mut self, base: &Scenario) -> Result<u8, Refused> {
         let searched = self.calibrate(base).and_then(|()| self.episodes());
-        self.summary.seconds = self.begun.elapsed().as_secs();
+        self.note_time();
         let followed = self.follow_all();
         let swarm = self
             .explorer
@@ -269,6 +269,12 @@ impl Search<'_, '_> {
             .swarm
             .as_mut()
             .expect("a search on hosts has one")
+    }
+
+    fn note_time(&mut self) {
+        self.repeater.spent.wall = self.begun.elapsed();
+        self.swarm().spent = self.repeater.spent;
+        self.summary.note_time(self.repeater.spent);
     }
 
     fn is_over(&self) -> bool {
@@ -408,7 +414,7 @@ impl Search<'_, '_> {
         } else if !plan.is_attached() && (plan.name != CALIBRATION || outcome != Outcome::Clean) {
             self.put_aside(plan, outcome, odd)?;
         }
-        self.summary.seconds = self.begun.elapsed().as_secs();
+        self.note_time();
         self.save()?;
         Ok((outcome, verdict))
     }

@@ -11,13 +11,12 @@ use super::ExploreArgs;
 use super::found::{Found, lines};
 use crate::commands::Console;
 use crate::nemesis::fault::Fault;
-use crate::report::metric::Metric;
 use crate::report::table::plain;
 use crate::report::terminal;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::many;
 use crate::suites::explore::finding::Signature;
-use crate::suites::explore::swarm::Swarm;
+use crate::suites::explore::swarm::{Spent, Swarm};
 use crate::systems::description::process::ALL;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
@@ -91,7 +90,7 @@ pub(super) struct Summary {
     /// The time of all episodes, with and without setting up and judging.
     gross_seconds: f64,
     net_seconds: f64,
-    /// The time of all loads, and the part of it in which writes were acknowledged. Repeats count as neither.
+    /// The time of all loads, and the part of it in which writes were acknowledged. Repeats count, too.
     load_seconds: f64,
     writing_seconds: f64,
     reached: BTreeSet<Situation>,
@@ -143,11 +142,6 @@ impl Summary {
         swarm: &Swarm,
     ) -> String {
         let (faults, now, templates) = (&plan.faults, now.as_secs(), swarm.templates.len());
-        let load = Duration::from_millis(verdict.total(Metric::LoadMs).unsigned_abs());
-        self.load_seconds += load.as_secs_f64();
-        self.writing_seconds +=
-            (load * u32::try_from(verdict.total(Metric::WritablePermille)).unwrap_or(0) / 1000)
-                .as_secs_f64();
         *self.episodes.entry(outcome.name()).or_default() += 1;
         *self
             .workloads
@@ -178,7 +172,7 @@ impl Summary {
         if templates > self.log_templates {
             (self.log_templates, self.last_new_template_seconds) = (templates, now);
         }
-        let faults: Vec<String> = faults
+        let mut faults: Vec<String> = faults
             .iter()
             .map(|fault| {
                 let part = match (fault.effect.process(), fault.effect.senders().join(" ")) {
@@ -190,6 +184,8 @@ impl Summary {
                 format!("{} {}{part}", fault.kind(), fault.whom())
             })
             .collect();
+        let order = faults.clone();
+        faults.sort_by_key(|fault| order.iter().position(|other| other == fault));
         let faults =
             String::from_iter(faults.chunk_by(PartialEq::eq).map(|same| match same.len() {
                 1 => format!(", {}", same[0]),
@@ -224,6 +220,14 @@ impl Summary {
 
     pub(super) fn has_open_suspect(&self) -> bool {
         self.suspects.iter().any(|found| !found.is_cleared())
+    }
+
+    pub(super) fn note_time(&mut self, spent: Spent) {
+        (self.seconds, self.load_seconds, self.writing_seconds) = (
+            spent.wall.as_secs(),
+            spent.load.as_secs_f64(),
+            spent.writing.as_secs_f64(),
+        );
     }
 
     pub(super) fn add_time(&mut self, gross: Duration, net: Duration) {

@@ -59,12 +59,8 @@ impl<T: Observable> Phases<'_, T> {
         equal: &Equal,
         (limit, recovered_by): (Duration, Nanos),
     ) -> Result<Settling, RunError> {
-        let nodes = match self.plan.system.is(|system| system.client.forwards) {
-            true => vec![ANY_NODE.into()],
-            false => self.with_data(),
-        };
         let (mut all, layout) = (
-            finals::final_ops(self.recorder.finals().keys(), &nodes),
+            finals::final_ops(self.recorder.finals().keys(), &self.finally_read()),
             self.layout(),
         );
         all.retain(|read| {
@@ -80,6 +76,9 @@ impl<T: Observable> Phases<'_, T> {
         let deadline = self.now().saturating_add(nanos(limit));
         // The logs and states of the reference nodes have been compared already.
         let is_compared = self.plan.system.described().is_none();
+        // A search is short of time, and no deposed leader holds anything if all states are equal.
+        let is_hurried =
+            self.plan.purpose == Purpose::Episode && equal.is_compared && equal.reached;
         let mut last: Option<(Nanos, Replicas, Settling)> = None;
         let (events, settling) = loop {
             let began = self.now();
@@ -108,11 +107,11 @@ impl<T: Observable> Phases<'_, T> {
             let now = self.now();
             let same = last.filter(|(_, before, led)| (before, led) == (&replicas, &roles));
             let since = same.map_or(now, |(since, ..)| since);
-            let stable = is_compared || began >= since + STABLE;
             let is_read = replicas.unread().is_none();
             let agree = is_read
                 && roles.leadership().is_ok()
                 && (is_compared || replicas.difference().is_none());
+            let stable = is_compared || is_hurried && agree || began >= since + STABLE;
             // A round that is slow itself must still be repeated once.
             let is_first = since == now && began < deadline.saturating_add(STABLE);
             let may_stabilize = is_read && !stable && (is_first || since < now);
@@ -142,6 +141,14 @@ impl<T: Observable> Phases<'_, T> {
         self.record_final_reads(interpreter, events);
         self.drain(interpreter, drains, deadline).await?;
         Ok(settling)
+    }
+
+    /// The nodes that final reads ask.
+    pub(super) fn finally_read(&self) -> Vec<Arc<str>> {
+        match self.plan.system.is(|system| system.client.forwards) {
+            true => vec![ANY_NODE.into()],
+            false => self.with_data(),
+        }
     }
 
     fn with_data(&self) -> Vec<Arc<str>> {
@@ -222,7 +229,7 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     /// One round. Reads that fail are repeated on new connections, as long as that helps.
-    async fn read_all(
+    pub(super) async fn read_all(
         &mut self,
         interpreter: &mut Interpreter,
         mut reads: Vec<Invocation>,

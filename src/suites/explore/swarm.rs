@@ -5,16 +5,17 @@ mod aim;
 mod chain;
 mod episode;
 mod gaps;
+mod spent;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rand::SeedableRng;
 use rand::rngs::ChaCha8Rng;
-use rand::seq::IndexedRandom;
 use serde_json::{Value as Data, json};
 
 use self::aim::Aim;
+pub(crate) use self::spent::Spent;
 use super::deck::Decks;
 use super::templates::{Lines, Templates};
 use crate::nemesis::effects::Outage;
@@ -80,6 +81,8 @@ const UNIT: (f64, f64) = (0.5, 15.0);
 pub(crate) struct Swarm {
     pub promises: Promises,
     pub workloads: Vec<&'static str>,
+    /// The workloads that some episode had.
+    tried: BTreeSet<String>,
     pub has_cas: bool,
     /// How long writes stop when a node fails, in seconds. All times are drawn relative to it.
     pub unit: f64,
@@ -97,6 +100,7 @@ pub(crate) struct Swarm {
     dropped: Vec<String>,
     pub templates: Templates,
     pub aim: Aim,
+    pub spent: Spent,
     /// What the last episode was made from, if not drawn anew.
     pub origin: Option<String>,
     decks: Decks,
@@ -164,6 +168,7 @@ impl Swarm {
         Ok(Self {
             promises,
             workloads: Vec::new(),
+            tried: BTreeSet::new(),
             has_cas: false,
             unit: 1.0,
             restart: 1.0,
@@ -175,6 +180,7 @@ impl Swarm {
             dropped: Vec::new(),
             templates: Templates::default(),
             aim: Aim::default(),
+            spent: Spent::default(),
             origin: None,
             decks: Decks::default(),
         })
@@ -348,6 +354,7 @@ impl Swarm {
             self.aim.learn(plan, &situations);
         }
         self.strike(plan, verdict);
+        self.tried.insert(plan.load.workload.clone());
         if plan.load.rate >= Some(FULL_RATE)
             && let Some(acknowledged) = verdict
                 .metric(Metric::WritesOk)
@@ -366,25 +373,31 @@ impl Swarm {
         };
     }
 
-    pub(super) fn vary(&self, base: &mut Scenario, rng: &mut ChaCha8Rng) {
-        if !base.is_attached() {
-            let options = self
-                .facts
-                .vary
-                .iter()
-                .filter_map(|(name, values)| Some((name.clone(), values.choose(rng)?.clone())));
-            base.choose(options.collect())
-                .expect("the system file was checked");
-            if let Some(nodes) = self.facts.nodes.choose(rng) {
-                base.resize((*nodes).max(1));
-            }
+    pub(super) fn vary(&mut self, base: &mut Scenario, rng: &mut ChaCha8Rng) {
+        if base.is_attached() {
+            return;
+        }
+        let varied = self
+            .facts
+            .vary
+            .iter()
+            .filter(|(_, values)| !values.is_empty());
+        let options = varied.map(|(name, values)| {
+            (
+                name.clone(),
+                self.decks.deal(&format!("vary {name}"), values, rng),
+            )
+        });
+        base.choose(options.collect())
+            .expect("the system file was checked");
+        if !self.facts.nodes.is_empty() {
+            base.resize(self.decks.deal("nodes", &self.facts.nodes, rng).max(1));
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::path::Path;
 
     use super::super::Sampler;
@@ -464,6 +477,7 @@ mod tests {
             let plan = swarm.episode(&base, rng);
             if let Some(origin) = swarm.origin.clone() {
                 assert_eq!(plan.validate(), Ok(()), "{origin}");
+                assert!(!origin.ends_with("+ repeated-elections"));
                 origins.push(origin);
             }
         }
@@ -475,6 +489,18 @@ mod tests {
                 .count()
                 > 10
         );
+    }
+
+    #[test]
+    fn a_serializable_system_is_searched_for_write_skew() {
+        for (isolation, is_drawn) in [("serializable", true), ("repeatable read", false)] {
+            let mut base = Scenario::of_named("postgresql").unwrap();
+            base.choose(settings::of_data(json!({"isolation": isolation})).unwrap())
+                .unwrap();
+            let promises = Promises::of(&base, &[]).unwrap().with_write_skew();
+            let (workloads, _) = promises.workloads(&base, &["txn", "insert"], &[]);
+            assert_eq!(workloads.contains(&"write-skew"), is_drawn, "{isolation}");
+        }
     }
 
     #[test]

@@ -87,6 +87,18 @@ pub(crate) fn refused(f: &str) -> Option<&'static str> {
     })
 }
 
+/// The prefix of the keys of a run, from the first eight characters of its id.
+pub(crate) fn prefix_of(run: &str) -> String {
+    format!("{OWNER}{}-", &run[..8])
+}
+
+/// Whether a key has the prefix of a run already.
+pub(crate) fn has_prefix(key: &str) -> bool {
+    key.starts_with(OWNER)
+}
+
+const OWNER: &str = "schism-";
+
 /// Names keys on the system under test, and the objects behind them.
 #[derive(Clone, Debug)]
 pub(crate) struct Names {
@@ -107,6 +119,9 @@ impl Names {
 
     fn long(&self, key: &Value) -> Result<String, String> {
         let text = arguments::text(key).ok_or_else(|| format!("{key} is no key"))?;
+        if has_prefix(&text) {
+            return Ok(text);
+        }
         // Accounts have their names before the shards are known.
         let is_account = self
             .accounts()

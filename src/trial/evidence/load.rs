@@ -69,7 +69,7 @@ impl<'c> Outcomes<'c> {
         load: Option<(Nanos, Nanos)>,
         asks_followers: bool,
     ) -> Self {
-        let end = load.map_or(Nanos::MAX, |(_, end)| end);
+        let (start, end) = load.unwrap_or((0, Nanos::MAX));
         let broken = broken(events);
         let names = calls.fs.list();
         let mut tallies = vec![(Tally::default(), Tally::default()); names.len()];
@@ -80,6 +80,9 @@ impl<'c> Outcomes<'c> {
             let (began, f) = (calls.time(calls.begins[at]), usize::from(calls.f[at]));
             if began >= end {
                 break;
+            }
+            if began < start {
+                continue;
             }
             let is_ok = calls.outcome[at] == Kind::Ok;
             if is_ok && writes < FEWEST_WRITES {

@@ -28,7 +28,7 @@ pub(crate) struct Aim {
     pub reached: BTreeSet<Situation>,
     /// Those that one episode reached, the smaller first.
     pub pairs: BTreeSet<[Situation; 2]>,
-    never_fails_over: bool,
+    pub never_fails_over: bool,
     inapplicable: BTreeSet<Situation>,
     tries: BTreeMap<Vec<usize>, u32>,
     /// Each with whether it has been repeated.
@@ -103,6 +103,9 @@ impl Aim {
                 self.goals(trials[1])
                     .map(move |second| [first.min(second), first.max(second)])
             });
+            // An election during the first trial would fire a fault of the second.
+            let is_early =
+                |fault: &Fault| fault.trigger().is_some_and(|when| when.fault().is_none());
             // An old leader rejoins only after the load.
             faults()
                 .flatten()
@@ -110,6 +113,7 @@ impl Aim {
                 .count()
                 < 2
                 && faults().all(|faults| !faults.is_empty())
+                && !self.standard[trials[1]].faults.iter().any(is_early)
                 && pairs.any(|pair| pair[0] != pair[1] && !self.pairs.contains(&pair))
         };
         let pairs = all

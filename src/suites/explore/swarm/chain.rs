@@ -8,7 +8,7 @@ use serde_json::{Value as Data, json};
 
 use super::episode::{leader, log_uniform, one_of};
 use super::{ALONE, Swarm, fault, text, time};
-use crate::nemesis::fault::Fault;
+use crate::nemesis::fault::{Fault, Trigger};
 use crate::trial::Scenario;
 
 /// When a fault comes, seen from the one before.
@@ -26,6 +26,25 @@ enum Phase {
 
 /// A rolling restart into `explore.upgrade`.
 const UPGRADE: &str = "upgrade";
+
+/// Slows the disks just before each fault of a chain. Those of a lab sync in microseconds, so the power would hardly ever
+/// fail during a sync.
+pub(super) fn during_syncs(chain: Vec<Fault>) -> Vec<Fault> {
+    let pairs = (1..).zip(chain).flat_map(|(number, mut next)| {
+        let name = format!("slow{number}");
+        let table = json!({"kind": "disk-slow", "sync-ms": 50, "target": "all", "at": "1s", "for": "800ms", "name": name});
+        let mut slow = fault(table, &[]);
+        slow.at = std::mem::take(&mut next.at);
+        // Only a node that serves writes syncs.
+        slow.reaction.when = match next.reaction.when.replace(Trigger::StartOf(name)) {
+            Some(Trigger::EndOf(before)) => Some(Trigger::WritesAfter(before)),
+            other => other,
+        };
+        slow.reaction.delay = next.reaction.delay.replace(time(0.5));
+        [slow, next]
+    });
+    pairs.collect()
+}
 
 impl Swarm {
     fn chain(&self, tables: Vec<Data>, phases: &[Phase], rng: &mut ChaCha8Rng) -> Vec<Fault> {
@@ -58,7 +77,8 @@ impl Swarm {
         } else {
             self.unit
         };
-        let count = (3..20).find(|count| f64::from(*count) * cycle >= plan.load.time.as_secs_f64());
+        let count =
+            (3..20).find(|count| f64::from(*count) * (cycle + 1.0) >= plan.load.time.as_secs_f64());
         let table = self.table(kind, target, 0.1, rng);
         let tables = (0..count.unwrap_or(20)).map(|_| table.clone()).collect();
         self.chain(
@@ -153,9 +173,13 @@ impl Swarm {
 
     /// How long the load of an episode will probably take.
     pub(crate) fn expected(&self, plan: &Scenario) -> Duration {
-        let of_fault = |fault: &Fault| match fault.reaction.heal_when {
-            Some(_) => fault.lasts.min(time(2.0 * self.unit + 2.0)),
-            None => fault.lasts + time(self.unit),
+        let of_fault = |fault: &Fault| {
+            let lasts = match fault.reaction.heal_when {
+                Some(_) => fault.lasts.min(time(2.0 * self.unit + 2.0)),
+                None if fault.kind() == "disk-slow" => Duration::ZERO,
+                None => fault.lasts + time(self.unit),
+            };
+            lasts + fault.reaction.delay.unwrap_or_default()
         };
         match plan.load.until_recovered {
             true => plan.faults.iter().map(of_fault).sum::<Duration>() + time(3.0),

@@ -5,6 +5,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value as Data, json};
 
+use super::chain::during_syncs;
 use super::{ALONE, FULL_RATE, Swarm, fault, text, time};
 use crate::nemesis::effects::Kind;
 use crate::nemesis::fault::Fault;
@@ -145,6 +146,9 @@ impl Swarm {
                 Style::Again => self.origin = Some(self.again(&mut plan, rng)),
                 style => self.draw(style, &mut plan, rng),
             }
+            if !style.mostly_writes() && style != Style::Again {
+                self.spent.spread(&mut plan);
+            }
         }
         self.promises.expect(&mut plan);
         plan
@@ -271,24 +275,11 @@ impl Swarm {
 
     fn crashes(&mut self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         let kind = self.kind(&["kill", "power-loss"], rng)?;
-        let pause = self.unit * self.slack.max(1.0);
-        if kind == "kill" || !self.has("disk-slow") {
-            return Some(self.repeatedly(kind, "all", plan, rng));
-        }
-        // A lab's disk syncs in microseconds, so the power would hardly ever fail during a sync.
-        let times = json!({
-            "target": "all", "every": text(1.0 + pause + self.restart), "until": text((plan.load.time.as_secs_f64() - pause).max(1.6)),
-        });
-        Some(vec![
-            fault(
-                json!({"kind": "disk-slow", "sync-ms": 50, "at": "1s", "for": "800ms"}),
-                &[&times],
-            ),
-            fault(
-                json!({"kind": kind, "at": "1500ms", "for": "100ms"}),
-                &[&times],
-            ),
-        ])
+        let faults = self.repeatedly(kind, "all", plan, rng);
+        Some(match kind == "kill" || !self.has("disk-slow") {
+            true => faults,
+            false => during_syncs(faults),
+        })
     }
 
     fn restarts(&mut self, plan: &Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
@@ -361,7 +352,7 @@ impl Swarm {
         let faults = Vec::from_iter(kinds.into_iter().map(|kind| {
             let table =
                 json!({"kind": kind, "target": leader(plan), "at": text(at), "for": text(lasts)});
-            at += lasts + self.unit;
+            at += lasts + self.unit + self.spent.pause().as_secs_f64();
             fault(table, &[])
         }));
         (!faults.is_empty()).then(|| {
@@ -375,14 +366,18 @@ impl Swarm {
         if workloads.iter().any(|workload| style.suits(workload)) {
             workloads.retain(|workload| style.suits(workload));
         }
-        let (workload, load) = (
-            self.decks.deal(&format!("{style:?}"), &workloads, rng),
-            &mut plan.load,
-        );
+        let is_new = |workload: &&str| !self.tried.contains(*workload);
+        let workload = self
+            .decks
+            .deal_preferring(&format!("{style:?}"), &workloads, is_new, rng);
+        let load = &mut plan.load;
+        let has_transactions =
+            workloads::find(workload).is_some_and(|about| about.operations.contains(&"txn"));
         let (rate, clients) = match style {
             // A renewal stores nothing, so more of them would show no more.
             _ if workload == "lease" => (100, 20),
-            Style::Calm => (FULL_RATE, 20),
+            // Isolation fails under contention.
+            _ if style == Style::Calm || has_transactions => (FULL_RATE, 20),
             _ if style.mostly_writes() => (FULL_RATE, 40),
             _ => (one_of(rng, &[150, 500]), one_of(rng, &[5, 10, 20])),
         };
@@ -395,13 +390,11 @@ impl Swarm {
         } else {
             clients.min(load.clients)
         };
-        let length =
-            (log_uniform(rng, 2.0, 6.0) * self.unit * self.slack.max(1.0)).clamp(10.0, 60.0);
-        load.time = time(if style == Style::Calm {
-            6.0
-        } else {
-            length.round()
-        });
+        let length = match style {
+            Style::Calm => 0.0,
+            _ => (log_uniform(rng, 2.0, 6.0) * self.unit * self.slack.max(1.0)).min(60.0),
+        };
+        load.time = time(length.max(self.spent.least_load().as_secs_f64()).round());
         load.timeout = time(match workload {
             // A holder must give up on its node before the lease runs out.
             "lease" => 1.0,

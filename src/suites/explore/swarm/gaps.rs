@@ -22,6 +22,11 @@ impl Swarm {
                 .filter(|name| !was_run(name)),
         );
         add(!undrawn.is_empty(), &undrawn.join(", "), "more --time");
+        add(
+            self.aim.never_fails_over && base.data_count() > 1,
+            "failovers",
+            "no other node acknowledged writes while the leader was away",
+        );
         if base.is_attached() {
             let allowed = Vec::from_iter(system.allow.iter().map(ToString::to_string));
             let kinds = KINDS[..4].iter().map(|(kind, _)| *kind);

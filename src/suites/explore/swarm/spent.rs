@@ -1,0 +1,89 @@
+//! Where the time of a search went. Episodes get longer if setting them up takes much of it, and their faults move
+//! apart if few writes are acknowledged: a fault can only lose what was written before it.
+
+use std::time::Duration;
+
+use crate::nemesis::fault::Trigger;
+use crate::report::metric::Metric;
+use crate::report::verdict::RunVerdict;
+use crate::trial::Scenario;
+
+/// The load of an episode lasts this many times as long as all else in it, within `LENGTH`.
+const LOAD_TO_REST: u32 = 7;
+const LENGTH: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(30));
+/// The share of the time in which writes should be acknowledged.
+const WRITING: f64 = 0.68;
+/// What is missing of that is made up in this many pauses, each of at most `LONGEST_PAUSE`.
+const PAUSES: u32 = 5;
+const LONGEST_PAUSE: Duration = Duration::from_secs(6);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Spent {
+    pub wall: Duration,
+    pub load: Duration,
+    /// The part of the load in which writes were acknowledged.
+    pub writing: Duration,
+    runs: u32,
+}
+
+impl Spent {
+    pub(crate) fn add(&mut self, verdict: &RunVerdict) {
+        let load = Duration::from_millis(verdict.total(Metric::LoadMs).unsigned_abs());
+        let permille = u32::try_from(verdict.total(Metric::WritablePermille)).unwrap_or(0);
+        self.load += load;
+        self.writing += load * permille / 1000;
+        self.runs += 1;
+    }
+
+    /// The least time that the load of an episode should take.
+    pub(super) fn least_load(self) -> Duration {
+        let rest = self.wall.saturating_sub(self.load) / self.runs.max(1);
+        (rest * LOAD_TO_REST).clamp(LENGTH.0, LENGTH.1)
+    }
+
+    /// How much longer the clients should write between two faults.
+    pub(super) fn pause(self) -> Duration {
+        let missing = self.wall.mul_f64(WRITING).saturating_sub(self.writing);
+        super::time((missing / PAUSES).min(LONGEST_PAUSE).as_secs_f64())
+    }
+
+    /// Adds that pause to the faults that repeat or that wait for writes.
+    pub(super) fn spread(self, plan: &mut Scenario) {
+        let pause = self.pause();
+        for fault in plan.faults.iter_mut() {
+            if matches!(fault.trigger(), Some(Trigger::WritesAfter(_))) {
+                *fault.reaction.delay.get_or_insert_default() += pause;
+                plan.load.time += pause;
+            } else if let Some(every) = &mut fault.every {
+                *every += pause;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spent(wall: u64, load: u64, writing: u64) -> Spent {
+        let [wall, load, writing] = [wall, load, writing].map(Duration::from_secs);
+        Spent {
+            wall,
+            load,
+            writing,
+            runs: 10,
+        }
+    }
+
+    #[test]
+    fn episodes_grow_with_the_time_between_them() {
+        let lengths = [95, 70, 10].map(|load| spent(100, load, 0).least_load().as_secs());
+        assert_eq!(lengths, [10, 21, 30]);
+    }
+
+    #[test]
+    fn faults_move_apart_only_while_writes_are_rare() {
+        let pauses = [90, 58, 0].map(|writing| spent(100, 95, writing).pause().as_secs());
+        assert_eq!(pauses, [0, 2, 6]);
+    }
+}
