@@ -170,11 +170,17 @@ fn copy_of(place: &Path) -> PathBuf {
 pub(super) fn mount_again(place: &Path) -> Result<(), LabError> {
     let failed = |cause: String| LabError::step("mount a disk again", cause);
     let device = device(place)?;
-    let device = format!("/sys/dev/block/{}:{}/loop", major(device), minor(device));
-    let begun = Instant::now();
+    let device = PathBuf::from(format!(
+        "/sys/dev/block/{}:{}",
+        major(device),
+        minor(device)
+    ));
+    // Another lab may take the device as soon as it is free. The kernel then counts it as a new disk.
+    let sequence = || fs::read(device.join("diskseq")).ok();
+    let (begun, ours) = (Instant::now(), sequence());
     unmount(place, UnmountFlags::DETACH).map_err(|error| failed(error.to_string()))?;
     // The mounts of a host that has died go a moment later; until then the old file system is there.
-    while Path::new(&device).exists() {
+    while device.join("loop").exists() && sequence() == ours {
         if begun.elapsed() > RELEASE_LIMIT {
             return Err(failed(format!("something still uses {}", place.display())));
         }
