@@ -88,6 +88,8 @@ pub(crate) struct Swarm {
     pub unit: f64,
     /// How long one node takes to start again, in seconds.
     restart: f64,
+    /// How long all nodes take to start together, in seconds; at least `unit`.
+    cold_start: f64,
     /// The acknowledged writes a second in recent episodes at the full rate.
     throughput: f64,
     pub facts: Exploring,
@@ -172,6 +174,7 @@ impl Swarm {
             has_cas: false,
             unit: 1.0,
             restart: 1.0,
+            cold_start: 1.0,
             throughput: 700.0,
             facts,
             kinds,
@@ -309,6 +312,20 @@ impl Swarm {
             .as_secs_f64()
             .clamp(UNIT.0, UNIT.1);
         self.restart = restart.map_or(self.unit, |time| time.as_secs_f64().clamp(UNIT.0, UNIT.1));
+        self.cold_start = self.unit;
+    }
+
+    fn learn_cold_start(&mut self, plan: &Scenario, verdict: &RunVerdict) {
+        let starts = verdict.faults.iter().filter(|step| {
+            matches!(&*step.fault, "start" | "power-on") && step.nodes().len() >= plan.data_count()
+        });
+        let took =
+            Vec::from_iter(starts.filter_map(|step| step.done_ms?.checked_sub(step.begun_ms)));
+        if let Some(mean) = took.iter().sum::<u64>().checked_div(took.len() as u64) {
+            self.cold_start = Duration::from_millis(mean)
+                .as_secs_f64()
+                .clamp(self.unit, UNIT.1);
+        }
     }
 
     /// Whether writes stopped for much longer than the faults of an episode explain.
@@ -354,6 +371,7 @@ impl Swarm {
             self.aim.learn(plan, &situations);
         }
         self.strike(plan, verdict);
+        self.learn_cold_start(plan, verdict);
         self.tried.insert(plan.load.workload.clone());
         if plan.load.rate >= Some(FULL_RATE)
             && let Some(acknowledged) = verdict
@@ -514,6 +532,21 @@ mod tests {
             Some(crate::nemesis::target::Target::InTurn)
         );
         assert_eq!(failing.load.time, time(27.0));
+    }
+
+    #[test]
+    fn crashes_of_all_nodes_follow_a_slow_start() {
+        let mut base = Scenario::of_named("zookeeper").unwrap();
+        base.load.time = time(30.0);
+        let mut swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
+        swarm.cold_start = 6.0;
+        let faults = swarm.repeatedly("kill", "all", &base, &mut ChaCha8Rng::seed_from_u64(1));
+        let latest = faults.iter().filter_map(|fault| fault.reaction.delay).max();
+        assert_eq!(faults.len(), 4);
+        assert!((time(swarm.unit)..time(6.0)).contains(&latest.unwrap()));
+        base.faults = faults;
+        swarm.pace(&mut base);
+        assert!(swarm.expected(&base) > time(24.0));
     }
 
     #[test]

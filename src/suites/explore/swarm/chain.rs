@@ -8,7 +8,9 @@ use serde_json::{Value as Data, json};
 
 use super::episode::{leader, log_uniform, one_of};
 use super::{ALONE, Swarm, fault, text, time};
+use crate::nemesis::effects::Outage;
 use crate::nemesis::fault::{Fault, Trigger};
+use crate::nemesis::target::Target;
 use crate::trial::Scenario;
 
 /// When a fault comes, seen from the one before.
@@ -49,11 +51,15 @@ pub(super) fn during_syncs(chain: Vec<Fault>) -> Vec<Fault> {
 impl Swarm {
     fn chain(&self, tables: Vec<Data>, phases: &[Phase], rng: &mut ChaCha8Rng) -> Vec<Fault> {
         let links = tables.into_iter().enumerate().map(|(before, table)| {
+            let (starting, writing) = match table["target"].as_str() {
+                Some("all" | "followers") => (self.cold_start, self.cold_start),
+                _ => (self.restart, self.unit.min(self.restart)),
+            };
             let (event, longest) = match one_of(rng, phases) {
                 Phase::Begun => ("start-of", self.unit),
                 Phase::Bypassed => ("writes-during", self.unit / 4.0),
-                Phase::Recovering => ("end-of", self.restart),
-                Phase::Recovered => ("writes-after", self.unit.min(self.restart) * self.slack.min(1.0)),
+                Phase::Recovering => ("end-of", starting),
+                Phase::Recovered => ("writes-after", writing * self.slack.min(1.0)),
             };
             let pace = match before {
                 0 => json!({"at": "2s"}),
@@ -72,13 +78,12 @@ impl Swarm {
         plan: &Scenario,
         rng: &mut ChaCha8Rng,
     ) -> Vec<Fault> {
-        let cycle = if target == "follower" || target == "random" {
-            self.restart
-        } else {
-            self.unit
+        let cycle = match target {
+            "follower" | "random" => self.restart + 1.0,
+            // The majority is lost. On average, the clients then write for half as long as it took to start.
+            _ => self.cold_start + (self.cold_start / 2.0).max(1.0),
         };
-        let count =
-            (3..20).find(|count| f64::from(*count) * (cycle + 1.0) >= plan.load.time.as_secs_f64());
+        let count = (3..20).find(|count| f64::from(*count) * cycle >= plan.load.time.as_secs_f64());
         let table = self.table(kind, target, 0.1, rng);
         let tables = (0..count.unwrap_or(20)).map(|_| table.clone()).collect();
         self.chain(
@@ -155,6 +160,15 @@ impl Swarm {
         table
     }
 
+    /// How long writes stay away after a fault.
+    fn recovery(&self, fault: &Fault) -> Duration {
+        let is_down = fault.effect.nature().outage == Outage::Down;
+        time(match fault.target {
+            Some(Target::All | Target::Followers) if is_down => self.cold_start,
+            _ => self.unit,
+        })
+    }
+
     /// If its faults wait for each other, the load ends after them.
     pub(super) fn pace(&self, plan: &mut Scenario) {
         if plan
@@ -166,7 +180,7 @@ impl Swarm {
             let longest = plan
                 .faults
                 .iter()
-                .map(|fault| fault.lasts + time(3.0 * self.unit));
+                .map(|fault| fault.lasts + 3 * self.recovery(fault));
             plan.load.time = time((longest.sum::<Duration>().as_secs_f64() + 30.0).ceil());
         }
     }
@@ -177,7 +191,7 @@ impl Swarm {
             let lasts = match fault.reaction.heal_when {
                 Some(_) => fault.lasts.min(time(2.0 * self.unit + 2.0)),
                 None if fault.kind() == "disk-slow" => Duration::ZERO,
-                None => fault.lasts + time(self.unit),
+                None => fault.lasts + self.recovery(fault),
             };
             lasts + fault.reaction.delay.unwrap_or_default()
         };

@@ -146,8 +146,10 @@ impl Swarm {
                 Style::Again => self.origin = Some(self.again(&mut plan, rng)),
                 style => self.draw(style, &mut plan, rng),
             }
-            if !style.mostly_writes() && style != Style::Again {
-                self.spent.spread(&mut plan);
+            match style {
+                Style::Again => {}
+                _ if style.mostly_writes() => self.spent.spread_crashes(&mut plan),
+                _ => self.spent.spread(&mut plan),
             }
         }
         self.promises.expect(&mut plan);

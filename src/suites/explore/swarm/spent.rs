@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use crate::nemesis::fault::Trigger;
+use crate::nemesis::fault::{Fault, Trigger};
+use crate::nemesis::target::Target;
 use crate::report::metric::Metric;
 use crate::report::verdict::RunVerdict;
 use crate::trial::Scenario;
@@ -15,7 +16,7 @@ const LENGTH: (Duration, Duration) = (Duration::from_secs(10), Duration::from_se
 const WRITING: f64 = 0.68;
 /// What is missing of that is made up in this many pauses, each of at most `LONGEST_PAUSE`.
 const PAUSES: u32 = 5;
-const LONGEST_PAUSE: Duration = Duration::from_secs(6);
+const LONGEST_PAUSE: Duration = Duration::from_secs(8);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Spent {
@@ -43,20 +44,35 @@ impl Spent {
 
     /// How much longer the clients should write between two faults.
     pub(super) fn pause(self) -> Duration {
+        self.pause_beyond(Duration::ZERO)
+    }
+
+    fn pause_beyond(self, first: Duration) -> Duration {
         let missing = self.wall.mul_f64(WRITING).saturating_sub(self.writing);
-        super::time((missing / PAUSES).min(LONGEST_PAUSE).as_secs_f64())
+        let pause = (missing / PAUSES).saturating_sub(first);
+        super::time(pause.min(LONGEST_PAUSE).as_secs_f64())
     }
 
     /// Adds that pause to the faults that repeat or that wait for writes.
     pub(super) fn spread(self, plan: &mut Scenario) {
-        let pause = self.pause();
-        for fault in plan.faults.iter_mut() {
-            if matches!(fault.trigger(), Some(Trigger::WritesAfter(_))) {
-                *fault.reaction.delay.get_or_insert_default() += pause;
-                plan.load.time += pause;
-            } else if let Some(every) = &mut fault.every {
-                *every += pause;
-            }
+        delay(plan, self.pause(), |_| true);
+    }
+
+    /// Crashes must be dense. Those of a majority move apart only once other episodes have long pauses.
+    pub(super) fn spread_crashes(self, plan: &mut Scenario) {
+        delay(plan, self.pause_beyond(LONGEST_PAUSE / 2), |fault| {
+            matches!(fault.target, Some(Target::All | Target::Followers))
+        });
+    }
+}
+
+fn delay(plan: &mut Scenario, pause: Duration, is_chosen: impl Fn(&Fault) -> bool) {
+    for fault in plan.faults.iter_mut().filter(|fault| is_chosen(fault)) {
+        if matches!(fault.trigger(), Some(Trigger::WritesAfter(_))) {
+            *fault.reaction.delay.get_or_insert_default() += pause;
+            plan.load.time += pause;
+        } else if let Some(every) = &mut fault.every {
+            *every += pause;
         }
     }
 }
@@ -82,8 +98,23 @@ mod tests {
     }
 
     #[test]
+    fn crashes_move_apart_last_and_only_those_of_a_majority() {
+        let delay = |target: &str, writing| {
+            let mut plan = Scenario::of_named("etcd").unwrap();
+            let table = serde_json::json!({"kind": "kill", "target": target, "for": "1s", "when": {"writes-after": "f1"}});
+            plan.faults = vec![super::super::fault(table, &[])];
+            spent(100, 95, writing).spread_crashes(&mut plan);
+            plan.faults[0].reaction.delay.unwrap_or_default().as_secs()
+        };
+        assert_eq!(
+            [delay("all", 50), delay("all", 38), delay("follower", 0)],
+            [0, 2, 0]
+        );
+    }
+
+    #[test]
     fn faults_move_apart_only_while_writes_are_rare() {
         let pauses = [90, 58, 0].map(|writing| spent(100, 95, writing).pause().as_secs());
-        assert_eq!(pauses, [0, 2, 6]);
+        assert_eq!(pauses, [0, 2, 8]);
     }
 }
