@@ -104,7 +104,7 @@ enum Command {
     /// Start and stop local test hosts.
     Lab(lab::command::LabArgs),
     /// Manage the software images of the lab's hosts.
-    Image(commands::image::ImageArgs),
+    Image(commands::image::ImageCommand),
     /// Find missing prerequisites, locally or on your hosts.
     Doctor(doctor::DoctorArgs),
     /// Undo leftover faults; kill and wipe nodes that schism deployed.

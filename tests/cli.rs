@@ -38,6 +38,19 @@ fn wrong_arguments_are_64_and_help_is_0() {
 }
 
 #[test]
+fn an_image_is_built_for_the_options_that_are_given() {
+    let output = Place::new("image-options")
+        .command("image build nats --options verison=debian")
+        .output()
+        .expect("it starts");
+    assert_eq!(output.status.code(), Some(64));
+    has(
+        &String::from_utf8_lossy(&output.stderr),
+        &["verison", "version"],
+    );
+}
+
+#[test]
 fn a_typo_in_a_trial_is_named_with_its_line() {
     let place = Place::new("typo");
     place.file("t.toml", "name = \"t\"\n\n[load]\nclinets = 3\n");

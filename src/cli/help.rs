@@ -31,7 +31,7 @@ const EXAMPLES: &[&str] = &[
     "check history.edn --page report.html",
     "check latest --claim monotonic-reads",
     "levels postgresql",
-    "levels mariadb --option snapshot-isolation=ON",
+    "levels mariadb --options snapshot-isolation=ON",
     "show latest",
     "show latest F1",
     "explain anti-dependency",
@@ -68,6 +68,7 @@ const EXAMPLES: &[&str] = &[
     "lab down",
     "image list",
     "image build postgresql",
+    "image build nats --options version=debian",
     "image prune",
     "list faults",
     "schema trial",
@@ -183,6 +184,17 @@ mod tests {
             }
         }
         check(&command(), "schism");
+    }
+
+    #[test]
+    fn help_shows_one_name_for_each_flag() {
+        fn check(command: &Command) {
+            for flag in command.get_arguments() {
+                assert_eq!(flag.get_visible_aliases().unwrap_or_default(), [""; 0]);
+            }
+            visible(command).for_each(check);
+        }
+        check(&command());
     }
 
     #[test]

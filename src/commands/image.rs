@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::{ArgMatches, Args, Command, FromArgMatches, Subcommand};
 
+use super::options::OptionsArgs;
 use super::{Console, Refused};
 pub use crate::compat::functions::{equip, layers};
 use crate::hosts::doctor::memory_available_kb;
@@ -75,6 +76,41 @@ pub enum ImageAction {
         #[arg(long, default_value = "30days", value_parser = humantime_serde::re::humantime::parse_duration)]
         unused: Duration,
     },
+}
+
+/// The command line of `schism image`. `build` takes `--options`, for which the public [`ImageAction`] has no field.
+#[derive(Debug)]
+pub(crate) struct ImageCommand {
+    args: ImageArgs,
+    options: OptionsArgs,
+}
+
+impl Args for ImageCommand {
+    fn augment_args(command: Command) -> Command {
+        ImageArgs::augment_args(command).mut_subcommands(|action| match action.get_name() {
+            "build" => OptionsArgs::augment_args(action),
+            _ => action,
+        })
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for ImageCommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let build = matches.subcommand_matches("build");
+        let options = build.map(OptionsArgs::from_arg_matches).transpose()?;
+        Ok(Self {
+            args: ImageArgs::from_arg_matches(matches)?,
+            options: options.unwrap_or_default(),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|updated| *self = updated)
+    }
 }
 
 /// Finds the clients of systems that a file describes, and brings their drivers; says what is too
@@ -163,7 +199,7 @@ pub(crate) fn lab_layers(
 ///
 /// [`Refused`] if that is not possible.
 pub(crate) fn run(
-    args: &ImageArgs,
+    ImageCommand { args, options }: &ImageCommand,
     console: &Console,
     mut progress: impl FnMut(&str),
 ) -> Result<String, Refused> {
@@ -179,6 +215,7 @@ pub(crate) fn run(
             for word in what {
                 plans.extend(plans_of(word).map_err(|error| Refused::usage(error.to_string()))?);
             }
+            plans.iter_mut().try_for_each(|plan| options.apply(plan))?;
             let begun = std::time::Instant::now();
             equip_clients(&mut plans, &args.images, &mut progress)?;
             let count = lab_layers(&plans, &images, progress)?.len();

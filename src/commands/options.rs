@@ -6,10 +6,10 @@ use super::Refused;
 use crate::systems::description::Word;
 use crate::trial::Scenario;
 
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub(super) struct OptionsArgs {
     /// An option of the system, such as version=16. Can be repeated.
-    #[arg(long = "option", visible_alias = "options", value_name = "NAME=VALUE", value_parser = option)]
+    #[arg(long, alias = "option", value_name = "NAME=VALUE", value_parser = option)]
     pub options: Vec<(String, Word)>,
 }
 
@@ -33,7 +33,7 @@ pub(super) fn choose(options: &[(String, Word)], plan: &mut Scenario) -> Result<
     if !options.is_empty() && plan.system.described().is_none() {
         let system = plan.system.name();
         return Err(Refused::usage(format!(
-            "--option is for databases that a file describes; the settings of {system} are those of a trial"
+            "--options is for databases that a file describes; the settings of {system} are those of a trial"
         )));
     }
     plan.choose(options.iter().cloned().collect())

@@ -162,7 +162,7 @@ fn directory(args: &ExploreArgs, base: &Scenario, console: &Console) -> Result<P
         .options
         .options
         .iter()
-        .map(|(name, value)| format!(" --option {}", quote(&format!("{name}={value}"))));
+        .map(|(name, value)| format!(" --options {}", quote(&format!("{name}={value}"))));
     let flags: String = options
         .chain(
             args.claims
