@@ -40,7 +40,7 @@ fn wrong_arguments_are_64_and_help_is_0() {
 #[test]
 fn an_image_is_built_for_the_options_that_are_given() {
     let output = Place::new("image-options")
-        .command("image build nats --options verison=debian")
+        .command("image --images images build nats --options verison=debian")
         .output()
         .expect("it starts");
     assert_eq!(output.status.code(), Some(64));
