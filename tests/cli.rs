@@ -38,7 +38,7 @@ fn wrong_arguments_are_64_and_help_is_0() {
 }
 
 #[test]
-fn an_image_is_built_for_the_options_that_are_given() {
+fn image_build_refuses_an_unknown_option() {
     let output = Place::new("image-options")
         .command("image --images images build nats --options verison=debian")
         .output()
