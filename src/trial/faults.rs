@@ -9,7 +9,7 @@ use super::Scenario;
 use super::scenario::{Control, Subject};
 use crate::hosts::doctor;
 use crate::hosts::inventory::Via;
-use crate::nemesis::effects::crashes::Crash;
+use crate::nemesis::effects::crashes::{Crash, Moment};
 use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::{Fault, Trigger, validate_triggers};
 use crate::suggest;
@@ -82,9 +82,13 @@ impl Scenario {
             ..self.clone()
         };
         for fault in &mut trial.faults {
-            if let Effect::Crashes(crashes) = &mut fault.effect {
+            // Any crash of a sweep may have done the harm, so all are repeated.
+            if let Effect::Crashes(crashes) = &mut fault.effect
+                && !crashes.sweeps(crash.during)
+            {
                 (crashes.point, crashes.during, crashes.tried) =
                     (crash.point(), vec![crash.during], Vec::new());
+                crashes.behind.take_if(|_| crash.during != Moment::CatchUp);
                 if self.system.has_leader() && self.data_count() > 1 {
                     fault.target = Some(if crash.was_leader {
                         Target::Leader

@@ -14,6 +14,8 @@ use crate::nemesis::on_hosts::Site;
 use crate::settings::{self, Span};
 
 const TIME: Duration = Duration::from_secs(30);
+/// How long a victim may take to fall as far `behind` as a trial asks, and how long a sweep may go on after that.
+pub(crate) const LONG_CATCH_UP: Duration = Duration::from_secs(45);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
@@ -24,6 +26,7 @@ pub(crate) struct Crashes {
     pub tried: Vec<String>,
     pub time: Option<Span>,
     pub quorum: Option<bool>,
+    pub behind: Option<usize>,
 }
 
 /// What happens at a crash point.
@@ -95,6 +98,11 @@ impl Injection for Crashes {
         if self.during.contains(&Moment::TornWrite) && self.by != Harm::PowerLoss {
             return Err("only a power loss tears a write; write by = \"power-loss\"".into());
         }
+        if self.behind.is_some()
+            && !(self.during.is_empty() || self.during.contains(&Moment::CatchUp))
+        {
+            return Err("behind applies only to a catch-up; write during = [\"catch-up\"]".into());
+        }
         match (&self.point, self.named()) {
             (Some(name), None) => Err(format!(
                 "point is {name:?}; write before or after, then fsync, rename, truncate, remove, create or write, and a file, \
@@ -128,6 +136,11 @@ impl Crashes {
     /// No episode begins after this time.
     pub(crate) fn time(&self) -> Duration {
         self.time.map_or(TIME, |span| span.0)
+    }
+
+    /// Whether a victim crashes at one point after another until it has caught up. A long lag takes too long to spend on one.
+    pub(crate) fn sweeps(&self, moment: Moment) -> bool {
+        moment == Moment::CatchUp && self.behind.is_some() && self.point.is_none()
     }
 
     pub(crate) fn named(&self) -> Option<(Side, Point)> {

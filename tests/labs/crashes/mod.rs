@@ -15,6 +15,26 @@ fn store(more: &str) -> Place {
     place
 }
 
+fn walstore(bug: &str) -> Place {
+    let power = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/power");
+    let place = Place::new("walstore");
+    let mut build = Command::new("go");
+    build
+        .args(["build", "-ldflags", &format!("-X main.bug={bug}"), "-o"])
+        .arg(place.0.join("server"));
+    output(
+        0,
+        build
+            .current_dir(power.join("stores/walstore"))
+            .env("CGO_ENABLED", "0"),
+    );
+    place.file(
+        "system.toml",
+        include_str!("../../../benches/power/walstore.toml"),
+    );
+    place
+}
+
 #[track_caller]
 fn run(place: &Place, code: i32, arguments: &str) -> String {
     let said = output(
@@ -154,23 +174,8 @@ fn points_that_no_server_comes_to_are_not_tested() {
 
 #[test]
 fn a_quorum_through_the_victim_shows_what_one_replica_has_lost() {
-    let power = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("benches/power");
     for (bug, code, words) in [("", 0, "HELD"), ("early-self-ack", 1, "lost power")] {
-        let place = Place::new("walstore");
-        let mut build = Command::new("go");
-        build
-            .args(["build", "-ldflags", &format!("-X main.bug={bug}"), "-o"])
-            .arg(place.0.join("server"));
-        output(
-            0,
-            build
-                .current_dir(power.join("stores/walstore"))
-                .env("CGO_ENABLED", "0"),
-        );
-        place.file(
-            "system.toml",
-            include_str!("../../../benches/power/walstore.toml"),
-        );
+        let place = walstore(bug);
         crashes(
             &place,
             &format!(
@@ -180,4 +185,15 @@ fn a_quorum_through_the_victim_shows_what_one_replica_has_lost() {
         );
         has(&run(&place, code, "t.toml"), &[words]);
     }
+}
+
+#[test]
+fn a_node_far_behind_crashes_at_each_point_of_one_catch_up() {
+    let place = walstore("");
+    crashes(&place, "during = ['catch-up'], behind = 600, time = '1ms'");
+    has(&run(&place, 0, "t.toml"), &["HELD", "in 1 episode"]);
+    let verdict = std::fs::read_to_string(place.0.join("runs/latest/verdict.json")).unwrap();
+    let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
+    let hit = &verdict["figures"]["exposure"]["coverage"]["hit"];
+    assert!(hit.as_array().unwrap().len() >= 3, "{hit}");
 }

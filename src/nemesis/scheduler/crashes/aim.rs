@@ -60,10 +60,13 @@ impl<'a> Aim<'a> {
             // A start has few points, and a failed write matters as much as a failed sync.
             number: usize::from(
                 moment == Moment::Recovery
+                    || self.crashes.sweeps(moment)
                     || self.crashes.by == Harm::DiskError
                     || !self.crashes.tried.is_empty(),
             ),
-            hit: tried.map(|point| (point, false)).collect(),
+            hit: tried
+                .flat_map(|point| [(point.clone(), false), (point, true)])
+                .collect(),
         })
     }
 

@@ -11,29 +11,28 @@
 //! Each partition and each crash is an ordinary occurrence, with its proofs in the history.
 
 mod aim;
+mod scene;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use rand::RngExt;
-use rand::seq::SliceRandom;
 
 use self::aim::Aim;
+use self::scene::Scene;
 use super::life::Life;
 use super::record::Record;
-use super::triggers::Fired;
 use crate::hosts::agent::files::{self, Hit, Point, Survival};
 use crate::hosts::remote::on_all;
 use crate::nemesis::backend::{Backend, Failure};
-use crate::nemesis::board::{Role, State};
-use crate::nemesis::effects::crashes::{Crash, Crashes, Harm, Moment, Tally};
+use crate::nemesis::board::Role;
+use crate::nemesis::effects::crashes::{Crash, Crashes, Harm, LONG_CATCH_UP, Moment, Tally};
 use crate::nemesis::effects::disk::PowerLoss;
 use crate::nemesis::effects::process::Kill;
 use crate::nemesis::effects::{Effect, Outage};
 use crate::nemesis::fault::{Fault, Reaction};
-use crate::nemesis::on_hosts::{OnHosts, offered};
+use crate::nemesis::on_hosts::offered;
 use crate::nemesis::target::Target;
-use crate::nemesis::timetable::{Occurrence, Step};
 use crate::systems::description::process::ALL;
 
 /// How long a trap waits for any new point, and for one that the trial names or after episodes without any.
@@ -45,9 +44,10 @@ const PATIENCE: Duration = Duration::from_secs(12);
 const STRIKES: usize = 2;
 /// A node lags when it has missed this many writes, or those of this time.
 const LAG: (usize, Duration) = (600, Duration::from_secs(4));
+/// The restarts of a sweep are nested, so this also bounds the stack.
+const MOST_IN_SWEEP: usize = 20;
 /// How long a server goes on after an I/O error.
 const AFTER_ERROR: Duration = Duration::from_millis(150);
-const LEADER_POLL: Duration = Duration::from_millis(200);
 
 /// Has the clients read what was acknowledged before a crash, before later writes hide a loss.
 #[derive(Default)]
@@ -146,157 +146,6 @@ impl<B: Backend> Life<'_, B> {
             }
             _ => Ok(Record::proven(Some(coverage.to_string()))),
         }
-    }
-}
-
-/// What stays the same in all episodes.
-struct Scene<'a, B> {
-    life: &'a Life<'a, B>,
-    hosts: &'a OnHosts,
-    shard: usize,
-    group: Vec<usize>,
-}
-
-impl<'a, B: Backend> Scene<'a, B> {
-    fn template(&self, part: Part) -> (usize, &'a Fault) {
-        let faults = &self.life.shared.faults;
-        let entry = faults.len() - part as usize;
-        (entry, &faults[entry])
-    }
-
-    /// Injects a part. The caller must [`end`](Self::end) it, whether that worked or not.
-    async fn begin<'f>(
-        &self,
-        (entry, fault): (usize, &'f Fault),
-        nodes: Vec<usize>,
-        by: String,
-    ) -> Life<'f, B>
-    where
-        'a: 'f,
-    {
-        let Life {
-            shared,
-            board,
-            backend,
-            ..
-        } = *self.life;
-        let (id, at) = (shared.last_id.get() + 1, board.now());
-        shared.last_id.set(id);
-        let mut part = Life::new(
-            shared,
-            backend,
-            Occurrence { id, entry, at },
-            Some(Fired { at, nodes, by }),
-        );
-        (part.fault, part.may_stay_down) = (fault, fault.effect.nature().outage == Outage::Down);
-        Box::pin(part.take(Step::Start, at)).await;
-        part
-    }
-
-    async fn end(&self, part: &Life<'_, B>) {
-        let now = part.board.now();
-        part.paced_end.set(Some(now));
-        Box::pin(part.take(Step::End, now)).await;
-        Box::pin(part.finish()).await;
-    }
-
-    async fn partition(&self, nodes: Vec<usize>) -> Option<Life<'a, B>> {
-        match nodes.is_empty() {
-            true => None,
-            false => Some(
-                self.begin(
-                    self.template(Part::Partition),
-                    nodes,
-                    "an episode of crashes".into(),
-                )
-                .await,
-            ),
-        }
-    }
-
-    async fn heal(&self, cut: Option<Life<'_, B>>) {
-        if let Some(cut) = cut {
-            self.end(&cut).await;
-        }
-    }
-
-    fn goes_on(&self) -> Result<(), End> {
-        if self.life.board.state().is_ending {
-            Err(End::Over)
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Whether it holds within the limit. A node that does not start ends the wait.
-    async fn within(&self, limit: Duration, holds: impl Fn(&State) -> bool) -> bool {
-        let board = self.life.board;
-        let end = board.now() + limit;
-        board
-            .during_load(|state| {
-                holds(state) || state.is_past(end) || self.life.shared.has_lost_node.get()
-            })
-            .await
-            && holds(&board.state())
-    }
-
-    fn others(&self, apart: &[usize]) -> Vec<usize> {
-        let mut others = Vec::from_iter(
-            self.group
-                .iter()
-                .copied()
-                .filter(|node| !apart.contains(node)),
-        );
-        others.shuffle(&mut self.life.shared.rng.borrow_mut());
-        others
-    }
-
-    /// The largest minority, of these nodes first.
-    fn minority(&self, mut nodes: Vec<usize>) -> Vec<usize> {
-        nodes.truncate((self.group.len() - 1) / 2);
-        nodes.sort_unstable();
-        nodes
-    }
-
-    /// Whether the nodes outside `cut` acknowledge writes within the limit. Their leader is announced as soon as there is one.
-    async fn await_writes(
-        &self,
-        cut: &[usize],
-        limit: Duration,
-        leader: &mut Option<usize>,
-    ) -> bool {
-        let (
-            Life {
-                board,
-                backend,
-                shared,
-                ..
-            },
-            near,
-        ) = (self.life, self.others(cut));
-        let (since, is_over) = (board.now(), std::cell::Cell::new(false));
-        let writes = async {
-            let has_writes = self
-                .within(limit, |state| state.has_writes(&[self.shard], since, cut))
-                .await;
-            board.change(|_| is_over.set(true));
-            has_writes
-        };
-        let find = async {
-            *leader = None;
-            while leader.is_none() && !is_over.get() {
-                self.within(LEADER_POLL, |_| is_over.get()).await;
-                // A system without a leader refuses the question.
-                let Ok(found) = backend.leader(&near).await else {
-                    break;
-                };
-                *leader = found.inspect(|leader| shared.directory.announce(*leader));
-                if self.goes_on().is_err() || shared.has_lost_node.get() {
-                    break;
-                }
-            }
-        };
-        tokio::join!(writes, find).0
     }
 }
 
@@ -474,17 +323,30 @@ impl<B: Backend> Director<'_, B> {
     /// The victim returns after many writes, and then the quorum depends on what it has fetched.
     async fn catch_up(&mut self, victim: usize) -> Result<(), End> {
         let since = self.cut.as_ref().map_or(0, |(_, since)| *since);
+        let (writes, limit) = self
+            .crashes
+            .behind
+            .map_or(LAG, |writes| (writes, LONG_CATCH_UP));
         self.scene
-            .within(LAG.1, |state| state.acknowledged >= since + LAG.0)
+            .within(limit, |state| state.acknowledged - since >= writes)
             .await;
+        self.count().await?;
         self.arm(victim, Moment::CatchUp).await?;
         // The next write needs the victim. So it gets the snapshot first, and little after it.
         let spared = Vec::from_iter(self.cut_off().into_iter().chain(self.leader));
         let moved = self.cut(self.minority(self.scene.others(&spared))).await;
         let hit = self.sprung(victim, Moment::CatchUp).await?;
-        if hit.is_some() {
-            self.crash(victim, Moment::CatchUp, hit, Then::Rejoin)
-                .await?;
+        // After a long lag the victim may have backed off. A restart makes it connect.
+        let sweeps = self.crashes.sweeps(Moment::CatchUp);
+        if hit.is_some() || sweeps {
+            let then = match sweeps {
+                true => Then::Sweep {
+                    left: MOST_IN_SWEEP,
+                    end: self.scene.life.board.now() + LONG_CATCH_UP,
+                },
+                false => Then::Rejoin,
+            };
+            self.crash(victim, Moment::CatchUp, hit, then).await?;
         } else {
             self.settle().await?;
         }
@@ -545,7 +407,9 @@ impl<B: Backend> Director<'_, B> {
         let is_slow = self.tally.coverage.hit.is_empty() && self.tally.coverage.episodes > 1;
         let hit = files::sprung(
             node,
-            if self.crashes.point.is_some() || is_slow {
+            if self.crashes.sweeps(moment) {
+                PATIENCE
+            } else if self.crashes.point.is_some() || is_slow {
                 NAMED_WINDOW
             } else {
                 WINDOW
@@ -600,11 +464,11 @@ impl<B: Backend> Director<'_, B> {
             at: hit,
         };
         let (entry, fault) = self.harm(&crash);
-        let rest = if then == Then::Rejoin {
-            Vec::new()
-        } else {
-            self.rest(victim)
+        let rest = match then {
+            Then::Rejoin | Then::Sweep { .. } => Vec::new(),
+            Then::Serve | Then::CrashAgain => self.rest(victim),
         };
+        let next = then.next(life.board.now());
         let (down, cut) = tokio::join!(
             scene.begin((entry, &fault), vec![victim], crash.to_string()),
             scene.partition(rest)
@@ -622,7 +486,7 @@ impl<B: Backend> Director<'_, B> {
             self.tally.coverage.points.extend(names.clone());
             self.tally.coverage.hit.extend(names);
             self.tally.crashes.push(crash);
-            if then == Then::CrashAgain {
+            if next.is_some() {
                 self.arm(victim, during).await
             } else {
                 Ok(())
@@ -635,13 +499,13 @@ impl<B: Backend> Director<'_, B> {
         // A server may not be ready before it has its peers, so nothing here waits for the start.
         let serve = async {
             prepared?;
-            if then == Then::CrashAgain
+            if let Some(next) = next
                 && let Some(hit) = self.sprung(victim, during).await?
             {
                 life.board
                     .during_load(|state| !state.nodes[victim].is(Outage::Down))
                     .await;
-                Box::pin(self.crash(victim, during, Some(hit), Then::Rejoin)).await?;
+                Box::pin(self.crash(victim, during, Some(hit), next)).await?;
                 self.tally.coverage.through_victim += usize::from(is_moved && self.cut.is_some());
             } else if is_moved {
                 self.audit().await?;
@@ -724,4 +588,20 @@ enum Then {
     CrashAgain,
     /// It starts beside the same nodes as before.
     Rejoin,
+    /// The same, and it crashes at the next point that was not hit. It still lags, so its peers send their state again.
+    Sweep { left: usize, end: Duration },
+}
+
+impl Then {
+    /// What follows the next crash, if the victim is to crash again before it serves.
+    fn next(self, now: Duration) -> Option<Self> {
+        match self {
+            Self::Serve | Self::Rejoin => None,
+            Self::CrashAgain => Some(Self::Rejoin),
+            Self::Sweep { left, end } => (left > 1 && now < end).then(|| Self::Sweep {
+                left: left - 1,
+                end,
+            }),
+        }
+    }
 }

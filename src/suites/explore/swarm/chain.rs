@@ -9,6 +9,7 @@ use serde_json::{Value as Data, json};
 use super::episode::{leader, log_uniform, one_of};
 use super::{ALONE, Swarm, fault, text, time};
 use crate::nemesis::effects::Outage;
+use crate::nemesis::effects::crashes::LONG_CATCH_UP;
 use crate::nemesis::fault::{Fault, Trigger};
 use crate::nemesis::target::Target;
 use crate::trial::Scenario;
@@ -196,7 +197,7 @@ impl Swarm {
             lasts + fault.reaction.delay.unwrap_or_default()
         };
         if let Some(crashes) = plan.faults.iter().find_map(|fault| fault.effect.crashes()) {
-            return crashes.time() + time(5.0);
+            return crashes.time() + crashes.behind.map_or(time(5.0), |_| LONG_CATCH_UP);
         }
         match plan.load.until_recovered {
             true => plan.faults.iter().map(of_fault).sum::<Duration>() + time(3.0),

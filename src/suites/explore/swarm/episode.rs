@@ -66,7 +66,7 @@ const STYLES: [Style; 12] = {
 };
 
 /// How many writes a node misses in an outage, if that takes at most `LONGEST_OUTAGE` seconds.
-const FAR_BEHIND: f64 = 10_000.0;
+pub(super) const FAR_BEHIND: f64 = 10_000.0;
 const LONGEST_OUTAGE: f64 = 30.0;
 
 impl Style {

@@ -6,13 +6,14 @@ use rand::seq::{IteratorRandom, SliceRandom};
 use serde_json::json;
 
 use super::aim::Aim;
-use super::episode::tolerant;
-use super::{Swarm, fault, text, time};
+use super::episode::{FAR_BEHIND, tolerant};
+use super::{FULL_RATE, Swarm, fault, text, time};
 use crate::nemesis::effects::Effect;
 use crate::nemesis::effects::crashes::{Harm, Moment};
 use crate::nemesis::fault::Fault;
 use crate::report::verdict::RunVerdict;
 use crate::settings::Span;
+use crate::systems::workload::{Objects, Properties};
 use crate::trial::Scenario;
 use crate::trial::policy::HARSH;
 
@@ -20,6 +21,29 @@ use crate::trial::policy::HARSH;
 fn class(plan: &Scenario) -> Option<(Harm, Moment)> {
     let crashes = plan.faults.first()?.effect.crashes()?;
     Some((crashes.by, *crashes.during.iter().min()?))
+}
+
+/// A variant of a trial of catch-ups in which the victim needs a snapshot, even if its peers keep a long log.
+pub(super) fn far_behind(trial: &Scenario, base: &Scenario) -> Option<Scenario> {
+    let mut trial = trial.clone();
+    let Effect::Crashes(crashes) = &mut trial.faults.first_mut()?.effect else {
+        return None;
+    };
+    if !crashes.during.contains(&Moment::CatchUp)
+        || crashes.quorum == Some(false)
+        || base.data_count() < 3
+    {
+        return None;
+    }
+    (crashes.during, crashes.behind) = (vec![Moment::CatchUp], Some(FAR_BEHIND as usize));
+    let load = &mut trial.load;
+    load.rate = Some(FULL_RATE.min(base.load.rate.unwrap_or(u32::MAX)));
+    load.clients = 40;
+    if Properties::of(&load.workload).objects == Objects::Registers {
+        (load.keys, load.writes_per_key, load.cas_percent) = (40, 20, 0);
+    }
+    trial.label.as_mut()?.fault.insert_str(0, "lagging-");
+    Some(trial)
 }
 
 impl Aim {
@@ -60,6 +84,11 @@ impl Swarm {
             .decks
             .deal("points", &Vec::from_iter(0..self.aim.at_points.len()), rng);
         let (trial, hit) = &self.aim.at_points[at];
+        // A slow system has few crashes in an episode, and each trial would spend them on the same first points.
+        let all = &self.aim.coverage;
+        let wants_new = all.hit.len() * 2 < all.points.len()
+            && self.decks.deal("new points", &[true, true, false], rng);
+        let hit = if wants_new { &all.hit } else { hit };
         (plan.load, plan.faults) = (trial.load.clone(), trial.faults.clone());
         let seconds = (12.0 * self.unit).clamp(20.0, 60.0);
         if let Effect::Crashes(crashes) = &mut plan.faults[0].effect {

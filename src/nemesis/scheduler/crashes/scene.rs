@@ -1,0 +1,168 @@
+//! The steps that episodes of crashes are made of: faults that begin and end on demand, and waits for writes.
+
+use std::time::Duration;
+
+use rand::seq::SliceRandom;
+
+use super::{End, Part};
+use crate::nemesis::backend::Backend;
+use crate::nemesis::board::State;
+use crate::nemesis::effects::Outage;
+use crate::nemesis::fault::Fault;
+use crate::nemesis::on_hosts::OnHosts;
+use crate::nemesis::scheduler::life::Life;
+use crate::nemesis::scheduler::triggers::Fired;
+use crate::nemesis::timetable::{Occurrence, Step};
+
+const LEADER_POLL: Duration = Duration::from_millis(200);
+
+/// What stays the same in all episodes.
+pub(super) struct Scene<'a, B> {
+    pub life: &'a Life<'a, B>,
+    pub hosts: &'a OnHosts,
+    pub shard: usize,
+    pub group: Vec<usize>,
+}
+
+impl<'a, B: Backend> Scene<'a, B> {
+    pub(super) fn template(&self, part: Part) -> (usize, &'a Fault) {
+        let faults = &self.life.shared.faults;
+        let entry = faults.len() - part as usize;
+        (entry, &faults[entry])
+    }
+
+    /// Injects a part. The caller must [`end`](Self::end) it, whether that worked or not.
+    pub(super) async fn begin<'f>(
+        &self,
+        (entry, fault): (usize, &'f Fault),
+        nodes: Vec<usize>,
+        by: String,
+    ) -> Life<'f, B>
+    where
+        'a: 'f,
+    {
+        let Life {
+            shared,
+            board,
+            backend,
+            ..
+        } = *self.life;
+        let (id, at) = (shared.last_id.get() + 1, board.now());
+        shared.last_id.set(id);
+        let mut part = Life::new(
+            shared,
+            backend,
+            Occurrence { id, entry, at },
+            Some(Fired { at, nodes, by }),
+        );
+        (part.fault, part.may_stay_down) = (fault, fault.effect.nature().outage == Outage::Down);
+        Box::pin(part.take(Step::Start, at)).await;
+        part
+    }
+
+    pub(super) async fn end(&self, part: &Life<'_, B>) {
+        let now = part.board.now();
+        part.paced_end.set(Some(now));
+        Box::pin(part.take(Step::End, now)).await;
+        Box::pin(part.finish()).await;
+    }
+
+    pub(super) async fn partition(&self, nodes: Vec<usize>) -> Option<Life<'a, B>> {
+        match nodes.is_empty() {
+            true => None,
+            false => Some(
+                self.begin(
+                    self.template(Part::Partition),
+                    nodes,
+                    "an episode of crashes".into(),
+                )
+                .await,
+            ),
+        }
+    }
+
+    pub(super) async fn heal(&self, cut: Option<Life<'_, B>>) {
+        if let Some(cut) = cut {
+            self.end(&cut).await;
+        }
+    }
+
+    pub(super) fn goes_on(&self) -> Result<(), End> {
+        if self.life.board.state().is_ending {
+            Err(End::Over)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Whether it holds within the limit. A node that does not start ends the wait.
+    pub(super) async fn within(&self, limit: Duration, holds: impl Fn(&State) -> bool) -> bool {
+        let board = self.life.board;
+        let end = board.now() + limit;
+        board
+            .during_load(|state| {
+                holds(state) || state.is_past(end) || self.life.shared.has_lost_node.get()
+            })
+            .await
+            && holds(&board.state())
+    }
+
+    pub(super) fn others(&self, apart: &[usize]) -> Vec<usize> {
+        let mut others = Vec::from_iter(
+            self.group
+                .iter()
+                .copied()
+                .filter(|node| !apart.contains(node)),
+        );
+        others.shuffle(&mut self.life.shared.rng.borrow_mut());
+        others
+    }
+
+    /// The largest minority, of these nodes first.
+    pub(super) fn minority(&self, mut nodes: Vec<usize>) -> Vec<usize> {
+        nodes.truncate((self.group.len() - 1) / 2);
+        nodes.sort_unstable();
+        nodes
+    }
+
+    /// Whether the nodes outside `cut` acknowledge writes within the limit. Their leader is announced as soon as there is one.
+    pub(super) async fn await_writes(
+        &self,
+        cut: &[usize],
+        limit: Duration,
+        leader: &mut Option<usize>,
+    ) -> bool {
+        let (
+            Life {
+                board,
+                backend,
+                shared,
+                ..
+            },
+            near,
+        ) = (self.life, self.others(cut));
+        let (since, is_over) = (board.now(), std::cell::Cell::new(false));
+        let writes = async {
+            let has_writes = self
+                .within(limit, |state| state.has_writes(&[self.shard], since, cut))
+                .await;
+            board.change(|_| is_over.set(true));
+            has_writes
+        };
+        let find = async {
+            *leader = None;
+            while leader.is_none() && !is_over.get() {
+                self.within(LEADER_POLL, |_| is_over.get()).await;
+                // A system without a leader refuses the question.
+                let Ok(found) = backend.leader(&near).await else {
+                    break;
+                };
+                *leader = found.inspect(|leader| shared.directory.announce(*leader));
+                if self.goes_on().is_err() || shared.has_lost_node.get() {
+                    break;
+                }
+            }
+        };
+        tokio::join!(writes, find).0
+    }
+}
