@@ -158,6 +158,7 @@ fn prepare(
 
     become_root()?;
     no_ipv6();
+    cap_backoff();
     link::configure_node(node)?;
     if !blueprint.ids.user_namespace {
         drop_capabilities()?;
@@ -433,6 +434,23 @@ fn no_ipv6() {
         if let Err(error) = fs::write(&file, "1") {
             tracing::debug!("left {file} alone: {error}");
         }
+    }
+}
+
+/// TCP doubles its pause between retransmissions up to two minutes, so a connection would stall long after a partition has healed,
+/// and a healthy node would seem not to recover. More retries keep connections from timing out much sooner than usual.
+fn cap_backoff() {
+    let settings = [
+        ("tcp_rto_max_ms", "2000"),
+        ("tcp_retries2", "255"),
+        ("tcp_syn_retries", "64"),
+        ("tcp_synack_retries", "32"),
+        ("tcp_orphan_retries", "50"),
+    ];
+    // Before Linux 6.15 the first is missing, and the others must stay.
+    let set = |(name, value)| fs::write(format!("/proc/sys/net/ipv4/{name}"), value);
+    if let Err(error) = settings.into_iter().try_for_each(set) {
+        tracing::debug!("left the backoff of TCP alone: {error}");
     }
 }
 
