@@ -1,9 +1,10 @@
 //! How each node ended a run, and what would help if the cluster did not settle.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::calls::Calls;
 use checkers::history::Kind;
+use checkers::loss::{Fate, Ledger, Row};
 
 use super::replicas::{Replicas, Unread};
 use super::{Observed, Settling};
@@ -120,12 +121,7 @@ impl Ending<'_> {
         // Even where replicas may differ, the next resynchronization drops what the leader lacks.
         let ledger = self.differ.then(|| checkers::loss::ledger(self.calls))?;
         settling.leaders.iter().find_map(|leader| {
-            let present = ledger
-                .rows()
-                .filter(|row| row.fate.is_acknowledged() && !row.fate.is_anomaly());
-            let lacked = present
-                .filter(|row| row.lacking().contains(&leader.as_str()))
-                .count();
+            let lacked = lacked_by(leader, &ledger);
             (lacked > 0).then(|| {
                 format!(
                     "the leader {leader} lacks {lacked} acknowledged writes that other nodes hold; {}",
@@ -189,4 +185,23 @@ impl Ending<'_> {
         let all = Vec::from_iter(down.into_iter().chain(leaders));
         (!all.is_empty()).then(|| all.join(", and "))
     }
+}
+
+/// The acknowledged writes that only other nodes hold. A value that the node has since replaced does not count: those are behind.
+fn lacked_by(node: &str, ledger: &Ledger<'_>) -> usize {
+    let held = ledger
+        .rows()
+        .filter(|row| matches!(row.fate, Fate::Present | Fate::Recovered));
+    let (lacked, own): (Vec<_>, Vec<_>) = held.partition(|row| row.lacking().contains(&node));
+    let registers = own.iter().filter(|row| !row.is_element);
+    let written = BTreeMap::from_iter(registers.map(|row| (row.key(), row.began())));
+    let is_replaced = |row: &Row<'_>| {
+        written
+            .get(&row.key())
+            .is_some_and(|began| *began > row.ended())
+    };
+    lacked
+        .iter()
+        .filter(|row| row.fate == Fate::Present && !is_replaced(row))
+        .count()
 }

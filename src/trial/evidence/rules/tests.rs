@@ -61,6 +61,26 @@ impl Stored {
         }
     }
 
+    /// These nodes end with the first value of a register that was written again later.
+    fn set_back(&mut self, is_behind: fn(&str) -> bool) {
+        self.set("evidence", "settling.leaders", json!(["n1"]));
+        let first = self
+            .ops
+            .iter()
+            .find(|op| op.f == "write" && op.kind == Kind::Ok)
+            .unwrap()
+            .clone();
+        for op in &mut self.ops {
+            if op.f == "final-read"
+                && op.kind == Kind::Ok
+                && op.key == first.key
+                && op.node.as_deref().is_some_and(is_behind)
+            {
+                op.value = first.value.clone();
+            }
+        }
+    }
+
     fn add_unfired_fault(&mut self) {
         let mut fault = self.plan.faults[0].clone();
         fault.reaction.when = Some(Trigger::NewLeader);
@@ -99,6 +119,8 @@ const CASES: &[Case] = &[
     (Cause::Unsettled, Severity::Partial, |run| run.set("evidence", "settling.stable", json!(false))),
     (Cause::Unsettled, Severity::Partial, |run| run.set("evidence", "settling.leaders", json!(["n3", "n4"]))),
     (Cause::Unsettled, Severity::Partial, |run| run.set("evidence", "settling.unready", json!({"n1": "down"}))),
+    (Cause::Unsettled, Severity::Partial, |run| run.set_back(|node| node == "n1")),
+    (Cause::ReplicasDiffer, Severity::Partial, |run| run.set_back(|node| node != "n1")),
     (Cause::ReplicasDiffer, Severity::Partial, |run| run.last("final-read").value = Value::Nil),
     (Cause::SurvivalUnchecked, Severity::Partial, |run| run.set("evidence", "seen.nodes", json!(0))),
     (Cause::SurvivalUnchecked, Severity::Partial, |run| run.set("evidence", "writes.attempts", json!(0))),
