@@ -33,7 +33,7 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
     if let Some(differ) = verdict.differing() {
         text += &format!(" In the end {differ}.");
     }
-    if verdict.status == Status::NotValid && verdict.refutes() {
+    if verdict.status == Status::NotValid && !verdict.violations().0.is_empty() {
         text += " The run is not valid otherwise.";
     }
     if verdict.is_without_faults() && verdict.is_judged() {

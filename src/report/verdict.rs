@@ -614,29 +614,28 @@ impl RunVerdict {
     /// Withdraws verdicts that the run does not support. A violation is a proof, and stays.
     fn limit(&mut self, Doubt { severity, why, .. }: Doubt) {
         self.cut_short = severity == Severity::CutShort;
-        match severity {
-            Severity::NotValid => {
-                self.status = Status::NotValid;
-                self.why = Some(why);
-                self.claims
-                    .retain(|claim| claim.verdict == Verdict::Violated);
-                self.standing.stands.clear();
-            }
-            Severity::Partial | Severity::CutShort => {
-                for claim in &mut self.claims {
-                    if claim.verdict == Verdict::Held {
-                        claim.verdict = Verdict::Undecided;
-                        claim.why = Some(why.clone());
-                        claim.as_expected = claim.expected.is_none();
-                    }
-                }
-                self.standing.stands.clear();
-                if self.status == Status::Held {
-                    self.status = Status::Undecided;
-                }
-                self.why = Some(why);
+        if severity == Severity::NotValid {
+            self.status = Status::NotValid;
+            // Without the expected claims, an anomaly that the system allows would look like a broken promise.
+            let has_allowed = self
+                .claims
+                .iter()
+                .any(|claim| claim.verdict == Verdict::Violated && claim.expected.is_none());
+            self.claims.retain(|claim| {
+                claim.verdict == Verdict::Violated || has_allowed && claim.expected.is_some()
+            });
+        } else if self.status == Status::Held {
+            self.status = Status::Undecided;
+        }
+        for claim in &mut self.claims {
+            if claim.verdict == Verdict::Held {
+                claim.verdict = Verdict::Undecided;
+                claim.why = Some(why.clone());
+                claim.as_expected = claim.expected.is_none();
             }
         }
+        self.standing.stands.clear();
+        self.why = Some(why);
     }
 
     /// Whether every claim came out as the trial expects; if it expects nothing, whether all held.

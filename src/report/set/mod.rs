@@ -15,6 +15,7 @@ use super::verdict::RunVerdict;
 use super::verdict::word::Word;
 use super::words::{capital, many};
 use super::{anomaly, assumed, crashes, isolation, situations};
+use crate::exit::INTERRUPTED;
 use crate::store::PLAN;
 use crate::trial::Scenario;
 use crate::trial::situation::{Reach, Situations};
@@ -154,6 +155,7 @@ impl<'a> Set<'a> {
         });
         if code == 0 && set.rows.iter().all(|row| row.word != Word::Held)
             || code == 1 && set.found.is_empty()
+            || code == INTERRUPTED && set.rows[0].word == Word::Violated
         {
             set.word = set.rows[0].word;
         }
@@ -211,7 +213,10 @@ impl<'a> Set<'a> {
     }
 
     pub(crate) fn headline(&self) -> String {
-        let broken = self.found.iter().filter(|found| found.word == self.word);
+        let broken = self
+            .found
+            .iter()
+            .filter(|found| [self.word, Word::Violated].contains(&found.word));
         let kinds = Vec::from_iter(
             broken.map(|found| format!("{} in {}", found.name, many(found.trials.len(), "trial"))),
         );

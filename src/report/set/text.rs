@@ -92,7 +92,7 @@ impl Set<'_> {
             );
             for row in group {
                 let remark = fold(
-                    &one_line(&row.remark()),
+                    &one_line(&row.remark().replace('\n', " ")),
                     width.saturating_sub(longest + 4).max(20),
                 );
                 let remark = remark

@@ -130,6 +130,38 @@ impl RunVerdict {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::trial::evidence::{Cause, Doubt, Severity};
+
+    #[test]
+    fn an_allowed_anomaly_stays_allowed_in_a_run_that_is_not_valid() {
+        let claims = [
+            ("serializable", Verdict::Violated, None),
+            ("read-committed", Verdict::Held, Some(Expected::Held)),
+        ];
+        let claims = claims.map(|(name, verdict, expected)| ClaimVerdict {
+            claim: name.into(),
+            verdict,
+            expected,
+            as_expected: true,
+            why: None,
+            findings: Vec::new(),
+        });
+        let mut run = RunVerdict {
+            claims: claims.into(),
+            ..RunVerdict::default()
+        };
+        run.limit(Doubt {
+            cause: Cause::HarnessFailed,
+            severity: Severity::NotValid,
+            why: "a step failed".into(),
+        });
+        run.exit_code = run.outcome();
+        let (broken, allowed) = run.violations();
+        assert_eq!(
+            (run.word(), broken.len(), allowed.len()),
+            (Word::NotValid, 0, 1)
+        );
+    }
 
     #[test]
     fn the_word_agrees_with_the_exit_code_for_any_two_claims() {
