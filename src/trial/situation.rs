@@ -158,6 +158,9 @@ pub(crate) struct Situations {
     /// The same for any shorter time, of one run of a described system in which nothing failed over.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader_kept_ms: Option<u64>,
+    /// Whether a new leader got no successor in time, in a system that may refuse that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub no_second_failover: bool,
     /// That only fresh clients saw a failover, in a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clinging: Option<String>,
@@ -183,6 +186,7 @@ impl Situations {
         for run in runs {
             all.failover_ms = all.failover_ms.max(run.failover_ms);
             all.no_failover_ms = all.no_failover_ms.max(run.no_failover_ms);
+            all.no_second_failover |= run.no_second_failover;
             all.clinging = all.clinging.or(run.clinging);
             all.outage = all.outage.or(run.outage);
             all.list.extend(run.list);
@@ -209,7 +213,13 @@ impl Situations {
     /// The sentence that no headline may leave out.
     pub(crate) fn caveat(&self) -> Option<String> {
         let Some(seconds) = self.no_failover_ms.map(|ms| ms.div_ceil(1000)) else {
-            return self.clinging.clone().or(self.outage.clone());
+            let second =
+                "A second failover soon after the first did not happen, which is no violation.";
+            return self
+                .clinging
+                .clone()
+                .or(self.no_second_failover.then(|| second.to_owned()))
+                .or(self.outage.clone());
         };
         Some(format!(
             "Nothing fails over: no other node acknowledged a write while the leader was away for {seconds} s."

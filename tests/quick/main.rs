@@ -25,5 +25,6 @@ mod schemas;
 mod seeds;
 mod selftest;
 mod simulated;
+mod unreachable;
 mod verify;
 mod workloads;

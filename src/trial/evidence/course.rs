@@ -73,11 +73,17 @@ impl<'a> Run<'a> {
 
     /// The first planned fault, or promotion, that did not come or that no client noticed. A load
     /// that a contradiction ended need not have seen its faults.
-    pub(super) fn fault_without_effect(&self) -> Option<String> {
+    pub(super) fn fault_without_effect(&self, lacks_nodes: bool) -> Option<String> {
         if self.was_stopped() {
             return None;
         }
-        self.faults.iter().find_map(|one| self.without_effect(one))
+        let is_excused = |one: &Planned<'_>| {
+            lacks_nodes && one.fault.trigger().is_some() && one.record.no_target.is_some()
+        };
+        self.faults
+            .iter()
+            .filter(|one| !is_excused(one))
+            .find_map(|one| self.without_effect(one))
     }
 
     /// Whether some fault is proven and met an operation. A partition must have dropped a packet, too.

@@ -78,13 +78,16 @@ impl<'a> Facts<'a> {
         self.plan.policy().is_drawn && self.run.has_effective_fault(dropped)
     }
 
-    /// Whether later faults wait for a third node that a shard lacks. Only the run shows the size of the shards.
-    pub(super) fn has_too_small_shards(&self) -> bool {
+    /// Whether later faults wait for what only the run has shown to be impossible: a third node in a shard, or a second failover.
+    pub(super) fn awaits_impossible(&self) -> bool {
         let mut impossible = self
             .situations
             .iter()
             .flat_map(|all| all.with(Reach::NotApplicable));
-        self.layout.shards.iter().any(|shard| shard.len() < 3)
-            && impossible.any(|one| self.plan.reach.contains(&one.situation))
+        let has_small_shard = self.layout.shards.iter().any(|shard| shard.len() < 3);
+        self.situations
+            .as_ref()
+            .is_some_and(|all| all.no_second_failover)
+            || has_small_shard && impossible.any(|one| self.plan.reach.contains(&one.situation))
     }
 }

@@ -66,7 +66,7 @@ type Rule = (Cause, Topic, Severity, fn(&Facts<'_>) -> Option<String>);
 const RULES: &[Rule] = &[
     (Cause::HarnessFailed,      Topic::Run,    Severity::NotValid, harness_failed),
     (Cause::EndedEarly,         Topic::Run,    Severity::CutShort, |facts| facts.run.cut_short()),
-    (Cause::FaultWithoutEffect, Topic::Faults, Severity::NotValid, |facts| facts.run.fault_without_effect()),
+    (Cause::FaultWithoutEffect, Topic::Faults, Severity::NotValid, |facts| facts.run.fault_without_effect(facts.awaits_impossible())),
     (Cause::UnfeltPartition,    Topic::Faults, Severity::NotValid, unfelt_partition),
     (Cause::ShortFault,         Topic::Faults, Severity::Partial,  |facts| facts.run.short_fault()),
     (Cause::UnfiredTrigger,     Topic::Faults, Severity::Partial,  unfired_trigger),
@@ -91,10 +91,7 @@ fn unfelt_partition(facts: &Facts<'_>) -> Option<String> {
 }
 
 fn unfired_trigger(facts: &Facts<'_>) -> Option<String> {
-    facts
-        .run
-        .unfired()
-        .filter(|_| !facts.has_too_small_shards())
+    facts.run.unfired().filter(|_| !facts.awaits_impossible())
 }
 
 fn too_few_writes(facts: &Facts<'_>) -> Option<String> {

@@ -161,10 +161,14 @@ pub(super) fn of(
         |time: Nanos| time / 1_000_000,
         plan.system.described().is_some(),
     );
+    let no_second_failover = course.refuses_second_failover();
     let mut situations = Situations {
+        no_second_failover,
         list: list.collect(),
         failover_ms: failover.map(ms),
-        no_failover_ms: absence.filter(|time| *time >= bound).map(ms),
+        no_failover_ms: absence
+            .filter(|time| *time >= bound && !no_second_failover)
+            .map(ms),
         leader_kept_ms: absence
             .filter(|time| *time < bound && failover.is_none() && is_described)
             .map(ms),

@@ -9,6 +9,7 @@ use crate::nemesis::witness::Undone;
 use crate::systems::layout::Layout;
 use crate::systems::notebook::Fresh;
 use crate::trial::Scenario;
+use crate::trial::claim::Claim;
 use crate::trial::evidence::failover::Absence;
 use crate::trial::situation::{Reach, Situations};
 
@@ -65,6 +66,18 @@ impl Course<'_> {
                 to: to / MS,
                 written: self.failover(outage).map(|call| call.ended / MS),
             })
+    }
+
+    /// Where only a replica in sync may lead, a new leader has none yet. A system that promises linearizability gets no such excuse.
+    pub(super) fn refuses_second_failover(&self) -> bool {
+        let bound = self.plan.failover_bound().as_secs() * SECOND;
+        let mut leaders = self.outages.iter().filter(|outage| outage.of_leader);
+        let first = leaders.next().map(|outage| &outage.nodes);
+        let mut later = leaders.filter(|outage| Some(&outage.nodes) != first);
+        self.plan.policy().is_of_set
+            && !self.plan.expect.contains_key(&Claim::LINEARIZABLE)
+            && later
+                .any(|outage| outage.to - outage.from >= bound && self.failover(outage).is_none())
     }
 
     fn has_no_write(&self, outage: &Outage, since: Nanos) -> bool {

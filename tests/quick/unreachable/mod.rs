@@ -1,0 +1,35 @@
+//! Standard trials whose later faults a correct system never allows. The runs are from Patroni and Redis Cluster, with most reads
+//! and failures left out.
+
+use std::path::Path;
+
+use crate::support::place::Place;
+use crate::support::program::has;
+
+fn check(run: &str, code: i32, more_claims: &str) -> String {
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/quick/unreachable")
+        .join(run);
+    let (place, history) = (Place::new(run), "history.jsonl.zst");
+    let plan = std::fs::read_to_string(stored.join("plan.toml")).unwrap();
+    place.file(
+        "plan.toml",
+        &plan.replace("[expect]", &format!("[expect]\n{more_claims}")),
+    );
+    std::fs::copy(stored.join(history), place.0.join(history)).unwrap();
+    Vec::from_iter(place.run(code, "check .").split_whitespace()).join(" ")
+}
+
+#[test]
+fn only_a_system_without_linearizability_may_refuse_a_second_failover() {
+    has(&check("no-second-failover", 0, ""), &["A second failover"]);
+    has(
+        &check("no-second-failover", 2, "linearizable = 'held'"),
+        &["never came"],
+    );
+}
+
+#[test]
+fn a_shard_of_two_has_no_third_node_to_partition() {
+    has(&check("shard-of-two", 0, ""), &["HELD"]);
+}
