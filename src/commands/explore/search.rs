@@ -318,9 +318,7 @@ impl Search<'_, '_> {
         let (mut draws, mut has_time) = (Draws::new(base, self.args.shard_seed()), true);
         while !self.has_enough() {
             let attempt = self.repeater.next(|cluster| {
-                if self.begun.elapsed() >= end_of_standard {
-                    self.swarm.aim.opening.clear();
-                }
+                self.swarm.aim.is_late = self.begun.elapsed() >= end_of_standard;
                 let left = self
                     .args
                     .time

@@ -533,6 +533,23 @@ mod tests {
     }
 
     #[test]
+    fn each_standard_trial_runs_even_late_and_without_its_situation() {
+        let base = Scenario::of_named("etcd").unwrap();
+        let mut swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
+        swarm.workloads = vec!["register"];
+        swarm.begin_with_standard(&base, &["read", "write", "cas", "create"]);
+        (swarm.aim.inapplicable, swarm.aim.is_late) = (swarm.aim.missed(), true);
+        let rng = &mut ChaCha8Rng::seed_from_u64(1);
+        let origins = BTreeSet::from_iter((0..80).filter_map(|_| {
+            swarm.episode(&base, rng);
+            swarm.origin.take()
+        }));
+        for name in ["deposed-leader", "contention", "lagging-crash-recovery"] {
+            assert!(origins.contains(name), "{name} is not in {origins:?}");
+        }
+    }
+
+    #[test]
     fn a_serializable_system_is_searched_for_write_skew() {
         for (isolation, is_drawn) in [("serializable", true), ("repeatable read", false)] {
             let mut base = Scenario::of_named("postgresql").unwrap();

@@ -28,11 +28,13 @@ pub(crate) struct Aim {
     standard: Vec<Scenario>,
     /// The positions of those with which the search begins.
     pub opening: VecDeque<usize>,
+    /// Whether the rest of those take turns with drawn episodes.
+    pub is_late: bool,
     pub reached: BTreeSet<Situation>,
     /// Those that one episode reached, the smaller first.
     pub pairs: BTreeSet<[Situation; 2]>,
     pub never_fails_over: bool,
-    inapplicable: BTreeSet<Situation>,
+    pub(super) inapplicable: BTreeSet<Situation>,
     tries: BTreeMap<Vec<usize>, u32>,
     /// Each with whether it has been repeated.
     kept: Vec<(Scenario, bool)>,
@@ -178,12 +180,16 @@ impl Swarm {
         self.aim.standard = trials;
     }
 
-    /// The next standard trial that can reach its situation.
-    pub(super) fn opening(&mut self, plan: &mut Scenario) -> Option<String> {
-        let trial = self.aim.opening.pop_front()?;
-        match self.aim.goals(trial).count() {
-            0 => self.opening(plan),
-            _ => Some(self.take(&[trial], trial, plan)),
+    /// The next standard trial. It finds bugs even if the history cannot show its situation, as when nodes forward requests.
+    pub(super) fn opening(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> Option<String> {
+        if self.aim.is_late && self.decks.deal("drawn", &[true, false], rng) {
+            return None;
+        }
+        loop {
+            let trial = self.aim.opening.pop_front()?;
+            if !self.aim.never_fails_over || self.aim.goals(trial).count() > 0 {
+                return Some(self.take(&[trial], trial, plan));
+            }
         }
     }
 

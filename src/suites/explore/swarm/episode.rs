@@ -140,7 +140,7 @@ impl Swarm {
                 .deal("at points", &[true, true, false, false, false], rng);
         self.origin = match is_at_points {
             true => Some(self.at_points(&mut plan, rng)),
-            false => self.opening(&mut plan),
+            false => self.opening(&mut plan, rng),
         };
         if self.origin.is_none() {
             let style = loop {
