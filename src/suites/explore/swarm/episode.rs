@@ -66,7 +66,7 @@ const STYLES: [Style; 12] = {
 };
 
 /// How many writes a node misses in an outage, if that takes at most `LONGEST_OUTAGE` seconds.
-pub(super) const FAR_BEHIND: f64 = 10_000.0;
+pub(super) const FAR_BEHIND: u16 = 10_000;
 const LONGEST_OUTAGE: f64 = 30.0;
 
 impl Style {
@@ -324,7 +324,7 @@ impl Swarm {
 
     fn outage(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         let kind = self.kind(&["partition", "pause"], rng)?;
-        let lasts = (FAR_BEHIND / self.throughput)
+        let lasts = (f64::from(FAR_BEHIND) / self.throughput)
             .min(LONGEST_OUTAGE)
             .max(3.0 * self.unit);
         plan.load.time = time((1.0 + lasts + 3.0 * self.unit).ceil());

@@ -35,7 +35,7 @@ pub(super) fn far_behind(trial: &Scenario, base: &Scenario) -> Option<Scenario> 
     {
         return None;
     }
-    (crashes.during, crashes.behind) = (vec![Moment::CatchUp], Some(FAR_BEHIND as usize));
+    (crashes.during, crashes.behind) = (vec![Moment::CatchUp], Some(FAR_BEHIND.into()));
     let load = &mut trial.load;
     load.rate = Some(FULL_RATE.min(base.load.rate.unwrap_or(u32::MAX)));
     load.clients = 40;
