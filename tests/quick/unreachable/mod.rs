@@ -11,12 +11,12 @@ fn check(run: &str, code: i32, more_claims: &str) -> String {
         .join("tests/quick/unreachable")
         .join(run);
     let (place, history) = (Place::new(run), "history.jsonl.zst");
-    let plan = std::fs::read_to_string(stored.join("plan.toml")).unwrap();
+    let plan = std::fs::read_to_string(stored.join("plan.toml")).expect("a stored run");
     place.file(
         "plan.toml",
         &plan.replace("[expect]", &format!("[expect]\n{more_claims}")),
     );
-    std::fs::copy(stored.join(history), place.0.join(history)).unwrap();
+    std::fs::copy(stored.join(history), place.0.join(history)).expect("a stored run");
     Vec::from_iter(place.run(code, "check .").split_whitespace()).join(" ")
 }
 
