@@ -12,6 +12,9 @@ use crate::systems::notebook::{Fresh, ms};
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
+/// Fresh clients go on until a fault is healed, so their last refusal can come this long after healing began.
+const HEALING_MS: u64 = 2000;
+
 /// A time during which the leader was away, and the other nodes were a connected majority. Times are in milliseconds.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Absence {
@@ -52,7 +55,8 @@ impl Absence {
             Some(after) if after <= bound => Outcome::InTime(after),
             _ => fresh
                 .iter()
-                .find(|one| (self.from + bound..=self.to).contains(&one.refused_ms))
+                .find(|one| (self.from + bound..=self.to + HEALING_MS).contains(&one.refused_ms))
+                .filter(|_| self.from + bound <= self.to)
                 .map_or(Outcome::Open, Outcome::Never),
         }
     }
@@ -164,6 +168,24 @@ mod tests {
                 Outcome::Never(_) => assert!(serves > BOUND && tries > BOUND, "{number}"),
                 Outcome::Open => assert!(tries.min(to) <= BOUND, "{number}"),
             }
+        }
+    }
+
+    #[test]
+    fn a_refusal_during_healing_counts_if_the_fault_lasted_for_the_bound() {
+        let fresh = [Fresh {
+            refused_ms: 7030,
+            ..Fresh::default()
+        }];
+        for (to, is_never) in [(7000, true), (5900, false)] {
+            let absence = Absence {
+                to,
+                ..Absence::default()
+            };
+            assert_eq!(
+                matches!(absence.outcome(&fresh, 6000), Outcome::Never(_)),
+                is_never
+            );
         }
     }
 }
