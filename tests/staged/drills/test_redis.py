@@ -99,6 +99,7 @@ class Redis(lab.Case):
             replica, primary = names[(at + 1) % 3], on(host, f"{CLI} cluster myid").strip()
             until(lambda replica=replica, primary=primary: "OK" in on(replica, f"{CLI} -p 6380 cluster replicate {primary}"))
         until(lambda: all("connected" in on(host, f"{CLI} -p 6380 role") and on(host, f"{CLI} cluster nodes").count("slave") == 3 for host in HOSTS))
+        until(lambda: all("cluster_state:ok" in on(host, f"{CLI} cluster info") for host in HOSTS))
         cut = f"{CLI} -p 6380 config set masterauth wrong; {CLI} -p 6380 client kill type master"
         crash = failover(("n3", cut), ("n2", f"sleep 1; {CLI} shutdown nosave now || true; sleep 2"), ("n3", f"{CLI} -p 6380 cluster failover takeover"))
         said = self.drill(1, URL.replace("db.test", IP["n1"]), crash, "--keep", "--time", "10s")
