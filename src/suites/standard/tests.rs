@@ -45,13 +45,12 @@ fn a_trial_that_misses_its_situation_is_undecided() {
 
 #[test]
 fn deliberate_bugs_are_found_without_their_trials() {
-    // No standard trial moves clocks, repeats a request, slows an election or empties an account.
+    // No standard trial moves clocks, repeats a request or slows an election.
     // The mode of read-uncommitted-tail has stale reads without the bug, too.
     let beyond = [
         "lww-wall-clock",
         "retry-applies",
         "vote-twice",
-        "transfer-checked",
         "read-uncommitted-tail",
     ];
     for bug in selftest::trials() {
