@@ -240,20 +240,8 @@ impl<'a> List<'a> {
         if repeats >= pace::REPEATS || !pace::is_open(&job.plan, verdict) {
             return None;
         }
-        // It may have begun before it was known that nothing fails over.
         let original = &self.campaign.plans[at];
-        let adapted = pace::adapted(
-            original,
-            &[self.seen(original), Vec::from_iter(verdict.situations())].concat(),
-        );
-        let plan = match adapted.reach == job.plan.reach {
-            true => {
-                let (longer, wrong) = pace::again(&job.plan, verdict)?;
-                tracing::warn!("{} {wrong}, and is repeated with more time", longer.name);
-                longer
-            }
-            false => adapted,
-        };
+        let plan = pace::repeat(original, self.seen(original), &job.plan, verdict)?;
         self.begun.insert(job.directory.clone(), (at, repeats + 1));
         Some(Job {
             tenancy: self.slow.tenancy(&plan, &Cluster::default()),

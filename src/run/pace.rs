@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use checkers::Verdict;
+
 use crate::nemesis::fault::{Fault, Trigger};
 use crate::report::verdict::{RunVerdict, Status};
 use crate::trial::Scenario;
+use crate::trial::claim::Claim;
 use crate::trial::situation::Situations;
 
 /// How often a trial that misses a situation is repeated, each time with twice the time.
@@ -83,8 +86,34 @@ pub(super) fn is_open(plan: &Scenario, verdict: &RunVerdict) -> bool {
         && plan.unpromised().is_none()
 }
 
+/// The next attempt at a trial whose last one was `tried`. `seen` is from the other trials of its set.
+pub(super) fn repeat(
+    original: &Scenario,
+    mut seen: Vec<Situations>,
+    tried: &Scenario,
+    verdict: &RunVerdict,
+) -> Option<Scenario> {
+    // A shorter fault would drop the claim, and pass.
+    if verdict
+        .claim(Claim::FAILS_OVER)
+        .is_some_and(|claim| claim.verdict == Verdict::Undecided)
+    {
+        tracing::warn!("{} left fails-over undecided, and is repeated", tried.name);
+        return Some(tried.clone());
+    }
+    // It may have begun before it was known that nothing fails over.
+    seen.extend(verdict.situations());
+    let adapted = adapted(original, &seen);
+    if adapted.reach != tried.reach {
+        return Some(adapted);
+    }
+    let (longer, wrong) = again(tried, verdict)?;
+    tracing::warn!("{} {wrong}, and is repeated with more time", longer.name);
+    Some(longer)
+}
+
 /// The trial with more time, and what went wrong, if time is what it lacked.
-pub(super) fn again(plan: &Scenario, verdict: &RunVerdict) -> Option<(Scenario, String)> {
+fn again(plan: &Scenario, verdict: &RunVerdict) -> Option<(Scenario, String)> {
     let mut plan = plan.clone();
     let wrong = if verdict.was_too_slow() {
         plan.load.rate = plan.load.rate.map(|rate| rate.div_ceil(2));
@@ -151,6 +180,30 @@ mod tests {
             is_open(&plan, &verdict)
         };
         assert_eq!([0, 1, 2].map(is_repeated), [false, false, true]);
+    }
+
+    #[test]
+    fn an_undecided_failover_is_repeated_in_full() {
+        let plan = Scenario {
+            purpose: Purpose::Standard,
+            ..built_in("standard/leader/").remove(0).plan
+        };
+        let lasts = |claims| {
+            let never = Situations {
+                no_failover_ms: Some(42_000),
+                ..Situations::default()
+            };
+            let verdict = RunVerdict {
+                claims: serde_json::from_str(claims).unwrap(),
+                ..RunVerdict::default()
+            };
+            repeat(&plan, vec![never], &plan, &verdict).unwrap().faults[0].lasts
+        };
+        assert_eq!(lasts("[]"), WITHOUT_FAILOVER);
+        assert_eq!(
+            lasts(r#"[{"claim": "fails-over", "verdict": "undecided"}]"#),
+            plan.faults[0].lasts
+        );
     }
 
     #[test]
