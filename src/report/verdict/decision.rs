@@ -110,16 +110,20 @@ impl RunVerdict {
             let undecided = tests.iter_mut().filter(|test| test.mark == Mark::Undecided);
             undecided.for_each(|test| test.mark = Mark::Tolerated);
         }
-        tests.extend(
-            self.test_run(terms)
-                .map(|(mark, why)| test("run", mark, why)),
-        );
-        if self.exposure().unpromised.is_some() && !self.cut_short && self.unclear.is_empty() {
-            for test in tests.iter_mut().filter(|test| test.mark > Mark::Tolerated) {
+        let mut run = self
+            .test_run(terms)
+            .map(|(mark, why)| test("run", mark, why));
+        if self.exposure().unpromised.is_some() && self.unclear.is_empty() {
+            // An interrupted run is still no pass.
+            let excused = tests
+                .iter_mut()
+                .chain(run.as_mut().filter(|_| !self.cut_short));
+            for test in excused.filter(|test| test.mark > Mark::Tolerated) {
                 test.mark = Mark::Tolerated;
                 test.why += ", under a condition that the system does not promise to survive";
             }
         }
+        tests.extend(run);
         Decision(tests)
     }
 
@@ -262,6 +266,27 @@ impl Terms<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::crashes::Exposure;
+    use crate::trial::policy::Unpromised;
+
+    #[test]
+    fn an_interruption_does_not_make_an_unpromised_violation_count() {
+        let five = Some(Unpromised::Nodes(5));
+        for (unpromised, cut_short, code) in [(five, false, 0), (five, true, 2), (None, true, 1)] {
+            let claims = r#"[{"claim": "linearizable", "verdict": "violated"}]"#;
+            let mut verdict = RunVerdict {
+                status: Status::Violated,
+                claims: serde_json::from_str(claims).unwrap(),
+                cut_short,
+                ..RunVerdict::default()
+            };
+            verdict.add_section(Some(Exposure {
+                unpromised,
+                ..Exposure::default()
+            }));
+            assert_eq!(verdict.decide(&Terms::default()).code(), code);
+        }
+    }
 
     #[test]
     fn claims_must_hold_and_anomalies_be_found() {
