@@ -226,6 +226,8 @@ impl Summary {
         self.left_out = swarm.gaps(base, |name| {
             self.faults.contains_key(name) || self.workloads.contains_key(name)
         });
+        self.left_out
+            .extend(self.crash_points.limits.iter().take(4).cloned());
     }
 
     pub(super) fn has_open_suspect(&self) -> bool {

@@ -231,7 +231,7 @@ pub(crate) struct Coverage {
     pub episodes: usize,
     /// Those after which writes were acknowledged by a quorum that needed the victim.
     pub through_victim: usize,
-    /// The files that a power loss leaves alone, and other limits of the tracer.
+    /// The files that a power loss leaves alone, and other limits of what was tested.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub limits: BTreeSet<String>,
 }

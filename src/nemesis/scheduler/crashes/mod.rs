@@ -327,9 +327,15 @@ impl<B: Backend> Director<'_, B> {
             .crashes
             .behind
             .map_or(LAG, |writes| (writes, LONG_CATCH_UP));
-        self.scene
+        let lags = self
+            .scene
             .within(limit, |state| state.acknowledged - since >= writes)
             .await;
+        if !lags && self.crashes.behind.is_some() {
+            self.tally.coverage.limits.insert(format!(
+                "a victim missed fewer than {writes} writes, so it may have needed no snapshot"
+            ));
+        }
         self.count().await?;
         self.arm(victim, Moment::CatchUp).await?;
         // The next write needs the victim. So it gets the snapshot first, and little after it.
