@@ -749,3 +749,16 @@ fn a_parent_that_ignores_dead_children_does_no_harm() {
     assert_eq!(shell.status().unwrap().code(), Some(9));
     assert_eq!(command.status().unwrap().code(), Some(9));
 }
+
+#[test]
+#[ignore = "needs /proc/sys/net/ipv4/tcp_rto_max_ms"]
+fn only_the_hosts_cap_the_backoff_of_tcp() {
+    let setting = "/proc/sys/net/ipv4/tcp_rto_max_ms";
+    let before = fs::read_to_string(setting).unwrap();
+    let said = run(&mut exec(
+        &["--nodes", "1"],
+        &format!("on n1 'cat {setting}'"),
+    ));
+    assert!(said.lines().any(|line| line == "2000"), "{said}");
+    assert_eq!(fs::read_to_string(setting).unwrap(), before);
+}

@@ -173,3 +173,23 @@ fn only_a_file_without_claims_is_told_that_they_were_assumed() {
         r#"explore.claims = ["linearizable", "no-lost-writes", "no-stale-reads"]"#
     );
 }
+
+#[test]
+fn an_interrupted_set_is_headed_by_its_violation() {
+    let mut trial = set_of(&system(Path::new("async")).unwrap().unwrap()).remove(0);
+    trial.expect.insert(Claim::NO_LOST_WRITES, Expected::Held);
+    let (directory, runs) = (tempfile::tempdir().unwrap(), [judged(&trial)]);
+    let place = directory.path().join(crate::report::campaign::directory_of(
+        &trial.name,
+        trial.seed,
+    ));
+    std::fs::create_dir(&place).unwrap();
+    std::fs::write(place.join(crate::store::PLAN), trial.to_toml()).unwrap();
+    let set =
+        crate::report::set::Set::of(directory.path(), &runs, crate::exit::INTERRUPTED).unwrap();
+    assert!(
+        set.headline().ends_with(" in 1 trial."),
+        "{}",
+        set.headline()
+    );
+}
