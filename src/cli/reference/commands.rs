@@ -23,7 +23,7 @@ pub(super) fn page() -> String {
     text += "\nA flag overrides its environment variable. [Verdicts](../verdicts.md) lists the exit \
              codes.\nEvery command accepts `--help`, `--version` and these flags:\n";
     let mut shown = Shown::new();
-    text += &arguments(&program, "schism", &mut shown);
+    text += &arguments(&program, "schism", &mut shown).0;
     for name in GROUPS.iter().flat_map(|(_, names)| *names) {
         text += &section(program.find_subcommand(name).unwrap(), "schism", &mut shown);
     }
@@ -32,11 +32,12 @@ pub(super) fn page() -> String {
 
 fn section(command: &Command, parent: &str, shown: &mut Shown) -> String {
     let path = format!("{parent} {}", command.get_name());
-    let (about, examples) = (command.get_about().unwrap(), examples(&path).join("\n    "));
-    let mut text = format!(
-        "\n## {path}\n\n{about}.\n\n    {examples}\n{}",
-        arguments(command, &path, shown)
-    );
+    let (arguments, shared) = arguments(command, &path, shown);
+    let mut text = format!("\n## {path}\n\n{}.{shared}\n", command.get_about().unwrap());
+    if !command.has_subcommands() {
+        text += &format!("\n    {}\n", examples(&path).join("\n    "));
+    }
+    text += &arguments;
     let visible = command
         .get_subcommands()
         .filter(|command| !command.is_hide_set());
@@ -44,8 +45,8 @@ fn section(command: &Command, parent: &str, shown: &mut Shown) -> String {
     text
 }
 
-/// A flag that an earlier command has too is only linked.
-fn arguments(command: &Command, path: &str, shown: &mut Shown) -> String {
+/// The table, and a sentence that links the flags which an earlier command has too.
+fn arguments(command: &Command, path: &str, shown: &mut Shown) -> (String, String) {
     let (mut rows, mut links) = (Vec::new(), Vec::new());
     for arg in command.get_arguments().filter(|arg| !arg.is_hide_set()) {
         let row = row(command.get_name(), arg);
@@ -55,9 +56,8 @@ fn arguments(command: &Command, path: &str, shown: &mut Shown) -> String {
             None => rows.push(row),
         }
     }
-    let mut text = table("argument", &rows);
-    text.extend((!links.is_empty()).then(|| format!("\nShared flags: {}.\n", links.join(", "))));
-    text
+    let shared = (!links.is_empty()).then(|| format!(" Shared flags: {}.", links.join(", ")));
+    (table("argument", &rows), shared.unwrap_or_default())
 }
 
 fn row(command: &str, arg: &Arg) -> [String; 5] {
