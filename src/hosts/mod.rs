@@ -9,7 +9,6 @@ mod control;
 pub mod daemon;
 pub(crate) mod docker;
 pub mod doctor;
-#[cfg(target_os = "linux")]
 pub(crate) mod durability;
 pub(crate) mod facts;
 pub mod footprint;
@@ -19,6 +18,7 @@ pub mod inventory;
 pub mod lab;
 pub(crate) mod local;
 pub(crate) mod pods;
+#[cfg(target_os = "linux")]
 mod procfs;
 pub mod remote;
 pub(crate) mod roles;
