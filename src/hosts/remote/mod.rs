@@ -162,7 +162,7 @@ pub enum RemoteError {
         remedy: String,
     },
     /// The command ran and failed.
-    #[error("run `{command}` on {node}: {exit}: {stderr_tail}")]
+    #[error("run `{command}` on {node}: {exit}: {}", stderr_tail.replace('\t', " "))]
     Failed {
         /// The node's name.
         node: String,

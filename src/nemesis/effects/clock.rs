@@ -6,7 +6,7 @@ use checkers::faults::FaultKind;
 use serde::{Deserialize, Serialize};
 
 use super::{Injection, Nature, Overlap, Row, released};
-use crate::hosts::remote::Command;
+use crate::hosts::remote::{Command, RemoteError};
 use crate::hosts::{ClockOrder, Clocks, DbError, Node, Shown};
 use crate::nemesis::backend::Proof;
 use crate::nemesis::on_hosts::{Site, offered};
@@ -101,8 +101,9 @@ async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder) -> Result<
     let begun = clock_ns(node).await?;
     clocks.set(node, order, site.spot.lease()).await?;
     site.spot.applied();
+    let of_agent = || format!("{} reads the clocks that were changed", node.name);
     let Some(mut first) = look(clocks, node).await? else {
-        return Ok(format!("{} reads the clocks that were changed", node.name));
+        return Ok(of_agent());
     };
     // A clock that jumps to and fro must be seen ahead, and right.
     let always = ClockOrder {
@@ -127,6 +128,9 @@ async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder) -> Result<
         // Not always after the same time: the turns could be as long.
         tokio::time::sleep(BETWEEN + BETWEEN / 4 * (number % 8)).await;
         let Some(second) = look(clocks, node).await? else {
+            if cause.is_empty() {
+                return Ok(of_agent());
+            }
             break;
         };
         wanted.retain(|order| match proof(*order, begun, &first, &second) {
@@ -150,13 +154,24 @@ async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder) -> Result<
     Err(wrong("set the clocks", node, cause))
 }
 
+/// None without the step `time`, or if the server does not answer it. The wrong clock may be why.
 async fn look(clocks: &dyn Clocks, node: &Node) -> Result<Option<Look>, DbError> {
     let Some(shows) = clocks.show(node) else {
         return Ok(None);
     };
+    let after = clock_ns(node).await?;
+    let shows = match shows.await {
+        Err(DbError::Remote(
+            error @ (RemoteError::Failed { .. } | RemoteError::Timeout { .. }),
+        )) => {
+            tracing::warn!("only the agent proves the clock, since schism failed to {error}");
+            return Ok(None);
+        }
+        shows => shows?,
+    };
     Ok(Some(Look {
-        after: clock_ns(node).await?,
-        shows: shows.await?,
+        after,
+        shows,
         before: clock_ns(node).await?,
     }))
 }

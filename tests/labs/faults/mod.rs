@@ -97,6 +97,24 @@ fn timed_waits_keep_their_length_and_the_process_is_restored() {
 }
 
 #[test]
+fn a_time_that_contradicts_the_clock_voids_the_run_and_no_answer_does_not() {
+    let run = |code, step| {
+        Run::new(
+            &format!("faults-time-{code}"),
+            code,
+            &format!("{}options.shows = '{step}'", until_recovered()),
+            &["kind = 'clock', target = 'all', by-ms = 3600000, at = '1s', for = '2s'"],
+        )
+    };
+    assert!(run(0, "false").proofs("clock")[0].contains("n1 reads the clocks"));
+    assert!(
+        run(3, "date +%s%3N")
+            .said
+            .contains("it was to be ahead of its host")
+    );
+}
+
+#[test]
 fn a_slow_disk_and_a_wrong_clock_outlast_a_pause_and_a_restart() {
     let run = Run::new(
         "faults-disk",
