@@ -102,7 +102,11 @@ fn python(before: &str, line: &str, after: &[&str]) -> Option<String> {
             .chars()
             .all(|c| c.is_alphanumeric() || "_.".contains(c)))
     .then_some(())?;
-    let is_of_handler = before.contains("Exception ") || before.starts_with("future: ");
+    // The standard library prints its words bare. Flask and Uvicorn log theirs.
+    let is_of_handler = before.starts_with("Exception ")
+        || before.starts_with("future: ")
+        || before.contains("Exception on /")
+        || before.contains("Exception in ASGI");
     if !(is_outermost || is_of_handler && !HUNG_UP.iter().any(|name| rest[0].starts_with(name))) {
         return None;
     }
@@ -178,6 +182,22 @@ mod tests {
                 "",
             ),
             (&python("Exception occurred", "run", "-----"), ""),
+            (
+                &python(
+                    "ERROR: Exception when working with leader",
+                    "dial",
+                    "OSError: 1",
+                ),
+                "",
+            ),
+            (
+                &python(
+                    "ERROR in app: Exception on /kv [GET]",
+                    "wsgi_app",
+                    "KeyError: 1",
+                ),
+                "KeyError: 1 (b.py:3)",
+            ),
             (&python("ERROR: no peer", "dial", "OSError: 1"), ""),
             (
                 "don't panic: all is well\nTraceback (most recent call last):",
