@@ -299,9 +299,13 @@ impl<T: Observable> Phases<'_, T> {
         roles
     }
 
-    /// A final read that is the same request as an ordinary read is recorded as both.
+    /// A final read that is the same request as an ordinary read is recorded as both. One that bypasses the clients' proxy is not.
     fn record_final_reads(&mut self, interpreter: &mut Interpreter, events: Vec<Op>) {
-        let must_agree = !self.plan.may_differ();
+        let has_proxy = self
+            .plan
+            .system
+            .is(|system| system.client.through.is_some());
+        let must_agree = !self.plan.may_differ() && !has_proxy;
         let mut twins: BTreeMap<Process, Process> = BTreeMap::new();
         for op in events {
             let Op {

@@ -163,6 +163,21 @@ fn replicas_are_compared_within_their_shard_although_only_a_step_knows_the_keys(
 }
 
 #[test]
+fn a_final_read_that_bypasses_the_proxy_is_no_stale_read() {
+    let case = Deployed::new("diverges", "names", FAULTS[3]);
+    let system = case
+        .system()
+        .replace("\nread = ", "\n# ")
+        .replace("final-read = ", "read = ");
+    let trial = case
+        .trial()
+        .replace("read-percent = 20", "read-percent = 0");
+    let said = super::run(&system, &trial).said;
+    assert!(said.contains("divergence of"), "{said}");
+    assert!(!said.contains("stale-read of"), "{said}");
+}
+
+#[test]
 fn a_kill_of_one_role_spares_the_other_on_its_host() {
     Deployed::new("none", "names", "kind = 'kill', target = 'coordinator'")
         .assert(0, &["HELD", "coordinator was down on n7"]);
