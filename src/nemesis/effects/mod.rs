@@ -167,6 +167,10 @@ macro_rules! effects {
                 match self { $(Self::$name => <$kind>::ROW,)* }
             }
 
+            pub(crate) fn nature(self) -> Nature {
+                match self { $(Self::$name => <$kind>::NATURE,)* }
+            }
+
             /// The keys of a `[[fault]]` that are its own.
             pub(crate) fn keys(self) -> &'static [&'static str] {
                 match self { $(Self::$name => settings::keys::<$kind>(),)* }
@@ -179,7 +183,7 @@ macro_rules! effects {
             }
 
             pub(crate) fn nature(&self) -> Nature {
-                match self { $(Self::$name(_) => <$kind>::NATURE,)* }
+                self.kind().nature()
             }
 
             pub(super) fn validate(&self) -> Result<(), String> {

@@ -470,6 +470,18 @@ mod tests {
     }
 
     #[test]
+    fn more_time_is_not_advised_for_a_partition_of_one_node() {
+        let is_advised = |size| {
+            let mut base = Scenario::of_named("etcd").unwrap();
+            base.system.described_mut().unwrap().explore.nodes.clear();
+            base.resize(size);
+            let swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
+            swarm.gaps(&base, |_| false).concat().contains("partition")
+        };
+        assert_eq!([1, 3].map(is_advised), [false, true]);
+    }
+
+    #[test]
     fn what_a_file_claims_to_survive_is_drawn_for_one_node() {
         let mut base = Scenario::of_named("etcd").unwrap();
         let facts = &mut base.system.described_mut().unwrap().explore;

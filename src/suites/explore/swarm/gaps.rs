@@ -1,6 +1,8 @@
 //! What a search never varied or drew, and the line of a system file that would change that.
 
 use super::{HARSHER, KINDS, Swarm, is_possible};
+use crate::nemesis::effects::Kind;
+use crate::settings;
 use crate::trial::Scenario;
 
 /// A system with fewer log templates logs almost nothing, or not where schism looks.
@@ -16,8 +18,15 @@ impl Swarm {
         let mut add = |is_gap: bool, what: &str, line: &str| {
             gaps.extend(is_gap.then(|| format!("{what}: {line}")))
         };
+        let has_peers = base.node_count() > 1 || facts.nodes.iter().any(|size| *size > 1);
+        let applies = |name: &&str| {
+            has_peers
+                || !settings::of_data((*name).into())
+                    .is_ok_and(|kind: Kind| kind.nature().needs_peers)
+        };
         let undrawn = Vec::from_iter(
             self.kinds()
+                .filter(applies)
                 .chain(self.workloads.iter().copied())
                 .filter(|name| !was_run(name)),
         );
