@@ -35,8 +35,15 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// Its text after a leading date and time.
+    /// Its text after a leading date and time; of a JSON record, from the message on.
     pub(crate) fn message(&self) -> &str {
+        if self.text.starts_with('{')
+            && let Some((_, message)) = ["\"msg\":", "\"message\":"]
+                .iter()
+                .find_map(|field| self.text.split_once(field))
+        {
+            return message.trim_start();
+        }
         let stamp = time_at(&self.text)
             .filter(|at| self.text[..*at].matches(char::is_alphabetic).count() <= 4);
         stamp
@@ -235,6 +242,27 @@ mod tests {
             ("10.77.0.1:70", None),
         ] {
             assert_eq!(own_time(line, began), ms, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_message_comes_first_in_plain_and_in_json_logs() {
+        for (text, message) in [
+            ("2026-01-01 12:00:01 elected", "elected"),
+            (
+                r#"{"ts":"12:00:01","msg":"elected","term":2}"#,
+                r#""elected","term":2}"#,
+            ),
+            (r#"{"level": "info", "message": "elec"#, r#""elec"#),
+        ] {
+            let line = Line {
+                at_ms: None,
+                node: String::new(),
+                text: text.into(),
+                is_marked: false,
+                is_routine: false,
+            };
+            assert_eq!(line.message(), message);
         }
     }
 
