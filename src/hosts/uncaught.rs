@@ -25,17 +25,32 @@ pub(crate) fn all(log: &str) -> Vec<String> {
     Vec::from_iter(found.map(|text| text.chars().take(300).collect()))
 }
 
+/// Where the first `HH:MM:SS` of a line is.
+pub(crate) fn time_at(line: &str) -> Option<usize> {
+    let is_time = |text: &[u8]| {
+        text.iter().zip(b"00:00:00").all(|(byte, form)| {
+            if *form == b':' {
+                byte == form
+            } else {
+                byte.is_ascii_digit()
+            }
+        })
+    };
+    line.as_bytes().windows(8).take(100).position(is_time)
+}
+
+/// Whether a line continues another, as in a stack trace. Some servers indent every record, but those have a time.
+pub(crate) fn is_continuation(line: &str) -> bool {
+    (line.starts_with("  ") || line.starts_with('\t')) && time_at(line).is_none()
+}
+
 /// Whether a line only belongs to a stack trace, or says that a client has given up.
 pub(crate) fn is_filler(line: &str) -> bool {
-    [
-        "  ",
-        "\t",
-        "Traceback (",
-        "Exception occurred during processing",
-    ]
-    .iter()
-    .chain(&HUNG_UP)
-    .any(|start| line.starts_with(start))
+    is_continuation(line)
+        || ["Traceback (", "Exception occurred during processing"]
+            .iter()
+            .chain(&HUNG_UP)
+            .any(|start| line.starts_with(start))
 }
 
 /// The last lines of a log, without stack frames, which would hide the error above them.
@@ -44,12 +59,10 @@ pub(crate) fn last_messages(log: &str, count: usize) -> Vec<&str> {
     let is_of_go = |line: &str, next: &str| {
         line.starts_with("goroutine ") || next.starts_with('\t') && next.contains(".go:")
     };
-    let messages = log.lines().zip(next).filter(|(line, next)| {
-        !(line.is_empty()
-            || line.starts_with("  ")
-            || line.starts_with('\t')
-            || is_of_go(line, next))
-    });
+    let messages = log
+        .lines()
+        .zip(next)
+        .filter(|(line, next)| !(line.is_empty() || is_continuation(line) || is_of_go(line, next)));
     let mut all = Vec::from_iter(messages.map(|(line, _)| line));
     if all.is_empty() {
         all.extend(log.lines());
@@ -124,6 +137,15 @@ fn python(before: &str, line: &str, after: &[&str]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn an_indented_record_is_no_frame() {
+        let record = "    2026-01-01T12:00:01.422Z [ERROR] failed to get log";
+        assert_eq!(
+            super::last_messages(&format!("up\n{record}\n    at f"), 1),
+            [record]
+        );
+    }
+
     #[test]
     fn frames_do_not_hide_their_error() {
         for frames in [

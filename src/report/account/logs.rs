@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::Path;
 
 use super::Account;
+use crate::hosts::uncaught::{is_filler, time_at};
 use crate::report::recorded::{LOG_BYTES, Recorded};
 use crate::store;
 use crate::systems::notebook::{LOG_TIMES, LogTimes};
@@ -92,20 +93,6 @@ pub(crate) fn kept(directory: &Path) -> impl Iterator<Item = Kept> {
             text: String::from_utf8_lossy(&bytes).into_owned(),
         })
     })
-}
-
-/// Where the first `HH:MM:SS` of a line is.
-fn time_at(line: &str) -> Option<usize> {
-    let is_time = |text: &[u8]| {
-        text.iter().zip(b"00:00:00").all(|(byte, form)| {
-            if *form == b':' {
-                byte == form
-            } else {
-                byte.is_ascii_digit()
-            }
-        })
-    };
-    line.as_bytes().windows(8).take(100).position(is_time)
 }
 
 /// The time of a line, with its fraction, in milliseconds since the run began.
@@ -216,9 +203,7 @@ impl Account {
             for (.., line) in &mut lines[first..] {
                 let form = form(&line.text);
                 line.is_routine = !line.is_marked
-                    && (form.is_empty()
-                        || forms[&form] > ROUTINE
-                        || crate::hosts::uncaught::is_filler(&line.text));
+                    && (form.is_empty() || forms[&form] > ROUTINE || is_filler(&line.text));
             }
             lines.sort_by_key(|(rank, _, line)| (line.is_routine, *rank));
             lines.truncate(most);

@@ -7,6 +7,7 @@ use std::path::Path;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 
+use crate::hosts::uncaught::is_continuation;
 use crate::nemesis::fault::Fault;
 use crate::store;
 
@@ -41,9 +42,8 @@ impl Lines {
         lines
     }
 
-    /// An indented line continues another, as in a stack trace.
     fn add(&mut self, log: &str) {
-        for line in log.lines().filter(|line| !line.starts_with([' ', '\t'])) {
+        for line in log.lines().filter(|line| !is_continuation(line)) {
             if let Some(template) =
                 template(line).filter(|template| !self.0.contains_key(*template))
             {
