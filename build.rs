@@ -2,27 +2,17 @@
 //! of databases.
 
 use std::env;
-use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+#[path = "src/bundle/tree.rs"]
+mod tree;
+
 fn main() {
-    println!("cargo::rerun-if-changed=trials");
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
-    let mut files = Vec::new();
-    find(&root.join("trials"), &mut files);
-    files.sort();
-    let mut list = String::from("const FILES: &[(&str, &str)] = &[\n");
-    for file in &files {
-        let name = file.strip_prefix(&root).expect("it is below the root");
-        writeln!(list, "({name:?}, include_str!({file:?})),").expect("a string takes all text");
-    }
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
-    fs::write(out.join("trials.rs"), list + "];\n").expect("the list of trials can be written");
-    let (databases, about) = databases(&root);
-    fs::write(out.join("databases.rs"), databases).expect("the list can be written");
-    fs::write(out.join("about.rs"), about).expect("the list can be written");
+    bundle(&root, &out.join("bundle.rs"));
     clock_library(
         &root.join("fixtures/clock/library.rs"),
         &out.join("clock.so"),
@@ -61,58 +51,18 @@ fn clock_library(source: &Path, to: &Path) {
     );
 }
 
-/// The files of each directory of `fixtures/databases`, and apart from them its `about.toml`.
-fn databases(root: &Path) -> (String, String) {
-    let place = root.join("fixtures/databases");
-    println!("cargo::rerun-if-changed={}", place.display());
-    let mut list = String::from("const DATABASES: &[(&str, &[(&str, &str)])] = &[\n");
-    let mut abouts = String::from("const FILES: &[(&str, &str)] = &[\n");
-    for directory in entries(&place) {
-        let about = directory.join("about.toml");
-        let text = fs::read_to_string(&about).unwrap_or_default();
-        writeln!(abouts, "({:?}, {text:?}),", name(&directory)).expect("a string takes all text");
-        writeln!(list, "({:?}, &[", name(&directory)).expect("a string takes all text");
-        let is_page = |file: &PathBuf| file.extension().is_some_and(|kind| kind == "md");
-        for file in entries(&directory)
-            .iter()
-            .filter(|file| !is_page(file) && **file != about)
-        {
-            // Links lead to files that others change.
-            println!("cargo::rerun-if-changed={}", file.display());
-            let text = format!("({:?}, include_str!({file:?})),", name(file));
-            writeln!(list, "{text}").expect("a string takes all text");
+/// Only a release watches the files; see `src/bundle.rs`.
+fn bundle(root: &Path, to: &Path) {
+    let folders = [tree::TRIALS, tree::DATABASES];
+    let read = |folder| tree::read(root, folder).expect("the source tree can be read");
+    let files = folders.map(read).concat();
+    fs::write(to, format!("&{files:?}")).expect("the bundle can be written");
+    if env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        // Each file too, since links lead out of the folders.
+        for path in files.iter().map(|(path, _)| path.as_str()).chain(folders) {
+            println!("cargo::rerun-if-changed={path}");
         }
-        list += "]),\n";
-    }
-    (list + "];\n", abouts + "];\n")
-}
-
-fn entries(directory: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(directory).expect("the directory can be read");
-    let mut entries: Vec<PathBuf> = entries
-        .map(|entry| entry.expect("its entries can be read").path())
-        // Python leaves a directory beside its programs.
-        .filter(|path| !path.ends_with("__pycache__"))
-        .collect();
-    entries.sort();
-    entries
-}
-
-fn name(path: &Path) -> String {
-    let name = path.file_name().expect("it was found by its name");
-    name.to_string_lossy().into_owned()
-}
-
-fn find(directory: &Path, files: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(directory).expect("the directory can be read") {
-        let path = entry.expect("its entries can be read").path();
-        if path.is_dir() {
-            find(&path, files);
-        } else if path
-            .extension()
-            .is_some_and(|extension| extension == "toml")
-        {
-            files.push(path);
-        }
+    } else {
+        println!("cargo::rustc-env=SCHISM_SOURCE_TREE={}", root.display());
     }
 }

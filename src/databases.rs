@@ -5,10 +5,8 @@ use std::sync::LazyLock;
 
 use serde::{Deserialize, Serialize};
 
+use crate::bundle::DATABASES;
 use crate::settings::Pattern;
-
-// FILES: the name of each directory, and the text of that file; empty if it has none.
-include!(concat!(env!("OUT_DIR"), "/about.rs"));
 
 /// An `about.toml`. Every key is optional.
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
@@ -226,9 +224,12 @@ pub(crate) struct Documented {
 
 pub(crate) fn all() -> &'static [Database] {
     static ALL: LazyLock<Vec<Database>> = LazyLock::new(|| {
-        Vec::from_iter(FILES.iter().map(|(name, text)| Database {
-            name,
-            ..toml::from_str(text).unwrap_or_else(|error| panic!("{name}/about.toml: {error}"))
+        Vec::from_iter(DATABASES.iter().map(|(name, files)| {
+            Database {
+                name,
+                ..toml::from_str(files.about)
+                    .unwrap_or_else(|error| panic!("{name}/about.toml: {error}"))
+            }
         }))
     });
     &ALL

@@ -21,11 +21,18 @@ macro_rules! checkers {
         pub static CHECKERS: LazyLock<Vec<About>> = LazyLock::new(|| {
             vec![$(About::new(
                 $name,
-                include_str!(concat!("../pages/", $name, ".md")),
+                page_in_source_tree($name)
+                    .unwrap_or(include_str!(concat!(env!("OUT_DIR"), "/", $name, ".md"))),
                 || Box::new($checker),
             )),*]
         });
     };
+}
+
+/// The page as it is now, in a development build.
+fn page_in_source_tree(name: &str) -> Option<&'static str> {
+    let path = format!("{}/{name}.md", option_env!("CHECKERS_PAGES")?);
+    Some(std::fs::read_to_string(path).ok()?.leak())
 }
 
 checkers! {

@@ -300,8 +300,8 @@ mod tests {
 
     #[test]
     fn any_link_of_a_chain_of_faults_can_go() {
-        let text = include_str!("../../trials/standard/leader/3-old-leader-returns.toml");
-        let chain = Scenario::parse(text, Path::new("chain.toml")).unwrap();
+        let text = std::fs::read_to_string("trials/standard/leader/3-old-leader-returns.toml");
+        let chain = Scenario::parse(&text.unwrap(), Path::new("chain.toml")).unwrap();
         for name in ["cut", "lag", "kill"] {
             let has_it = |plan: &Scenario| {
                 plan.faults

@@ -13,10 +13,8 @@ use toml::{Table, Value};
 
 use super::{PlanError, Scenario};
 
+use crate::bundle::TRIALS;
 use crate::{settings, suggest};
-
-// FILES: the path and the text of every file in `trials`.
-include!(concat!(env!("OUT_DIR"), "/trials.rs"));
 
 /// A trial, and where it stands in the table of its family.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,7 +59,7 @@ struct Part {
 /// names.
 pub(crate) fn built_in(path: &str) -> Vec<Trial> {
     let path = format!("trials/{path}");
-    let files = FILES.iter().filter(|(name, _)| name.starts_with(&path));
+    let files = TRIALS.iter().filter(|(name, _)| name.starts_with(&path));
     files
         .flat_map(|(name, text)| parse(text, Path::new(name)).expect("built-in trials are valid"))
         .collect()
@@ -70,7 +68,7 @@ pub(crate) fn built_in(path: &str) -> Vec<Trial> {
 /// The shipped trial files: the name by which commands take each, its path, and its text.
 pub(crate) fn shipped() -> impl Iterator<Item = (&'static str, &'static Path, &'static str)> + Clone
 {
-    FILES.iter().map(|(path, text)| {
+    TRIALS.iter().map(|(path, text)| {
         let name = path
             .trim_start_matches("trials/")
             .trim_start_matches("findings/");

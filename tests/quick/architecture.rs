@@ -9,10 +9,11 @@ const CRATES: [&str; 4] = ["checkers", "workloads", "fixtures", "schism"];
 
 /// The folders and files below `src`, each of which imports only those before it, so that no
 /// circle of imports crosses a folder.
-const MODULES: [&str; 17] = [
+const MODULES: [&str; 18] = [
     "exit",
     "suggest",
     "settings",
+    "bundle",
     "databases",
     "secrets",
     "store",

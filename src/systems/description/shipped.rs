@@ -5,24 +5,21 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
+use crate::bundle::DATABASES;
 use crate::hosts::image::{ImageError, Images};
-
-// DATABASES: the name, the files' names and the texts of every directory there.
-include!(concat!(env!("OUT_DIR"), "/databases.rs"));
 
 /// The file of a directory that describes the system.
 pub(super) const SYSTEM: &str = "system.toml";
 
 /// The names and texts of the files of a database.
 pub(crate) fn files(name: &str) -> Option<&'static [(&'static str, &'static str)]> {
-    let found = DATABASES.iter().find(|(other, _)| *other == name);
-    found.map(|(_, files)| *files)
+    Some(&DATABASES.get(name)?.files)
 }
 
 /// The name and the system file of each.
 pub(crate) fn shipped() -> impl Iterator<Item = (&'static str, &'static str)> {
-    DATABASES.iter().filter_map(|(name, files)| {
-        let system = files.iter().find(|(file, _)| *file == SYSTEM);
+    DATABASES.iter().filter_map(|(name, database)| {
+        let system = database.files.iter().find(|(file, _)| *file == SYSTEM);
         system.map(|(_, text)| (*name, *text))
     })
 }
