@@ -216,6 +216,8 @@ impl Check {
         }
         // Of a run that was ended early its history says all.
         let is_told = seen.status == Status::NotValid && !seen.cut_short;
+        let was_stopped = plan.load.stop_on_first && seen.status == Status::Violated;
+        let stopped = seen.why.clone().filter(|_| was_stopped);
         let (trouble, unequal) = (seen.why.filter(|_| is_told), seen.recovery.unequal());
         let evidence = |calls: &Calls| {
             Evidence::of(
@@ -236,6 +238,9 @@ impl Check {
         );
         if !seen.environment.system.is_empty() {
             result.verdict.environment = seen.environment;
+        }
+        if result.verdict.status == Status::Violated && result.verdict.why.is_none() {
+            result.verdict.why = stopped;
         }
         Ok(result)
     }
