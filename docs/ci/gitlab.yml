@@ -9,7 +9,7 @@
   image: rust:1-bookworm
   variables:
     SCHISM_SOURCE: "" # the git URL of schism; not needed if your image has it
-    SCHISM_REVISION: HEAD
+    SCHISM_REVISION: HEAD # a branch, tag or commit
     SCHISM_TRIALS: trials/*.toml
     SCHISM_KNOWN: ""
     SCHISM_ATTACHED: "false" # true agrees that trials test attached clusters
@@ -26,7 +26,18 @@
         apt-get update
         apt-get install --yes --no-install-recommends gcc libc6-dev pkg-config libssl-dev \
           openssh-server openssh-client nftables iproute2 uidmap python3-pip
-        cargo install --locked --root .schism --git "$SCHISM_SOURCE" --rev "$SCHISM_REVISION" schism
+        # Cargo takes no branch for a revision. It compiles nothing if the cache has this commit.
+        refs=$(git ls-remote -- "$SCHISM_SOURCE")
+        commit=$(awk -v name="${SCHISM_REVISION:-HEAD}" 'BEGIN { commit = name }
+          { sub(/\^[{][}]$/, "", $2) }
+          $2 == name || $2 == "refs/heads/" name || $2 == "refs/tags/" name { commit = $1 }
+          END { print commit }' <<<"$refs")
+        if ! [[ $commit =~ ^[0-9a-f]{7,}$ ]]; then
+          echo "schism's repository has no branch or tag $SCHISM_REVISION; correct SCHISM_REVISION"
+          exit 64
+        fi
+        # Away from your project, which may pin an older Rust.
+        (cd / && cargo install --locked --root "$CI_PROJECT_DIR/.schism" --git "$SCHISM_SOURCE" --rev "$commit" schism)
         export PATH="$PWD/.schism/bin:$PATH"
       fi
   script:

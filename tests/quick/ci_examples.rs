@@ -79,7 +79,7 @@ fn assert_reported(place: &Place, run: &str, output: &Output) {
 fn the_composite_action_does_what_it_says() {
     let place = stage("action");
     let scripts = block(&text("docs/ci/action/action.yml"), "run: |");
-    let (install, scripts) = scripts.split_first().expect("it has scripts");
+    let (install, scripts) = scripts[1..].split_first().expect("it has scripts");
     assert!(bash(&place, install, &[]).status.success());
     assert_eq!(scripts.len(), 2);
     let run = bash(

@@ -7,6 +7,7 @@ mod anomaly_report;
 mod architecture;
 mod check;
 mod ci_examples;
+mod ci_jobs;
 mod cli;
 mod commands;
 mod exit_code;

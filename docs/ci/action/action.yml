@@ -40,25 +40,50 @@ outputs:
 runs:
   using: composite
   steps:
-    # The program and the images. Both are rebuilt if they are out of date.
-    - uses: actions/cache@v4
-      with:
-        path: ~/.cache/schism
-        key: schism-${{ runner.arch }}-${{ github.job }}-${{ github.run_id }}
-        restore-keys: schism-${{ runner.arch }}-${{ github.job }}-
-    - id: install
+    # Cargo takes no branch for a revision, and the cache needs the commit.
+    - id: resolve
+      if: inputs.source != ''
       shell: bash
       env:
         SOURCE: ${{ inputs.source }}
         REVISION: ${{ inputs.revision }}
+      run: |
+        refs=$(git ls-remote -- "$SOURCE")
+        commit=$(awk -v name="${REVISION:-HEAD}" 'BEGIN { commit = name }
+          { sub(/\^[{][}]$/, "", $2) }
+          $2 == name || $2 == "refs/heads/" name || $2 == "refs/tags/" name { commit = $1 }
+          END { print commit }' <<<"$refs")
+        if ! [[ $commit =~ ^[0-9a-f]{7,}$ ]]; then
+          echo "::error::schism's repository has no branch or tag $REVISION; correct the input revision"
+          exit 64
+        fi
+        . /etc/os-release
+        printf 'commit=%s\nkey=%s\n' "$commit" "schism-$ID-$VERSION_ID-$(uname -m)-$commit" >>"$GITHUB_OUTPUT"
+    - id: program
+      if: inputs.source != ''
+      uses: actions/cache/restore@v4
+      with:
+        path: ~/.cache/schism-program
+        key: ${{ steps.resolve.outputs.key }}
+    - id: install
+      shell: bash
+      env:
+        SOURCE: ${{ inputs.source }}
+        COMMIT: ${{ steps.resolve.outputs.commit }}
+        CACHED: ${{ steps.program.outputs.cache-hit }}
         HOSTED: ${{ runner.environment == 'github-hosted' }}
       run: |
+        # A job in a container is root, and has no sudo.
+        if [ "$(id -u)" = 0 ]; then sudo() { "$@"; }; fi
         if [ -n "$SOURCE" ]; then
           sudo apt-get update
           sudo apt-get install --yes --no-install-recommends gcc libc6-dev pkg-config libssl-dev \
             openssh-server openssh-client nftables iproute2 uidmap python3-pip
-          cargo install --locked --root ~/.cache/schism --git "$SOURCE" --rev "$REVISION" schism
-          echo ~/.cache/schism/bin >>"$GITHUB_PATH"
+          if [ "$CACHED" != true ]; then
+            # Away from your project, which may pin an older Rust.
+            (cd / && cargo install --locked --root ~/.cache/schism-program --git "$SOURCE" --rev "$COMMIT" schism)
+          fi
+          echo ~/.cache/schism-program/bin >>"$GITHUB_PATH"
         elif ! command -v schism; then
           echo "::error::schism is not installed; set the input source to its git URL"
           exit 64
@@ -67,6 +92,18 @@ runs:
         if [ "$HOSTED" = true ] && [ -e /proc/sys/kernel/apparmor_restrict_unprivileged_userns ]; then
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
         fi
+    # actions/cache would save nothing in a job that finds a bug.
+    - if: inputs.source != '' && steps.program.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v4
+      with:
+        path: ~/.cache/schism-program
+        key: ${{ steps.resolve.outputs.key }}
+    # Images that are out of date are rebuilt.
+    - uses: actions/cache/restore@v4
+      with:
+        path: ~/.cache/schism
+        key: schism-images-${{ runner.arch }}-${{ github.job }}-${{ github.run_id }}
+        restore-keys: schism-images-${{ runner.arch }}-${{ github.job }}-
     - id: run
       shell: bash
       env:
@@ -80,6 +117,10 @@ runs:
         # shellcheck disable=SC2086 # a pattern may name several files
         schism run --progress plain --part "$PARTITION" ${AGREES:+--yes} $TRIALS || code=$?
         case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit "$code" ;; esac
+    - uses: actions/cache/save@v4
+      with:
+        path: ~/.cache/schism
+        key: schism-images-${{ runner.arch }}-${{ github.job }}-${{ github.run_id }}
     - id: tell
       shell: bash
       env:
@@ -93,5 +134,5 @@ runs:
     - if: always() && steps.tell.outputs.run-dir != ''
       uses: actions/upload-artifact@v4
       with:
-        name: schism-${{ strategy.job-index || 0 }}
+        name: schism-${{ github.job }}-${{ strategy.job-index || 0 }}
         path: ${{ steps.tell.outputs.run-dir }}
