@@ -1,5 +1,5 @@
 # The two commands are `make demo` and `make test`; the rest is longer.
-.PHONY: demo test check test-databases test-compose test-kubernetes tutorial findings power bugs setup bench soak soak-harness fuzz dist cross compat lint clean
+.PHONY: demo test test-all test-ci fast check test-databases test-compose test-kubernetes tutorial findings power bugs setup bench soak soak-harness fuzz dist cross compat lint clean
 
 # Where the tools of `test`, `cross` and `compat` are installed.
 export SCHISM_TOOLS ?= $(HOME)/.cache/schism-tools
@@ -15,12 +15,26 @@ demo: setup
 # Everything that CI checks. The databases are tested on hosts made of their Debian packages.
 test: lint
 	cargo test --workspace --no-run
+	target/debug/schism image build etcd redis postgresql
+	scripts/test short
+
+# The same with every variant of the lab tests.
+test-all: lint
+	cargo test --workspace --no-run
 	target/debug/schism image build etcd redis redis-cluster postgresql mariadb pglogical
 	scripts/test
 
 # All that needs no lab.
 check: lint
-	scripts/test 'not (binary(labs) | binary(staged))'
+	scripts/test no-lab
+
+# target/fast/schism: optimized, and rebuilt incrementally.
+fast: setup
+	cargo build --profile fast --workspace
+
+# The steps of the CI templates install the last commit, and report a finding.
+test-ci: setup
+	cargo test --workspace --test quick -- --ignored ci_jobs::
 
 lint:
 	@scripts/setup tests
