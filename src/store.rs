@@ -195,6 +195,8 @@ pub(crate) fn make(directory: &Path) -> Result<(), StoreError> {
 
 /// The directory in which a run that was repeated has its earlier attempts.
 pub(crate) const ATTEMPTS: &str = "attempts";
+/// The directory of a run's control run.
+pub(crate) const CONTROL: &str = "control";
 
 /// Removes a directory, if it is there.
 pub(crate) fn remove(directory: &Path) -> Result<(), StoreError> {

@@ -20,6 +20,7 @@ use crate::report::recorded::Recorded;
 use crate::report::table::plain;
 use crate::report::terminal;
 use crate::report::verdict::Status;
+use crate::report::verdict::decision::Terms;
 use crate::store::{self, PLAN};
 use crate::suggest;
 use crate::trial::claim::Claim;
@@ -220,7 +221,7 @@ fn check_all(args: &CheckArgs, console: &Console) -> Result<u8, Refused> {
         Format::Json => console.print(&json(&result.verdict)),
         Format::Human => {
             // The text names the exit code of the program.
-            result.verdict.exit_code = code;
+            result.verdict.apply(Terms::expecting(&args.expect));
             console.print(&judge::summary(&result, console.width, console.charset));
         }
     }

@@ -19,8 +19,9 @@ use crate::report::markdown::{self, Context};
 use crate::report::recorded::Recorded;
 use crate::report::table::{Charset, plain};
 use crate::report::verdict::decision::{Decision, Terms};
+use crate::report::verdict::word::Word;
 use crate::report::verdict::{Finding, RunVerdict, Status};
-use crate::report::{ci, fingerprint, terminal, timeline};
+use crate::report::{ci, describe, fingerprint, terminal, timeline};
 use crate::store;
 use crate::trial::expect::Wanted;
 
@@ -86,6 +87,7 @@ pub(crate) fn run(
     }
     let mut context = context(args)?;
     let (mut text, mut summary, mut failing) = (String::new(), String::new(), Vec::new());
+    let mut warnings = Vec::new();
     let (mut worst, mut fine, mut findings) = (0, 0, 0);
     // The status of the run that decides the exit code.
     let mut decisive = None;
@@ -122,16 +124,18 @@ pub(crate) fn run(
     for run in &runs {
         let mut run = Recorded::read(run);
         context.workload = run.planned("load.workload").unwrap_or_default();
-        // The words of every report follow this code.
-        run.verdict.exit_code = decide(args, &run.verdict, &context).code();
+        run.verdict.apply(terms(args, &run.verdict, &context));
         let verdict = &run.verdict;
-        let decision = decide(args, verdict, &context);
+        let decision = verdict.decision();
+        let is_notable = decision.word == Word::Skipped
+            || decision.word.passes() && decision.symptoms().next().is_some();
+        let warning = is_notable.then(|| describe::headline(verdict));
         let (code, sentences) = (decision.code(), reasons(verdict, &decision, &context));
         result = decision.sentence();
         verdict_of_ci::put(&run.directory, &result).map_err(Refused::failed)?;
         fine += usize::from(code == 0);
         // Of a campaign the table has the runs that are fine.
-        if runs.len() == 1 || code != 0 {
+        if runs.len() == 1 || code != 0 || is_notable {
             summary += &markdown::run(verdict, &context, |finding| describe(&run, finding));
         }
         if decisive.is_none() || worse(worst, code) != worst {
@@ -148,6 +152,10 @@ pub(crate) fn run(
             text += &format!("  {title}: {sentence}\n");
         }
         failing.extend(sentences);
+        if let Some(warning) = warning {
+            text += &format!("  warning: {warning}\n");
+            warnings.push((verdict.name.clone(), warning));
+        }
         let suite = Suite {
             verdict,
             decision: &decision,
@@ -161,7 +169,10 @@ pub(crate) fn run(
     }
     if rows.len() > 1 {
         let table = terminal::campaign(&rows, 120, Charset::Unicode);
-        summary.insert_str(0, &markdown::campaign(fine, rows.len(), &table));
+        summary.insert_str(
+            0,
+            &markdown::campaign(fine, warnings.len(), rows.len(), &table),
+        );
     }
     if runs[0] != directory {
         let word = if worst == 0 { "Passed" } else { "Failed" };
@@ -190,7 +201,9 @@ pub(crate) fn run(
     }
     let mut text = output(&lines(&text)).into_owned();
     if github.actions {
-        let annotations = ci::annotations(&rows[0].name, &failing);
+        let annotations = [("error", failing), ("warning", warnings)]
+            .map(|(level, all)| ci::annotations(level, &rows[0].name, &all))
+            .concat();
         write!(text, "\n{}", annotations.join("\n")).expect("a string takes all text");
     }
     Ok((plain(text.trim_end(), charset), worst))
@@ -233,7 +246,7 @@ fn context(args: &CiArgs) -> Result<Context, Refused> {
     })
 }
 
-fn decide<'v>(args: &CiArgs, verdict: &'v RunVerdict, context: &Context) -> Decision<'v> {
+fn terms(args: &CiArgs, verdict: &RunVerdict, context: &Context) -> Terms {
     let mut kinds = fingerprint::kinds(verdict, &context.workload);
     kinds.retain(|print, _| {
         matches!(
@@ -245,11 +258,11 @@ fn decide<'v>(args: &CiArgs, verdict: &'v RunVerdict, context: &Context) -> Deci
         .into_values()
         .map(|kind| (kind.claim, kind.anomaly))
         .collect();
-    verdict.decide(&Terms {
-        expect: &args.expect,
-        known: &known,
+    Terms {
+        known,
         passes_undecided: args.undecided == OnUndecided::Pass,
-    })
+        ..Terms::expecting(&args.expect)
+    }
 }
 
 /// Why a run fails: titles and sentences, one for each kind of finding.

@@ -114,6 +114,7 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
         .into_iter()
         .next()
         .expect("a name has a trial");
+    crate::suites::standard::choose_options(&mut base).map_err(Refused::usage)?;
     args.options.apply(&mut base)?;
     super::options::choose(&args.against, &mut base.clone())?;
     base.faults.clear();

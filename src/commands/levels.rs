@@ -9,7 +9,9 @@ use super::{Console, Refused, campaign_commands};
 use crate::commands::ranges::{SeedRange, seed_range};
 use crate::report::isolation::levels::{self, Tested};
 use crate::report::terminal::{closing, fold, line};
-use crate::report::verdict::{RunVerdict, Status};
+use crate::report::verdict::RunVerdict;
+use crate::report::verdict::decision::Terms;
+use crate::report::verdict::word::Word;
 use crate::report::{anomaly, html};
 use crate::store;
 use crate::systems::SystemName;
@@ -138,19 +140,16 @@ pub(crate) fn report(
     let page = directory.join(html::REPORT);
     store::write_file(&page, html::levels::page(runs).as_bytes()).map_err(Refused::failed)?;
     let end = closing(Some(&page), &campaign_commands(directory, console));
-    let is_valid = Tested::all(runs)
-        .iter()
-        .all(|level| level.why_not_valid().is_none());
-    let status = if !is_valid {
-        Status::NotValid
-    } else if runs.iter().any(|run| harm(run).is_some()) {
-        Status::Violated
-    } else if runs.iter().any(|run| run.why.is_some()) {
-        Status::Undecided
-    } else {
-        Status::Held
+    let terms = Terms {
+        measures: true,
+        ..Terms::default()
     };
-    let code = status.exit_code();
+    // A level without any operation has no result.
+    let empty = Tested::all(runs)
+        .iter()
+        .find_map(Tested::why_not_valid)
+        .map(|_| Word::NotValid);
+    let code = Word::of_all(runs.iter().map(|run| run.decide(&terms).word).chain(empty)).code();
     Ok((
         format!("{}\n\n{}", summary(runs, console.width), end.trim_end()),
         code,
@@ -158,7 +157,7 @@ pub(crate) fn report(
 }
 
 /// How a run violated `no-crash` or `recovers`.
-pub(super) fn harm(run: &RunVerdict) -> Option<&String> {
+fn harm(run: &RunVerdict) -> Option<&String> {
     let mut findings = run.findings.iter();
     findings
         .find(|finding| Claim::is_of_every_run(&finding.claim))?

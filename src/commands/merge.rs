@@ -99,13 +99,16 @@ fn gather(args: &MergeArgs) -> Result<(PathBuf, Option<String>), Refused> {
     Ok((directory, (!missing.is_empty()).then(|| missing.join("; "))))
 }
 
-/// Whether two directories hold the same run, or one of them an attempt at it that did not end.
+/// Whether two directories hold the same run, or one of them an attempt at it that did not end and found nothing.
 fn is_same_run(one: &Path, other: &Path) -> bool {
     let is_same = |name| {
         let [one, other] = [one, other].map(|run| store::read_file(&run.join(name)).ok());
         one == other
     };
-    is_same(store::PLAN) && (is_same(store::VERDICT) || !is_finished(one) || !is_finished(other))
+    let is_void =
+        |run| !is_finished(run) && !verdict_in(run).is_ok_and(|verdict| verdict.has_symptoms());
+    is_same(store::PLAN)
+        && (is_same(store::VERDICT) || is_void(other) || is_void(one) && is_finished(other))
 }
 
 fn is_finished(run: &Path) -> bool {

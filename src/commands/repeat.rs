@@ -8,6 +8,8 @@ use super::labs::{self, JobsArgs};
 use super::shrink::Shown;
 use super::{Console, Refused, verdict_in};
 use crate::hosts::remote::quote;
+use crate::report::verdict::RunVerdict;
+use crate::report::verdict::word::Word;
 use crate::report::{html, terminal};
 use crate::run;
 use crate::run::episodes::Tenancy;
@@ -225,12 +227,17 @@ impl Repeater<'_> {
         let is_of = |attempt: &Attempt, plan: &Scenario| {
             attempt.0.job.plan == *plan && attempt.0.job.replayed == past
         };
+        // A violation that counts is not replaced by one with an excuse.
+        let counts = verdict_in(place).is_ok_and(|kept| kept.worst_symptom() == Word::Violated);
+        let keeps_weight = |verdict: &RunVerdict| {
+            !counts || !verdict.has_symptoms() || verdict.worst_symptom() == Word::Violated
+        };
         loop {
-            if let Some(attempt) = self
-                .tried
-                .iter()
-                .find(|attempt| is_of(attempt, plan) && finding.is_shown_by(&attempt.0.verdict))
-            {
+            if let Some(attempt) = self.tried.iter().find(|attempt| {
+                is_of(attempt, plan)
+                    && finding.is_shown_by(&attempt.0.verdict)
+                    && keeps_weight(&attempt.0.verdict)
+            }) {
                 self.keep(attempt, place)?;
                 let shown = Shown::of(plan, finding.claim, &attempt.0.verdict);
                 self.say(&format!("  smaller  {}", shown.size()));

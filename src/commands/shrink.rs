@@ -10,10 +10,10 @@ use super::image::{self, ImagesArgs};
 use super::{Console, Refused, repeat, run_directory, runs_in, verdict_in};
 use crate::commands::ranges::{SeedRange, seed_range};
 use crate::nemesis::effects::crashes::Crash;
-use crate::report::crashes::Exposure;
 use crate::report::metric::Metric;
 use crate::report::table::plain;
 use crate::report::verdict::RunVerdict;
+use crate::report::verdict::word::Word;
 use crate::report::words::many;
 use crate::store::{self, PLAN};
 use crate::suites::explore::finding::{Rate, Signature};
@@ -21,7 +21,6 @@ use crate::suites::selection::{named, simulate_all};
 use crate::suites::shrink::smallest;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
-use crate::trial::policy::Unpromised;
 
 /// What the smallest schedule of a run is called in its directory.
 pub(crate) const SMALLEST: &str = "min-schedule.toml";
@@ -86,7 +85,9 @@ pub(crate) struct Shown {
     pub(crate) plan: Scenario,
     pub(crate) claim: Claim,
     pub(crate) crash: Option<Crash>,
-    pub(crate) unpromised: Option<Unpromised>,
+    /// The word for its worst symptom, and what came of any excuse.
+    pub(crate) word: Word,
+    pub(crate) conditions: Vec<String>,
     operations: i64,
     /// How long its load ran.
     time: Duration,
@@ -205,9 +206,7 @@ impl Shown {
         let measured = verdict
             .metric(Metric::LoadMs)
             .filter(|_| plan.ends_after_faults());
-        let Exposure {
-            crash, unpromised, ..
-        } = verdict.exposure();
+        let crash = verdict.exposure().crash;
         // Its point is the first and largest step towards a small trial.
         let faults = crash
             .as_ref()
@@ -218,7 +217,8 @@ impl Shown {
                 ..plan.clone()
             },
             crash,
-            unpromised,
+            word: verdict.worst_symptom(),
+            conditions: crate::report::conditions::remarks(verdict),
             claim,
             operations: verdict.operations(),
             time: measured.map_or(plan.load.time, |ms| {
@@ -233,7 +233,7 @@ impl Shown {
         if is_shrunk && !trial.name.ends_with(SHRUNK) {
             trial.name += SHRUNK;
         }
-        if self.unpromised.is_some() {
+        if self.plan.unpromised().is_some() || !self.conditions.is_empty() {
             trial.purpose = Default::default();
         }
         trial.label = None;

@@ -15,6 +15,7 @@ use crate::report::campaign::{Part, worse};
 use crate::report::results::{ClaimCount, Counts, TrialRuns, number, word};
 use crate::report::table::plain;
 use crate::report::verdict::Status;
+use crate::report::verdict::word::Word;
 use crate::run::simulate::{self, in_memory};
 use crate::settings;
 use crate::store;
@@ -225,7 +226,10 @@ pub(super) fn merge(directory: &Path, console: &Console) -> Result<Option<(Strin
                 "parts {names} of {of} are missing; again: {command} --into {place} --part \
                  {number}/{of}"
             );
-            (format!("{text}\n  {why}"), Status::NotValid.exit_code())
+            (
+                format!("{text}\n  {why}"),
+                worse(code, Status::NotValid.exit_code()),
+            )
         }
     }))
 }
@@ -266,22 +270,15 @@ fn table(trials: &[Counts], console: &Console) -> (String, u8) {
     );
     let not_valid: usize = trials.iter().map(|trial| trial.not_valid).sum();
     let first = trials.iter().find_map(|trial| trial.why.as_ref());
-    let code = match first {
-        Some(why) => {
-            text += &format!("\n  {not_valid} were not valid; the first, {why}");
-            Status::NotValid.exit_code()
-        }
-        None => {
-            for trial in trials
-                .iter()
-                .filter(|trial| trial.code() == Status::Undecided.exit_code())
-            {
-                let why = trial.undecided.as_deref().unwrap_or("it has no verdict");
-                text += &format!("\n  {} is undecided: {why}", trial.trial);
-            }
-            trials.iter().map(Counts::code).fold(0, worse)
-        }
-    };
+    text.extend(first.map(|why| format!("\n  {not_valid} were not valid; the first, {why}")));
+    for trial in trials
+        .iter()
+        .filter(|trial| trial.word() == Word::Undecided)
+    {
+        let why = trial.undecided.as_deref().unwrap_or("it has no verdict");
+        text += &format!("\n  {} is undecided: {why}", trial.trial);
+    }
+    let code = Word::of_all(trials.iter().map(Counts::word)).code();
     (plain(&text, console.charset), code)
 }
 

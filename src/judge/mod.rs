@@ -214,6 +214,7 @@ impl Check {
         if seen.has_inserted_any() {
             plan.expect.clear();
         }
+        let outcome = seen.outcome();
         // Of a run that was ended early its history says all.
         let is_told = seen.status == Status::NotValid && !seen.cut_short;
         let was_stopped = plan.load.stop_on_first && seen.status == Status::Violated;
@@ -236,6 +237,7 @@ impl Check {
             seen.recovery.clone(),
             &evidence,
         );
+        result.verdict.recall(what, outcome);
         if !seen.environment.system.is_empty() {
             result.verdict.environment = seen.environment;
         }

@@ -146,7 +146,16 @@ impl OnHosts {
     pub(super) async fn may_exit(&self, spot: Spot<'_>) {
         let site = self.site(Some(&Effect::Crashes(Default::default())), spot);
         site.excuse().await;
+        ask_all(&site.parts, |part| self.witness.note_fatal_line(*part)).await;
         site.excuse_for_good();
+    }
+
+    /// The processes that got the error have ended, so it explains no later exit.
+    pub(super) async fn has_exited(&self, node: usize) {
+        ask_all(&self.witness.parts(node), |part| {
+            self.witness.end_harm(*part)
+        })
+        .await;
     }
 
     /// Whether the fault's process is a command of `process.run`, and no other fault could keep it from starting.

@@ -91,6 +91,9 @@ pub(crate) struct Crash {
     pub how: String,
     /// The end of its log.
     pub log: Vec<String>,
+    /// When it was noticed, in milliseconds since the run began.
+    #[serde(default, rename = "seen-ms", skip_serializing_if = "Option::is_none")]
+    pub seen_ms: Option<u64>,
 }
 
 /// How one process of a node can be observed.
@@ -178,6 +181,7 @@ enum Port {
 pub(crate) struct Witness {
     cluster: Arc<Cluster>,
     services: Services,
+    begun: Instant,
     /// For each of the services.
     parts: Vec<Mutex<Watched>>,
     seen: Mutex<Seen>,
@@ -209,6 +213,7 @@ impl Witness {
             parts: services.all.iter().map(|_| Mutex::default()).collect(),
             cluster,
             services,
+            begun: Instant::now(),
             seen: Mutex::default(),
             steps: AtomicUsize::default(),
             followers: Mutex::default(),
@@ -332,6 +337,17 @@ impl Witness {
     /// A fault explains the end of this part for the rest of the run.
     pub(super) fn excuse_for_good(&self, part: usize) {
         held(&self.parts[part]).is_harmed = true;
+    }
+
+    /// The harmed process is gone, with what it logged. A crash of the next one counts again.
+    pub(super) async fn end_harm(&self, part: usize) {
+        let fatal = self.fatal_lines(part).await.len();
+        let mut watched = held(&self.parts[part]);
+        (watched.is_harmed, watched.earlier_fatal) = (false, fatal);
+    }
+
+    fn now_ms(&self) -> Option<u64> {
+        self.begun.elapsed().as_millis().try_into().ok()
     }
 
     pub(super) fn is_harmed(&self, part: usize) -> bool {
@@ -493,7 +509,7 @@ impl Witness {
     }
 
     /// It says more than the end of a stack trace, and shows a crash that a kill has covered.
-    async fn note_fatal_line(&self, part: usize) {
+    pub(super) async fn note_fatal_line(&self, part: usize) {
         let Watched {
             earlier_fatal,
             is_harmed,
@@ -509,8 +525,13 @@ impl Witness {
             return;
         };
         let (mut seen, node) = (held(&self.seen), self.name(part).to_owned());
-        seen.crashes.retain(|crash| crash.node != node);
+        let earlier = seen.crashes.extract_if(.., |crash| crash.node == node);
+        let seen_ms = earlier
+            .filter_map(|crash| crash.seen_ms)
+            .min()
+            .or(self.now_ms());
         seen.crashes.push(Crash {
+            seen_ms,
             node,
             how: "its log has a fatal line".to_owned(),
             log: vec![line],
@@ -540,6 +561,7 @@ impl Witness {
             None => self.observer(part).last_output(DEEPEST).await,
         };
         held(&self.seen).crashes.push(Crash {
+            seen_ms: self.now_ms(),
             node: self.name(part).to_owned(),
             how,
             log: last_messages(&log, LOG_LINES)

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::{Deserialize, Serialize};
 
+use super::verdict::word::Word;
 use super::verdict::{RunVerdict, Status};
 use crate::settings;
 use crate::store::{self, PLAN, StoreError, VERDICT};
@@ -402,7 +403,7 @@ pub(crate) fn missing_runs(directory: &Path) -> Option<String> {
 /// The verdict on several [rows](RunVerdict::row), which is that of the worst; `missing` says why
 /// some are not there.
 pub(crate) fn summarise(runs: Vec<RunVerdict>, missing: Option<String>) -> CampaignVerdict {
-    let codes = runs.iter().map(RunVerdict::outcome);
+    let codes = runs.iter().map(RunVerdict::code);
     let missing_code = missing.as_ref().map(|_| Status::NotValid.exit_code());
     CampaignVerdict {
         schema: SCHEMA.into(),
@@ -415,8 +416,7 @@ pub(crate) fn summarise(runs: Vec<RunVerdict>, missing: Option<String>) -> Campa
 
 /// The worse of two exit codes: violated, not valid, undecided, nothing to check, held.
 pub(crate) fn worse(one: u8, other: u8) -> u8 {
-    let rank = |code: u8| [1, 3, 2, 4].iter().position(|c| *c == code).unwrap_or(9);
-    if rank(other) < rank(one) { other } else { one }
+    std::cmp::min_by_key(one, other, |code| Word::of_code(*code))
 }
 
 /// The schema of [`CampaignVerdict`], in JSON.

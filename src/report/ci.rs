@@ -7,7 +7,7 @@ use super::verdict::Status;
 const SHOWN: usize = 10;
 
 /// An annotation for each kind of finding: title and message.
-pub(crate) fn annotations(name: &str, failing: &[(String, String)]) -> Vec<String> {
+pub(crate) fn annotations(level: &str, name: &str, failing: &[(String, String)]) -> Vec<String> {
     let mut lines = Vec::new();
     let shown = if failing.len() > SHOWN {
         SHOWN - 1
@@ -16,14 +16,17 @@ pub(crate) fn annotations(name: &str, failing: &[(String, String)]) -> Vec<Strin
     };
     for (title, message) in &failing[..shown] {
         lines.push(format!(
-            "::error title={}::{}",
+            "::{level} title={}::{}",
             property(title),
             data(message)
         ));
     }
     if failing.len() > shown {
         let more = failing.len() - shown;
-        lines.push(format!("::error title={}::and {more} more", property(name)));
+        lines.push(format!(
+            "::{level} title={}::and {more} more",
+            property(name)
+        ));
     }
     lines
 }
@@ -57,13 +60,13 @@ mod tests {
     #[test]
     fn an_annotation_cannot_become_another_command() {
         let failing = vec![("a:b,c\n::set-env".to_owned(), "x%\n::error::y".to_owned())];
-        let lines = annotations("run", &failing);
+        let lines = annotations("error", "run", &failing);
         assert_eq!(
             lines,
             ["::error title=a%3Ab%2Cc%0A%3A%3Aset-env::x%25%0A::error::y"]
         );
         let many = vec![failing[0].clone(); 15];
-        let lines = annotations("run", &many);
+        let lines = annotations("error", "run", &many);
         assert_eq!(lines.len(), 10);
         assert!(lines[9].ends_with("and 6 more"), "{}", lines[9]);
         let outputs = outputs(Status::Held, 0, "x\ny", 1);

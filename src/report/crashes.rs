@@ -12,7 +12,7 @@ use crate::settings::is_default;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::evidence::Observed;
-use crate::trial::policy::Unpromised;
+use crate::trial::undeclared::Unpromised;
 
 /// It is `figures.exposure` of the verdict.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -25,6 +25,14 @@ pub(crate) struct Exposure {
     pub crash: Option<Crash>,
     #[serde(skip_serializing_if = "is_default")]
     pub unpromised: Option<Unpromised>,
+    /// If something was unpromised: what the file does declare, and whether no operation ever succeeded.
+    #[serde(skip_serializing_if = "is_default")]
+    pub survives: Vec<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub did_not_form: bool,
+    /// Where the file departs from the makers' defaults.
+    #[serde(skip_serializing_if = "is_default")]
+    pub workarounds: Vec<String>,
 }
 
 impl Exposure {
@@ -79,19 +87,19 @@ impl Exposure {
                 )
                 .cloned()
             });
-        let is_torn = of_data.is_empty()
-            && tally.as_ref().is_some_and(|tally| tally.refused_torn)
-            && (plan.policy().is_of_set || plan.policy().is_drawn);
-        let unpromised = is_torn
-            .then_some(Unpromised::TornWrite)
-            .or(plan.unpromised());
-        // No fault can be why a cluster never started.
-        let unpromised =
-            unpromised.filter(|why| !calls.is_empty() || matches!(why, Unpromised::Nodes(_)));
+        let (system, unpromised) = (plan.system.described()?, plan.unpromised());
+        let survives = unpromised.iter().flat_map(|_| system.survived());
         Some(Self {
             coverage: tally.map(|tally| tally.coverage),
             crash,
             unpromised,
+            survives: survives.map(str::to_owned).collect(),
+            did_not_form: unpromised.is_some() && verdict.coverage.values().all(|all| all.ok == 0),
+            workarounds: if system.deploy {
+                system.workarounds()
+            } else {
+                Vec::new()
+            },
         })
         .filter(|exposure| !is_default(exposure))
     }
@@ -124,17 +132,6 @@ impl RunVerdict {
     pub(crate) fn exposure(&self) -> Exposure {
         self.section().unwrap_or_default()
     }
-
-    /// What its violation needed, if the system does not promise to survive that.
-    pub(crate) fn condition(&self) -> Option<Unpromised> {
-        let is_broken = |claim: &super::verdict::ClaimVerdict| {
-            claim.verdict == Verdict::Violated
-                && (!claim.as_expected || Claim::is_of_every_run(&claim.claim))
-        };
-        self.exposure()
-            .unpromised
-            .filter(|_| self.claims.iter().any(is_broken))
-    }
 }
 
 /// What the crashes of several runs covered together.
@@ -147,48 +144,8 @@ pub(crate) fn coverage(runs: &[RunVerdict]) -> Option<Coverage> {
         })
 }
 
-/// That a system need not survive something, and how to make it count.
-pub(crate) fn condition(unpromised: Unpromised) -> String {
-    match unpromised {
-        Unpromised::Fault(kind) => format!(
-            "This run had the fault {0}, which counts only with explore.survives = [\"{0}\"].",
-            kind.row().name
-        ),
-        Unpromised::Nodes(count) => format!(
-            "This run had {count} nodes, which counts only with explore.nodes = [3, {count}]."
-        ),
-        Unpromised::TornWrite => {
-            "A write was torn. A server may refuse to start then, so this does not count."
-                .to_owned()
-        }
-    }
-}
-
 pub(crate) const NOT_TESTED: &str =
     "Crash points were not tested: no server was seen to change a file.";
-
-/// Sentences for the headline, each after a blank.
-pub(super) fn caveats(verdict: &RunVerdict) -> String {
-    let Exposure {
-        coverage,
-        crash,
-        unpromised,
-    } = verdict.exposure();
-    let sentences = [
-        crash.map(|crash| format!("It showed after {crash}.")),
-        unpromised
-            .filter(|_| verdict.condition().is_some() || verdict.why.is_some())
-            .map(condition),
-        coverage
-            .filter(|all| all.points.is_empty())
-            .map(|_| NOT_TESTED.to_owned()),
-    ];
-    sentences
-        .into_iter()
-        .flatten()
-        .map(|sentence| format!(" {sentence}"))
-        .collect()
-}
 
 #[cfg(test)]
 mod tests {

@@ -10,7 +10,7 @@ use super::table::thousands;
 use super::verdict::word::Word;
 use super::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
 use super::words::{capital, many, micros, permille, spaced};
-use super::{anomaly, isolation, promise};
+use super::{anomaly, conditions, isolation, promise};
 use crate::databases;
 use crate::systems::{Promise, SystemName};
 use crate::trial::claim::Claim;
@@ -22,7 +22,11 @@ pub(crate) fn headline(verdict: &RunVerdict) -> String {
 
 /// Sentences that no headline may leave out, each after a blank.
 pub(crate) fn caveats(verdict: &RunVerdict) -> String {
-    let mut text = super::crashes::caveats(verdict);
+    let crash = verdict
+        .exposure()
+        .crash
+        .map(|crash| format!(" It showed after {crash}."));
+    let mut text = crash.unwrap_or_default();
     text.extend(verdict.uncaught().map(|uncaught| format!(" {uncaught}")));
     if let Some(condition) = verdict.guesses().condition() {
         text += &format!(" The verdict {condition}.");
@@ -61,6 +65,11 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
                 .map(|harm| format!(" Observed, and not promised otherwise: {harm}.")),
         );
     }
+    let mut sentences = conditions::remarks(verdict);
+    if verdict.word().passes() {
+        sentences.extend(conditions::of_a_pass(std::slice::from_ref(verdict)));
+    }
+    text.extend(sentences.iter().map(|sentence| format!(" {sentence}")));
     text
 }
 
@@ -112,7 +121,12 @@ pub(super) fn result(verdict: &RunVerdict) -> String {
     if let Some(harm) = harms(verdict, verdict.violations().0) {
         return isolation::headline(verdict).unwrap_or_else(|| capital(&harm)) + ".";
     }
+    if let Some(why) = conditions::untested(verdict) {
+        return format!("Not tested: {why}.");
+    }
     let status = match (verdict.word(), verdict.status) {
+        (Word::Violated, _) => return "An earlier attempt failed.".into(),
+        (Word::Undecided, Status::Held) => Status::Undecided,
         (Word::Held, _) | (Word::Unexpected, Status::Violated) => Status::Held,
         (_, Status::Violated) if verdict.refutes() => Status::Undecided,
         (_, status) => status,
@@ -188,7 +202,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
     );
     let is_lossy = lost > 0 && is_violated(Claim::NO_LOST_WRITES);
     let is_stale = stale > 0 && !is_lossy && is_violated(Claim::NO_STALE_READS);
-    if !is_lossy && !is_stale && verdict.status != Status::Held {
+    if !is_lossy && !is_stale && (verdict.status, verdict.word()) != (Status::Held, Word::Held) {
         let is_named = isolation::lead(verdict).is_some() && !verdict.violations().0.is_empty()
             || verdict.environment.system.is_empty();
         let who = if is_named {

@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 
-use super::verdict::decision::{Decision, Mark, Test};
+use super::verdict::decision::{Decision, Found, Test};
+use super::verdict::word::Word;
 use super::verdict::{Finding, RunVerdict};
 
 /// How an undecided claim is reported.
@@ -72,7 +73,7 @@ impl Suites {
             1 => String::new(),
             run => format!("@r{run}"),
         };
-        let tests = suite.decision.0.iter();
+        let tests = suite.decision.tests.iter();
         let tests = tests.map(|test| {
             (
                 &*test.name,
@@ -155,15 +156,17 @@ fn outcome(
     let reason = claim.and_then(|claim| claim.why.as_ref());
     let why = xml(&reason.map_or(test.why.clone(), |reason| format!("undecided: {reason}")));
     let error = |kind: &str| Outcome::Error(format!("<error type=\"{kind}\" message=\"{why}\"/>"));
-    match test.mark {
-        Mark::Passed => Outcome::Passed,
-        Mark::NotValid => error("not-valid"),
-        Mark::NothingToCheck => error("nothing-to-check"),
-        Mark::Undecided if undecided == Undecided::Error || claim.is_none() => error("undecided"),
-        Mark::Undecided | Mark::Tolerated => {
-            Outcome::Skipped(format!("<skipped message=\"{why}\"/>"))
-        }
-        Mark::Failed => {
+    let skipped = || Outcome::Skipped(format!("<skipped message=\"{why}\"/>"));
+    match test.word {
+        _ if test.found == Found::Nothing => Outcome::Passed,
+        Word::NotValid | Word::NoVerdict => error("not-valid"),
+        Word::NothingToCheck => error("nothing-to-check"),
+        Word::Undecided | Word::NotTested => match (undecided, claim, test.found) {
+            (Undecided::Skipped, Some(_), Found::Gap) => skipped(),
+            _ => error("undecided"),
+        },
+        Word::Observed | Word::AsExpected | Word::Skipped | Word::Held => skipped(),
+        Word::Violated | Word::Unexpected => {
             let first = test.findings.first().copied();
             let kind = first.map_or("unexpected", |finding| &finding.anomaly);
             let message = first

@@ -63,6 +63,11 @@ pub(crate) fn run(
     if let Some(why) = &verdict.why {
         text += &format!("Why: {}\n\n", line(why));
     }
+    text.extend(
+        super::conditions::other_runs(verdict)
+            .iter()
+            .map(|(what, result)| format!("{what}: {}\n\n", line(result))),
+    );
     if !verdict.claims.is_empty() {
         text += &table(&CLAIMS, &claim_rows(verdict), line);
     }
@@ -108,8 +113,9 @@ pub(crate) fn run(
 }
 
 /// The beginning of the summary of a campaign: how many runs are fine, and the table of all runs.
-pub(crate) fn campaign(fine: usize, runs: usize, table: &str) -> String {
+pub(crate) fn campaign(fine: usize, warned: usize, runs: usize, table: &str) -> String {
     let title = match runs - fine {
+        0 if warned > 0 => format!("! {runs} runs passed, {warned} with a warning"),
         0 => format!("✓ {runs} runs, all as expected"),
         others => format!("✗ {runs} runs, {others} not as expected"),
     };

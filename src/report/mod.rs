@@ -7,6 +7,7 @@ pub(crate) mod campaign;
 pub(crate) mod catalogue;
 pub(crate) mod ci;
 pub mod compare;
+pub(crate) mod conditions;
 pub(crate) mod crashes;
 pub(crate) mod csv;
 pub(crate) mod describe;

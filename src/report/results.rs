@@ -8,6 +8,8 @@ use serde_json::Value;
 
 use super::metric::Metric;
 use super::table::thousands;
+use super::verdict::decision::compare;
+use super::verdict::word::Word;
 use super::verdict::{RunVerdict, Status};
 pub use crate::compat::functions::Results;
 use crate::trial::Scenario;
@@ -70,26 +72,29 @@ impl Counts {
         (self.claims.iter_mut()).for_each(|claim| claim.as_expected = claim.is_expected(runs));
     }
 
-    /// The exit code, if all runs are valid.
-    pub(crate) fn code(&self) -> u8 {
-        let fails = |claim: &ClaimCount| match claim.expected {
-            Expected::Held => claim.violated > 0,
-            Expected::Violated => claim.violated == 0 && claim.held > 0,
-            Expected::Any => false,
-        };
-        let status = if self.claims.iter().any(fails) {
-            Status::Violated
-        } else if self.unsound > 0
-            || self
-                .claims
-                .iter()
-                .any(|claim| !claim.is_expected(self.runs))
-        {
-            Status::Undecided
-        } else {
-            Status::Held
-        };
-        status.exit_code()
+    /// Its seeds are decided as one run, which violates a claim if any of them does.
+    pub(crate) fn word(&self) -> Word {
+        let claims = self.claims.iter().map(|claim| {
+            let is_open = claim.held + claim.violated < self.runs;
+            let verdict = match claim.expected {
+                Expected::Any if is_open => Verdict::Undecided,
+                _ if claim.violated > 0 => Verdict::Violated,
+                Expected::Violated if claim.held > 0 && self.not_valid == 0 => Verdict::Held,
+                _ if is_open => Verdict::Undecided,
+                _ => Verdict::Held,
+            };
+            compare(verdict, claim.expected)
+        });
+        let runs = [
+            (self.not_valid, Word::NotValid),
+            (self.unsound, Word::Undecided),
+        ];
+        Word::of_all(
+            claims.chain(
+                runs.into_iter()
+                    .filter_map(|(count, word)| (count > 0).then_some(word)),
+            ),
+        )
     }
 }
 
@@ -194,7 +199,7 @@ impl<'a> TrialRuns<'a> {
         let mut open = self
             .runs
             .iter()
-            .filter(|run| run.outcome() == Status::Undecided.exit_code());
+            .filter(|run| run.code() == Status::Undecided.exit_code());
         let undecided = open.find_map(|run| {
             let of_claims = run.claims.iter().filter_map(|claim| claim.why.as_ref());
             Some(format!(
@@ -436,7 +441,7 @@ mod tests {
         let as_expected = |plans: &[Scenario], runs: &[RunVerdict]| {
             TrialRuns::group(plans, runs)
                 .iter()
-                .all(|trial| trial.counts(0).code() == 0)
+                .all(|trial| trial.counts(0).word().code() == 0)
         };
         let expected = [
             "x",

@@ -4,6 +4,8 @@
 //! ignored, missing ones have their default, and `unclear` names what could not be understood.
 
 pub(crate) mod decision;
+pub(crate) mod excuses;
+pub(crate) mod outcome;
 mod sections;
 pub(crate) mod word;
 
@@ -19,6 +21,7 @@ use schemars::generate::SchemaSettings;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
+use self::outcome::Outcome;
 use self::sections::Summary;
 use super::metric::Metric;
 use crate::hosts::facts::HostFacts;
@@ -418,7 +421,12 @@ impl RunVerdict {
     /// Reads a `verdict.json` of this version; none if it is anything else.
     pub(crate) fn read_exactly(text: &[u8]) -> Option<Self> {
         let verdict = settings::read_json::<Self>(text).ok();
-        verdict.filter(|verdict| verdict.schema == SCHEMA)
+        let mut verdict = verdict.filter(|verdict| verdict.schema == SCHEMA)?;
+        // 0.3.0 stored exit code 0 for every such run.
+        if verdict.exposure().unpromised.is_some() {
+            verdict.exit_code = verdict.code();
+        }
+        Some(verdict)
     }
 
     /// The verdict on a history, from the reports of the checkers. Only here a claim becomes held.
@@ -462,9 +470,7 @@ impl RunVerdict {
             Some(Verdict::Violated) => Status::Violated,
             _ => Status::NothingToCheck,
         };
-        if let Err(doubt) = evidence.holds() {
-            verdict.limit(doubt);
-        }
+        verdict.limit(&evidence.doubts);
         if evidence.differ.is_some() {
             verdict.recovery.equal = Some(false);
         }
@@ -479,7 +485,14 @@ impl RunVerdict {
         verdict.add_section(super::remedy::Remedy::of(plan, calls, &verdict));
         verdict.add_section(evidence.situations);
         verdict.add_section(super::crashes::Exposure::of(plan, calls, &verdict));
-        verdict.exit_code = verdict.outcome();
+        if plan.system.described().is_some() || evidence.gap.is_some() {
+            verdict.add_section(Some(Outcome {
+                symptoms: excuses::symptoms(plan, calls, &verdict, evidence.suspicions),
+                gap: evidence.gap,
+                ..Outcome::default()
+            }));
+        }
+        verdict.exit_code = verdict.code();
         verdict
     }
 
@@ -540,6 +553,16 @@ impl RunVerdict {
     /// What the tables of a campaign need of the verdict. Of the findings of a kind only the one
     /// stays that is complete first, without its proof.
     pub(crate) fn row(mut self) -> Self {
+        let has_outcome =
+            self.section::<Outcome>().is_some() || self.exposure().unpromised.is_some();
+        let (outcome, terms) = (
+            has_outcome.then(|| self.outcome()),
+            self.section::<decision::Terms>(),
+        );
+        if self.is_unreadable::<Outcome>() {
+            self.unclear
+                .push("its outcome is not understood".to_owned());
+        }
         let mut findings: Vec<Finding> = Vec::new();
         for finding in std::mem::take(&mut self.findings) {
             let last: Vec<usize> = finding.ops.iter().max().copied().into_iter().collect();
@@ -574,6 +597,8 @@ impl RunVerdict {
             }
             kept.iter().any(|(other, _)| other == checker)
         });
+        self.add_section(outcome);
+        self.add_section(terms);
         self.add_section(uncaught);
         self.add_section(situations);
         self.add_section(exposure);
@@ -612,7 +637,10 @@ impl RunVerdict {
     }
 
     /// Withdraws verdicts that the run does not support. A violation is a proof, and stays.
-    fn limit(&mut self, Doubt { severity, why, .. }: Doubt) {
+    fn limit(&mut self, doubts: &[Doubt]) {
+        let Some(Doubt { severity, why, .. }) = doubts.first().cloned() else {
+            return;
+        };
         self.cut_short = severity == Severity::CutShort;
         if severity == Severity::NotValid {
             self.status = Status::NotValid;
@@ -628,9 +656,12 @@ impl RunVerdict {
             self.status = Status::Undecided;
         }
         for claim in &mut self.claims {
-            if claim.verdict == Verdict::Held {
+            let doubt = doubts
+                .iter()
+                .find(|doubt| doubt.cause.touches(&claim.claim));
+            if let Some(doubt) = doubt.filter(|_| claim.verdict == Verdict::Held) {
                 claim.verdict = Verdict::Undecided;
-                claim.why = Some(why.clone());
+                claim.why = Some(doubt.why.clone());
                 claim.as_expected = claim.expected.is_none();
             }
         }
@@ -640,11 +671,11 @@ impl RunVerdict {
 
     /// Whether every claim came out as the trial expects; if it expects nothing, whether all held.
     pub(crate) fn as_expected(&self) -> bool {
-        self.outcome() == 0
+        self.code() == 0
     }
 
     /// The exit code of the run, if no flag has a say.
-    pub(crate) fn outcome(&self) -> u8 {
+    pub(crate) fn code(&self) -> u8 {
         self.decide(&decision::Terms::default()).code()
     }
 
@@ -664,11 +695,6 @@ impl RunVerdict {
     /// The replicas that differ in the end, in words.
     pub(crate) fn differing(&self) -> Option<String> {
         self.evidence().differ
-    }
-
-    /// Whether replicas that must be equal have stopped catching up. No repeat can clear that.
-    pub(crate) fn is_stuck(&self) -> bool {
-        self.evidence().stuck
     }
 
     /// The nodes that did not recover, and a second leader, in words.

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use super::episodes::{Tenancy, can_share_cluster};
 use super::pace;
 use super::reuse::{self, SlowSystems};
-use super::runner::{Cluster, Done, Halt, Job, Runner, RunnerError};
+use super::runner::{Cluster, Done, Halt, Job, Runner, RunnerError, set_aside};
 use crate::report::campaign::{
-    CampaignVerdict, Earlier, Part, RunList, directory_of, earlier, summarise,
+    AnyVerdict, CampaignVerdict, Earlier, Part, RunList, directory_of, earlier, read, summarise,
 };
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::store::{self, PLAN, StoreError, VERDICT};
@@ -100,7 +100,9 @@ impl Campaign<'_> {
         let (mut list, mut has_failed) = (List::resumed(self)?, false);
         while let Some(done) = runner.next(|cluster| list.next(cluster))? {
             list.slow.learn(&done);
-            if done.job.plan.policy().is_of_set && done.verdict.exit_code != 0 {
+            if done.job.plan.policy().is_of_set
+                && (done.verdict.exit_code != 0 || done.verdict.has_symptoms())
+            {
                 runner.retire_cluster(&done);
             }
             if let Some(job) = runner.halt().map_or_else(|| list.again(&done), |_| None) {
@@ -216,8 +218,12 @@ impl<'a> List<'a> {
         };
         let plan = &campaign.plans[at];
         let directory = campaign.place_of(plan);
-        if !campaign.is_single {
-            store::renew(&directory)?;
+        match read(&directory) {
+            _ if campaign.is_single => {}
+            // What an interrupted run has found stays found.
+            Ok(AnyVerdict::Run(run)) if run.has_symptoms() => set_aside(&directory)?,
+            _ if directory.join(store::ATTEMPTS).exists() => set_aside(&directory)?,
+            _ => store::renew(&directory)?,
         }
         self.begun.insert(directory.clone(), (at, 0));
         let is_alike = |first| reuse::is_alike(first, plan);

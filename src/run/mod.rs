@@ -245,6 +245,7 @@ impl Record {
             }
         }
         drop(loaded);
+        verdict.recall(directory, Default::default());
         verdict.note_uncaught(plan, directory);
         let (place, program) = (quote(&directory.to_string_lossy()), &context.program);
         let mut trial = PLAN;

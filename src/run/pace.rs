@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use checkers::Verdict;
 
-use crate::nemesis::fault::{Fault, Trigger};
-use crate::report::verdict::{RunVerdict, Status};
+use crate::nemesis::fault::Fault;
+use crate::report::verdict::RunVerdict;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
+use crate::trial::evidence::GapKind;
 use crate::trial::situation::Situations;
 
 /// How often a trial that misses a situation is repeated, each time with twice the time.
@@ -16,8 +17,6 @@ pub(crate) const REPEATS: u32 = 2;
 const FEWEST_CLIENTS: u32 = 6;
 /// The fixed times of a trial suit systems that fail over within this time.
 const QUICK_MS: u64 = 3_000;
-/// The duration of a fault that waits for a failover, where nothing fails over.
-const WITHOUT_FAILOVER: Duration = Duration::from_secs(4);
 
 /// Whether two standard trials are of the same set.
 pub(super) fn is_same_set(one: &Scenario, other: &Scenario) -> bool {
@@ -51,40 +50,24 @@ pub(super) fn adapted(plan: &Scenario, earlier: &[Situations]) -> Scenario {
         .map_or(1, |ms| ms.div_ceil(QUICK_MS).clamp(1, 10));
     stretch_fixed(&mut plan, u32::try_from(slowness).unwrap_or(1));
     if seen.no_failover_ms.is_some() {
-        plan.reach.retain(|situation| !situation.needs_failover());
-        // Nothing can come after a new leader.
-        let elected = plan
-            .faults
-            .iter()
-            .position(|fault| fault.trigger() == Some(&Trigger::NewLeader));
-        plan.faults.truncate(elected.unwrap_or(usize::MAX));
-        let is_cut = elected.is_some();
-        for fault in plan
-            .faults
-            .iter_mut()
-            .filter(|fault| is_cut || fault.awaits_failover())
-        {
-            (fault.reaction.heal_when, fault.reaction.heal_delay) = (None, None);
-            fault.lasts = WITHOUT_FAILOVER;
-        }
+        plan.do_without_failover();
     }
     plan
 }
 
 /// Whether another attempt may decide what this one did not.
 pub(super) fn is_open(plan: &Scenario, verdict: &RunVerdict) -> bool {
-    let open = [Status::Undecided, Status::NotValid];
-    // An anomaly that the system allows decides nothing.
-    let is_open = match verdict.refutes() {
-        true => plan.policy().is_of_set && verdict.exit_code == Status::Undecided.exit_code(),
-        false => open.contains(&verdict.status),
-    };
-    is_open
+    // The fault need not count for a second try to be worth it.
+    let is_missed = verdict
+        .outcome()
+        .gap
+        .is_some_and(|gap| gap.kind != GapKind::Inapplicable)
+        && verdict.outcome().attempts.is_empty()
+        && !verdict.has_symptoms();
+    (verdict.has_only_gaps() || is_missed)
         && !verdict.cut_short
-        && !verdict.is_stuck()
         && plan.policy().repeats
         && verdict.operations() > 0
-        && plan.unpromised().is_none()
 }
 
 /// The next attempt at a trial whose last one was `tried`. `seen` is from the other trials of its set.
@@ -159,7 +142,9 @@ fn stretch_fixed(plan: &mut Scenario, factor: u32) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::verdict::Status;
     use crate::trial::catalog::built_in;
+    use crate::trial::failover::WITHOUT_FAILOVER;
     use crate::trial::scenario::Purpose;
 
     #[test]
@@ -168,19 +153,23 @@ mod tests {
             purpose: Purpose::Standard,
             ..built_in("standard/leader/").remove(0).plan
         };
-        let is_repeated = |code: u8| {
+        let is_repeated = |loss: &str| {
             let mut verdict = RunVerdict {
                 status: Status::Violated,
-                exit_code: code,
                 ..RunVerdict::default()
             };
-            verdict.claims =
-                serde_json::from_str(r#"[{"claim": "linearizable", "verdict": "violated"}]"#)
-                    .unwrap();
+            verdict.claims = serde_json::from_value(serde_json::json!([
+                {"claim": "linearizable", "verdict": "violated"},
+                {"claim": "no-lost-writes", "verdict": loss, "expected": "held"},
+            ]))
+            .unwrap();
             verdict.coverage.entry("read".into()).or_default().ok = 1;
             is_open(&plan, &verdict)
         };
-        assert_eq!([0, 1, 2].map(is_repeated), [false, false, true]);
+        assert_eq!(
+            ["held", "violated", "undecided"].map(is_repeated),
+            [false, false, true]
+        );
     }
 
     #[test]

@@ -6,6 +6,7 @@
 pub(super) mod earlier;
 mod operations;
 mod overtime;
+mod patience;
 mod recovery;
 mod revisit;
 mod settling;
@@ -20,6 +21,7 @@ use workloads::finals::Keys;
 use workloads::generator::{Context, Generator, Next, rate, time_limit};
 
 use self::overtime::Load;
+use self::patience::Patience;
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::backend::Backend;
@@ -207,6 +209,7 @@ impl<T: Observable> Phases<'_, T> {
         self.adopt_earlier_keys(&mut interpreter).await?;
 
         self.begin("load");
+        let mut patience = Patience::new(self.plan, T::Backend::IS_REAL_TIME);
         let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
         let layout = self.layout();
         let shards = layout.shards.len();
@@ -225,6 +228,11 @@ impl<T: Observable> Phases<'_, T> {
             load: load.time,
             is_attached,
             ends_after_faults: self.plan.ends_after_faults(),
+            warms_up: self.plan.warms_up(),
+            survives_power_loss: self
+                .plan
+                .system
+                .is(|system| system.survives_on_one("power-loss")),
             recovery: load.recovery(),
             timeout: load.timeout,
             directory: self.testbed.directory(),
@@ -283,11 +291,9 @@ impl<T: Observable> Phases<'_, T> {
         self.begin("recover");
         let healed_at = self.testbed.world().now();
         // A load that reached nothing leaves nothing to wait for.
-        let patience = if loaded.ok > 0 {
-            load.recovery()
-        } else {
-            Duration::ZERO
-        };
+        if loaded.ok == 0 {
+            patience = Patience::default();
+        }
         // After a failover the old primary may stay down.
         let equal = match self.plan.has_failover() {
             true => Equal {
@@ -296,14 +302,21 @@ impl<T: Observable> Phases<'_, T> {
                 states: Vec::new(),
             },
             false if has_lost_node => self.testbed.await_equal(Duration::ZERO).await?,
-            false => self.testbed.await_equal(patience).await?,
+            false => {
+                let limit = patience.limit();
+                let equal = self.testbed.await_equal(limit).await?;
+                match patience.limit() - limit {
+                    more if equal.reached || more.is_zero() => equal,
+                    more => self.testbed.await_equal(more).await?,
+                }
+            }
         };
 
         self.begin("final");
         // Nodes that did not become equal have had their time.
         let limit = match equal.reached {
-            true if has_failed || has_lost_node => patience.min(AFTER_VIOLATION),
-            true => patience,
+            true if has_failed || has_lost_node => patience.limit().min(AFTER_VIOLATION),
+            true => patience.limit(),
             false => Duration::ZERO,
         };
         let recovered_by = healed_at.saturating_add(nanos(load.recovery()));
@@ -325,7 +338,7 @@ impl<T: Observable> Phases<'_, T> {
                 &mut interpreter,
                 &mut *workload,
                 healed_at,
-                patience,
+                patience.limit(),
                 &settling,
             )
             .await?;

@@ -246,6 +246,7 @@ impl Observable for VirtualTime {
         let names = self.nodes.names.iter().enumerate();
         let down = names.filter(|(node, _)| !cluster.nodes().is_up(*node));
         let crashes = down.map(|(_, name)| Crash {
+            seen_ms: None,
             node: name.to_string(),
             how: "it is down after healing".to_owned(),
             log: Vec::new(),

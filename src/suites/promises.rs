@@ -56,6 +56,16 @@ impl Promises {
                     )
                 })?;
         }
+        for (claim, _) in base
+            .system
+            .described()
+            .into_iter()
+            .flat_map(SystemFile::exceptions)
+        {
+            claim
+                .parse::<Claim>()
+                .map_err(|why| format!("except-after: {why}"))?;
+        }
         let is_comparable = !base.is_sharded()
             && base.data_count() != 1
             && base.system.described().is_none_or(compares_replicas);

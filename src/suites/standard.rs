@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use super::explore::swarm::unknown_fault;
 use super::promises::Promises;
 use super::selection::modes;
 use crate::nemesis::effects::Kind;
@@ -54,6 +55,7 @@ pub(crate) fn system(word: &Path) -> Result<Option<Scenario>, String> {
     };
     let mut base = Scenario::of_system(system).map_err(|error| error.to_string())?;
     base.name = base.system.name().to_owned();
+    choose_options(&mut base)?;
     let recovery = base
         .system
         .described()
@@ -62,6 +64,14 @@ pub(crate) fn system(word: &Path) -> Result<Option<Scenario>, String> {
         recovery.unwrap_or(Duration::from_secs(60)),
     ));
     Ok(Some(base))
+}
+
+/// Applies `explore.options`.
+pub(crate) fn choose_options(base: &mut Scenario) -> Result<(), String> {
+    match base.system.described().filter(|system| system.deploy) {
+        Some(system) => base.choose(system.explore.options.clone()),
+        None => Ok(()),
+    }
 }
 
 /// A reference mode of that name, or else the first of that system. It promises what holds in all its cases.
@@ -202,9 +212,18 @@ impl Standard {
                 (needs_lab && !base.uses_lab()).then(|| "only a lab gets that".to_owned());
             match elsewhere
                 .or_else(|| fit::ruled_out(&trial, base))
+                .or_else(|| {
+                    fit::unasked(&trial)
+                        .filter(|_| only.is_empty() && files.iter().any(|file| file.name == name))
+                })
                 .or_else(|| possible(&trial).err())
             {
-                None => set.trials.push(trial),
+                None => {
+                    if trial.has_fixed_primary() {
+                        trial.do_without_failover();
+                    }
+                    set.trials.push(trial)
+                }
                 Some(_) if only.is_empty() && needs_lab && base.system.described().is_none() => {}
                 Some(why) => left_out.entry(why).or_default().push(name),
             }
@@ -217,6 +236,8 @@ impl Standard {
                     if names.len() == 1 { "is" } else { "are" }
                 )
             }));
+        set.left_out
+            .extend(base.system.described().and_then(unknown_fault));
         let unused = fit::unused(&set.trials, speaks);
         if only.is_empty() && base.system.described().is_some() && !unused.is_empty() {
             set.left_out.push(format!(

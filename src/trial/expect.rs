@@ -9,7 +9,7 @@ use crate::suggest;
 use crate::trial::claim::Claim;
 
 /// An expectation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Wanted {
     /// This claim must hold.
     Held(String),

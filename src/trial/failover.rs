@@ -5,10 +5,13 @@ use std::time::Duration;
 use super::Scenario;
 use super::claim::Claim;
 use crate::nemesis::effects::Kind;
+use crate::nemesis::fault::Trigger;
 use crate::systems::description::Failover;
 
 /// The faults of the standard trials wait a little longer.
 const USUAL_BOUND: Duration = Duration::from_secs(40);
+/// The duration of a fault that waits for a failover, where nothing fails over.
+pub(crate) const WITHOUT_FAILOVER: Duration = Duration::from_secs(4);
 
 impl Scenario {
     /// A leader that is away for so long without a successor will get none.
@@ -58,6 +61,29 @@ impl Scenario {
                 .faults
                 .iter()
                 .any(|fault| fault.lasts > self.failover_bound())
+    }
+
+    /// Whether the system file says that no other node ever leads.
+    pub(crate) fn has_fixed_primary(&self) -> bool {
+        self.stated_failover() == Some(Failover::Manual)
+            && self.system.has_leader()
+            && !self.system.is_promoted()
+    }
+
+    /// Drops the faults and situations that wait for a new leader.
+    pub(crate) fn do_without_failover(&mut self) {
+        self.reach.retain(|situation| !situation.needs_failover());
+        let elected = self
+            .faults
+            .iter()
+            .position(|fault| fault.trigger() == Some(&Trigger::NewLeader));
+        self.faults.truncate(elected.unwrap_or(usize::MAX));
+        for fault in &mut self.faults {
+            if elected.is_some() || fault.awaits_failover() {
+                (fault.reaction.heal_when, fault.reaction.heal_delay) = (None, None);
+                fault.lasts = WITHOUT_FAILOVER;
+            }
+        }
     }
 
     /// Gives the faults of a standard trial the bound of its system.

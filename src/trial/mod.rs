@@ -10,7 +10,7 @@ pub(crate) mod containers;
 pub(crate) mod digest;
 pub(crate) mod evidence;
 pub(crate) mod expect;
-mod failover;
+pub(crate) mod failover;
 mod faults;
 pub(crate) mod file;
 pub(crate) mod load;
@@ -21,6 +21,7 @@ mod roles;
 pub(crate) mod scenario;
 pub(crate) mod situation;
 mod transfer;
+pub(crate) mod undeclared;
 mod validate;
 
 use std::path::PathBuf;

@@ -1,9 +1,10 @@
 //! What follows from the purpose of a run.
 
+use std::time::Duration;
+
 use super::Scenario;
 use super::claim::{Claim, Expected};
 use super::scenario::Purpose;
-use crate::nemesis::effects::Kind;
 
 /// How a scenario is run and judged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,40 +20,23 @@ pub(crate) struct Policy {
     pub is_drawn: bool,
 }
 
-/// The faults that are tried unless `explore.survives` leaves them out.
-pub(crate) const HARSH: [Kind; 3] = [Kind::PowerLoss, Kind::DiskError, Kind::Clock];
-
-/// What a run needed that its system does not promise to survive. Such a run is reported, and fails nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Unpromised {
-    Fault(Kind),
-    /// A larger cluster than its file names.
-    Nodes(u8),
-    /// A server refused to start, and nothing was lost.
-    TornWrite,
+impl Policy {
+    /// Whether schism chose the faults and limits, and not the user.
+    pub(crate) fn is_chosen(self) -> bool {
+        self.is_of_set || self.is_drawn
+    }
 }
 
 impl Scenario {
-    /// What schism chose for this run beyond the promises of the system's file.
-    pub(crate) fn unpromised(&self) -> Option<Unpromised> {
-        let policy = self.policy();
-        let system = self
-            .system
-            .described()
-            .filter(|_| policy.is_of_set || policy.is_drawn)?;
-        let mut harms = self.faults.iter().map(|fault| fault.effect.harm());
-        let fault = harms.find(|kind| HARSH.contains(kind) && system.explore.survives.is_none());
-        let is_new = |size: &u8| {
-            policy.is_of_set
-                && *size == 5
-                && system.nodes.unwrap_or(3) < 5
-                && !system.explore.nodes.contains(size)
-                && system.roles.is_empty()
-        };
-        fault
-            .map(Unpromised::Fault)
-            .or(self.lab_size().filter(is_new).map(Unpromised::Nodes))
+    /// How long after the last fault most operations may still fail. None if a node rejoins only after the load.
+    pub(crate) fn time_to_resume(&self) -> Option<Duration> {
+        (self.system.described().is_some() && !self.system.is_promoted() && !self.has_failover())
+            .then(|| self.load.recovery())
+    }
+
+    /// Whether its first fault waits until the load works. The owner of an attached system has agreed to the times.
+    pub(crate) fn warms_up(&self) -> bool {
+        self.policy().is_of_set && self.system.described().is_some() && !self.is_attached()
     }
 
     /// Whether a contradiction among its registers certainly fails a standard trial.

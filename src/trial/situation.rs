@@ -213,8 +213,7 @@ impl Situations {
     /// The sentence that no headline may leave out.
     pub(crate) fn caveat(&self) -> Option<String> {
         let Some(seconds) = self.no_failover_ms.map(|ms| ms.div_ceil(1000)) else {
-            let second =
-                "A second failover soon after the first did not happen, which is no violation.";
+            let second = "A second failover soon after the first did not happen.";
             return self
                 .clinging
                 .clone()

@@ -18,3 +18,4 @@ mod server;
 mod slurm;
 mod standard;
 mod suites;
+mod verdicts;

@@ -42,7 +42,7 @@ fn schism(place: &Place, code: i32, arguments: &str) -> String {
 }
 
 #[test]
-fn a_leader_that_was_elected_must_be_replaced_and_a_fixed_one_need_not() {
+fn a_leader_that_was_elected_must_be_replaced_and_a_fixed_one_must_be_declared() {
     let only_first = (
         "if role != \"leader\" and time",
         "if me == 0 and role != \"leader\" and time",
@@ -60,7 +60,11 @@ fn a_leader_that_was_elected_must_be_replaced_and_a_fixed_one_need_not() {
                 "Fresh clients tried n2",
             ],
         ),
-        (&[only_first, fixed], 0, ["HELD", "Nothing fails over"]),
+        (
+            &[only_first, fixed],
+            2,
+            ["\"manual\"", "Nothing fails over"],
+        ),
     ] {
         let place = raft(
             changes,
@@ -71,6 +75,7 @@ fn a_leader_that_was_elected_must_be_replaced_and_a_fixed_one_need_not() {
             &parts,
         );
         has(&schism(&place, code, "check latest"), &parts);
+        crate::support::stored::keep(&place, code, &parts);
     }
 }
 

@@ -26,6 +26,7 @@ mod schemas;
 mod seeds;
 mod selftest;
 mod simulated;
+mod stored;
 mod unreachable;
 mod verify;
 mod workloads;

@@ -5,4 +5,5 @@
 pub(crate) mod place;
 pub(crate) mod program;
 pub(crate) mod runs;
+pub(crate) mod stored;
 pub(crate) mod transactions;

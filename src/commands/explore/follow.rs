@@ -11,6 +11,7 @@ use crate::commands::repeat::{Attempt, move_run};
 use crate::commands::shrink::{SMALLEST, Shown};
 use crate::commands::{Refused, options};
 use crate::report::campaign::directory_of;
+use crate::report::verdict::word::Word;
 use crate::settings::Span;
 use crate::store;
 use crate::suites::explore::finding::{Rate, Signature};
@@ -43,12 +44,10 @@ impl Search<'_, '_> {
             .findings
             .iter_mut()
             .chain(&mut self.summary.suspects);
-        let mut alike = Vec::from_iter(
-            all.filter(|found| found.symptoms.contains(&signature) && !found.is_cleared()),
-        );
+        let mut alike = Vec::from_iter(all.filter(|found| found.symptoms.contains(&signature)));
         // A finding that does not count must not hide one that does.
-        let counts = seen.attempt.0.verdict.exposure().unpromised.is_none();
-        alike.retain(|found| !counts || found.shown.unpromised.is_none());
+        let word = seen.attempt.0.verdict.worst_symptom();
+        alike.retain(|found| found.word() <= word);
         let is_same = |found: &&mut Found| {
             !found.is_repeated() || !templates.tells_apart(&found.logged, &seen.logged)
         };
@@ -68,7 +67,7 @@ impl Search<'_, '_> {
         self.repeater.keep(seen.attempt, &run)?;
         self.repeater
             .say(&format!("  {word}  {signature}: {}", run.display()));
-        let mut found = Found {
+        let found = Found {
             after_seconds: self.begun.elapsed().as_secs(),
             past: seen.attempt.0.past.clone(),
             logged: seen.logged,
@@ -78,10 +77,6 @@ impl Search<'_, '_> {
                 run,
             )
         };
-        if found.signature.is_suspect {
-            // A node that is only slow gets there.
-            found.shown.plan.load.recovery = Some(Span(plan.load.recovery() * 2));
-        }
         self.decide(found, self.begun + self.args.time)
     }
 
@@ -115,13 +110,14 @@ impl Search<'_, '_> {
         let plan = found.shown.plan.clone();
         let load = self.swarm.expected(&plan);
         self.repeat(found, &plan, |found| {
-            found.is_repeated() || found.is_cleared() || Instant::now() + load >= deadline
+            found.is_repeated() || found.has_had_its_repeats() || Instant::now() + load >= deadline
         })
     }
 
-    /// A suspect becomes a finding when it is confirmed.
+    /// A suspect becomes a finding when it is confirmed, or if its own run has decided it.
     fn file(&mut self, mut found: Found) -> Result<(), Refused> {
-        if found.signature.is_suspect && !found.is_confirmed() {
+        found.exit_code = found.word().code();
+        if found.signature.is_suspect && !found.is_confirmed() && found.word() == Word::Undecided {
             self.summary.suspects.push(found);
             return Ok(());
         }
@@ -169,7 +165,7 @@ impl Search<'_, '_> {
                     .add(shown);
                 self.repeated = Some(attempt);
                 if shown != Some(true) && !self.violations_instead(found).is_empty() {
-                    // Such a run must not clear it, and is not to be overwritten.
+                    // Such a run is not to be overwritten.
                     (found.rate, found.replayed) = Default::default();
                     found.repeats = REPEATS;
                     return Ok(());
@@ -190,7 +186,7 @@ impl Search<'_, '_> {
         let open = self
             .summary
             .suspects
-            .extract_if(.., |found| !found.is_cleared());
+            .extract_if(.., |found| !found.has_had_its_repeats());
         let mut done = Ok(());
         for found in Vec::from_iter(self.summary.findings.drain(..).chain(open)) {
             let (deadline, count) = (
@@ -257,7 +253,9 @@ impl Search<'_, '_> {
         }
         start.smallest(TRIES, |plans| attempt(&past, plans))?;
         if let Some(smaller) = smaller {
+            let word = found.shown.word.min(smaller.word);
             (found.shown, found.shrunk, found.past) = (smaller, true, past);
+            found.shown.word = word;
         }
         Ok(())
     }

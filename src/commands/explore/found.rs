@@ -6,13 +6,14 @@ use serde::Serialize;
 
 use crate::commands::shrink::{SMALLEST, Shown};
 use crate::report::html::REPORT;
+use crate::report::verdict::word::Word;
 use crate::report::words::many;
 use crate::suites::explore::finding::{Rate, Signature};
 use crate::suites::explore::templates::Lines;
 use crate::trial::Scenario;
 
-/// The number of repeats without it that clears a suspect.
-const CLEARING: u32 = 2;
+/// How often a suspect is repeated. A repeat can confirm it, and none clears it.
+const TRIES: u32 = 2;
 
 #[derive(Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -37,6 +38,8 @@ pub(super) struct Found {
     /// Of the first of them, without and with `--against`.
     pub compared: Option<[Rate; 2]>,
     pub shrunk: bool,
+    /// The exit code that it alone gives the search.
+    pub exit_code: u8,
     /// What all runs that showed it have logged.
     #[serde(skip)]
     pub logged: Lines,
@@ -61,6 +64,7 @@ impl Found {
             repeats: 0,
             compared: None,
             shrunk: false,
+            exit_code: shown.word.code(),
             logged: Lines::default(),
             log_lines: Vec::new(),
             run,
@@ -76,10 +80,20 @@ impl Found {
         self.is_repeated() || self.episodes > 1 && !self.signature.is_suspect
     }
 
-    pub(super) fn is_cleared(&self) -> bool {
+    /// What it means for the search. A suspicion that comes again on a new cluster counts as a violation.
+    pub(super) fn word(&self) -> Word {
+        match self.shown.word {
+            Word::Undecided if self.is_repeated() && self.shown.conditions.is_empty() => {
+                Word::Violated
+            }
+            word => word,
+        }
+    }
+
+    pub(super) fn has_had_its_repeats(&self) -> bool {
         self.signature.is_suspect
             && !self.is_repeated()
-            && self.rate.runs + self.replayed.runs >= CLEARING
+            && self.rate.runs + self.replayed.runs >= TRIES
     }
 
     /// The earlier episodes, if it has come again only after them.
@@ -135,8 +149,9 @@ impl Found {
         );
         facts.extend(
             self.shown
-                .unpromised
-                .map(|why| ("condition", crate::report::crashes::condition(why))),
+                .conditions
+                .iter()
+                .map(|one| ("condition", one.clone())),
         );
         facts.extend(self.compared.map(|[here, there]| {
             (
@@ -173,11 +188,6 @@ impl Found {
 
     /// Of a suspect that no repeat has confirmed.
     pub(super) fn suspicion(&self) -> String {
-        let (sign, state) = if self.is_cleared() {
-            ("-", "cleared")
-        } else {
-            ("?", "neither confirmed nor cleared")
-        };
         let facts = [
             (
                 "seen",
@@ -191,7 +201,7 @@ impl Found {
             ("page", self.run.join(REPORT).display().to_string()),
         ];
         format!(
-            "\n{sign} {}: {state}\n{}",
+            "\n? {}: seen, but not confirmed\n{}",
             self.signature.anomaly,
             lines(&facts)
         )

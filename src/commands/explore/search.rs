@@ -32,7 +32,7 @@ use crate::trial::{Scenario, digest, load};
 /// How many episodes stay on the disk that were odd, but no suspects.
 const MOST_ODD: usize = 20;
 /// How long a cluster may take to recover, unless a trial says.
-const RECOVERY: Duration = Duration::from_secs(30);
+const RECOVERY: Duration = Duration::from_secs(60);
 
 pub(super) fn on_hosts(
     args: &ExploreArgs,
@@ -42,7 +42,12 @@ pub(super) fn on_hosts(
     (base.name, base.label) = (base.system.name().to_owned(), None);
     base.purpose = Purpose::Episode;
     if base.load.recovery() == load::RECOVERY {
-        base.load.recovery = Some(Span(RECOVERY));
+        base.load.recovery = Some(Span(
+            base.system
+                .described()
+                .and_then(|system| system.explore.recovery)
+                .unwrap_or(RECOVERY),
+        ));
     }
     let mut swarm = Promises::of(&base, &args.claims)
         .and_then(|promises| Swarm::new(&base, promises.with_write_skew()))
@@ -202,7 +207,7 @@ impl Search<'_, '_> {
         self.note_time();
         let followed = self.follow_all();
         self.summary.note_coverage(base, &self.swarm);
-        let (code, console) = (self.summary.exit_code(), self.repeater.console);
+        let (code, console) = (self.summary.word().code(), self.repeater.console);
         if searched.is_ok()
             && !self.repeater.is_stopped()
             && code <= 1
@@ -255,7 +260,7 @@ impl Search<'_, '_> {
     }
 
     fn has_enough(&self) -> bool {
-        let counts = |found: &Found| found.is_confirmed() && found.shown.unpromised.is_none();
+        let counts = |found: &Found| found.is_confirmed() && !found.word().passes();
         self.args.stop_on_first && self.summary.findings.iter().any(counts)
     }
 

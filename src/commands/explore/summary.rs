@@ -14,6 +14,7 @@ use crate::nemesis::effects::crashes::Coverage;
 use crate::nemesis::fault::Fault;
 use crate::report::table::plain;
 use crate::report::terminal;
+use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::many;
 use crate::suites::explore::finding::Signature;
@@ -41,7 +42,7 @@ impl Outcome {
             _ if signatures.iter().any(|one| !one.is_suspect) => Self::Violated,
             _ if !signatures.is_empty() => Self::Undecided,
             Status::NotValid => Self::NotValid,
-            _ if has_held => Self::Clean,
+            _ if has_held && verdict.why.is_none() => Self::Clean,
             _ => Self::Undecided,
         }
     }
@@ -150,8 +151,7 @@ impl Summary {
     ) -> String {
         let (faults, now, templates) = (&plan.faults, now.as_secs(), swarm.templates.len());
         *self.episodes.entry(outcome.name()).or_default() += 1;
-        self.uncounted +=
-            u32::from(outcome != Outcome::Clean && verdict.exposure().unpromised.is_some());
+        self.uncounted += u32::from(outcome != Outcome::Clean && verdict.as_expected());
         *self
             .workloads
             .entry(plan.load.workload.clone())
@@ -226,6 +226,12 @@ impl Summary {
         self.left_out = swarm.gaps(base, |name| {
             self.faults.contains_key(name) || self.workloads.contains_key(name)
         });
+        self.left_out.extend(
+            base.system
+                .described()
+                .into_iter()
+                .flat_map(|system| system.workarounds()),
+        );
         self.left_out
             .extend(self.crash_points.limits.iter().take(4).cloned());
     }
@@ -233,7 +239,8 @@ impl Summary {
     pub(super) fn has_open_suspect(&self) -> bool {
         self.suspects
             .iter()
-            .any(|found| !found.is_cleared() && found.shown.unpromised.is_none())
+            .chain(&self.findings)
+            .any(|found| found.word() == Word::Undecided)
     }
 
     pub(super) fn note_time(&mut self, wall: Duration, spent: Spent) {
@@ -251,33 +258,24 @@ impl Summary {
     }
 
     /// To find nothing counts only if at least half of the episodes could have, one of them under faults.
-    pub(super) fn exit_code(&self) -> u8 {
-        let clean = self
-            .episodes
-            .get(Outcome::Clean.name())
-            .copied()
-            .unwrap_or(0);
-        let status = match self
-            .findings
-            .iter()
-            .all(|found| found.shown.unpromised.is_some())
-        {
-            false => Status::Violated,
-            true if self.lacks_faults
-                || self.has_open_suspect()
-                || 2 * clean + self.uncounted < self.episodes.values().sum() =>
-            {
-                Status::Undecided
-            }
-            true => Status::Held,
-        };
-        status.exit_code()
+    pub(super) fn word(&self) -> Word {
+        let is_thin = self.lacks_faults
+            || 2 * self.count_of(Outcome::Clean) + self.uncounted < self.episodes.values().sum();
+        let found = self.findings.iter().chain(&self.suspects).map(Found::word);
+        Word::of_all(found.chain(is_thin.then_some(Word::NotTested)))
+    }
+
+    fn count_of(&self, outcome: Outcome) -> u32 {
+        self.episodes.get(outcome.name()).copied().unwrap_or(0)
     }
 
     pub(super) fn text(&self, code: u8, details: &Path, console: &Console) -> String {
         let head = match code {
             0 if !self.findings.is_empty() => "! OBSERVED, beyond what is promised".to_owned(),
-            0 => "✓ NOTHING FOUND".to_owned(),
+            0 => match self.count_of(Outcome::Undecided) + self.count_of(Outcome::NotValid) {
+                0 => "✓ NOTHING FOUND".to_owned(),
+                open => format!("✓ NOTHING FOUND, {} not tested", many(open, "episode")),
+            },
             1 => format!("✗ {}", many(self.findings.len(), "finding").to_uppercase()),
             2 if self.has_open_suspect() => "? UNDECIDED: a suspect remains".to_owned(),
             2 => "? UNDECIDED: too few clean episodes".to_owned(),
@@ -381,7 +379,7 @@ mod tests {
     use crate::suites::explore::finding::Rate;
 
     #[test]
-    fn a_suspect_is_no_pass_until_repeats_clear_it() {
+    fn a_repeat_can_confirm_a_suspect_and_none_clears_it() {
         let (plan, claim) = (Scenario::of_named("etcd").unwrap(), Claim::CONVERGENCE);
         let signature = Signature {
             claim,
@@ -395,9 +393,9 @@ mod tests {
             suspects: vec![Found::new(vec![signature], shown, "run".into())],
             ..Summary::default()
         };
-        for (runs, code) in [(0, 2), (1, 2), (2, 0)] {
-            summary.suspects[0].rate = Rate { shown: 0, runs };
-            assert_eq!(summary.exit_code(), code);
+        for (shown, runs, code) in [(0, 0, 2), (0, 2, 2), (0, 99, 2), (1, 2, 1)] {
+            summary.suspects[0].rate = Rate { shown, runs };
+            assert_eq!(summary.word().code(), code);
         }
     }
 }

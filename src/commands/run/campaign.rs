@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use super::Common;
 use super::print::{print_verdict, time_left, violation};
 use crate::commands::labs::{self, JobsArgs};
-use crate::commands::{Console, Format, Refused, image, levels, merge};
+use crate::commands::{Console, Format, Refused, image, merge};
 use crate::exit::INTERRUPTED;
 use crate::report::campaign::{RunList, directory_of, summarise, worse};
 use crate::report::table::plain;
+use crate::report::verdict::decision::Terms;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::run::campaign::{Campaign, Destination};
@@ -129,15 +130,15 @@ fn run_campaign(
         job.fails_fast && campaign.plans[0].policy().is_of_set,
         std::time::Instant::now(),
     );
+    let terms = Terms {
+        measures: job.observes,
+        ..Terms::expecting(&common.expect)
+    };
     let report = |plan: &Scenario, verdict: &RunVerdict| {
-        let (code, _) = verdict.expecting(&common.expect);
-        let has_failed = code == Status::Violated.exit_code();
+        let word = verdict.decide(&terms).word;
+        let has_failed = word.code() == Status::Violated.exit_code();
         done += 1;
         if all > 1 && common.format == Format::Human {
-            let word = match verdict.word_for(code) {
-                Word::Violated if job.observes && levels::harm(verdict).is_none() => Word::Observed,
-                word => word,
-            };
             let status = plain(word.as_str(), console.charset);
             let left = time_left(begun.elapsed(), done, all - done);
             let (name, seed) = (&verdict.name, verdict.seed);
@@ -145,7 +146,7 @@ fn run_campaign(
                 "[{done}/{all}] {name} seed {seed}: {status}{left}"
             ));
             if (plan.policy().is_of_set || job.fails_fast)
-                && (has_failed && verdict.refutes() || verdict.condition().is_some())
+                && (has_failed && verdict.refutes() || word == Word::Observed)
             {
                 let is_first = !std::mem::replace(&mut has_shown, true);
                 console.warn(&violation(
@@ -216,7 +217,7 @@ fn run_campaign(
         .iter_mut()
         .filter(|_| common.format == Format::Human)
     {
-        run.exit_code = run.expecting(&common.expect).0;
+        run.apply(terms.clone());
     }
     print_verdict(
         campaign,

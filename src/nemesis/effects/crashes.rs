@@ -40,7 +40,7 @@ pub(crate) enum Harm {
     Kill,
     /// It also loses some or all of what it has not synced.
     PowerLoss,
-    /// The call fails with EIO. The server may exit or go on, and then loses power.
+    /// The call fails with EIO. The server may exit or go on. Then it is killed, or loses power if it survives that.
     DiskError,
 }
 
@@ -266,4 +266,6 @@ pub(crate) struct Tally {
     pub crashes: Vec<Crash>,
     /// Whether a server did not start again after a write of it was torn.
     pub refused_torn: bool,
+    /// When the first call failed, in milliseconds since the run began.
+    pub first_error_ms: Option<u64>,
 }

@@ -387,7 +387,7 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     /// A time of the load, in milliseconds since the run began.
-    fn stamp(&self, time: Duration) -> u64 {
-        u64::try_from(self.shared.origin.saturating_add(time).as_millis()).unwrap_or(u64::MAX)
+    pub(super) fn stamp(&self, time: Duration) -> u64 {
+        u64::try_from(self.shared.origin.get().saturating_add(time).as_millis()).unwrap_or(u64::MAX)
     }
 }

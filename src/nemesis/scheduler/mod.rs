@@ -48,6 +48,7 @@ pub(crate) mod record;
 #[cfg(test)]
 mod tests;
 mod triggers;
+pub(crate) mod warm_up;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
@@ -66,6 +67,7 @@ use workloads::generator::Invocation;
 
 use self::life::Life;
 use self::record::Record;
+use self::warm_up::WarmUp;
 use super::NemesisError;
 use super::backend::{Backend, Failure};
 use super::board::Board;
@@ -91,6 +93,10 @@ pub(crate) struct Schedule {
     pub is_attached: bool,
     /// Whether the load ends when the cluster has recovered from the last fault.
     pub ends_after_faults: bool,
+    /// Whether the first fault waits until the load works.
+    pub warms_up: bool,
+    /// Whether a power loss may follow an I/O error.
+    pub survives_power_loss: bool,
     /// How long a fault waits for writes after it has ended.
     pub recovery: Duration,
     /// How long an invocation can outlast the load.
@@ -117,7 +123,9 @@ struct Shared {
     layout: Layout,
     faults: Vec<Fault>,
     occurrences: Vec<Occurrence>,
-    origin: Duration,
+    /// When the times of the plan begin, on the run's clock. A warm-up moves it.
+    origin: Cell<Duration>,
+    survives_power_loss: bool,
     load: Duration,
     may_overrun: bool,
     ends_after_faults: bool,
@@ -192,6 +200,7 @@ impl Wake for Bell {
 pub(crate) struct Scheduler {
     shared: Rc<Shared>,
     coming: VecDeque<Occurrence>,
+    warm_up: Option<WarmUp>,
     spawn: Box<dyn Fn(Occurrence) -> Task>,
     tasks: Vec<Task>,
     bell: Arc<Bell>,
@@ -211,6 +220,8 @@ impl Scheduler {
             origin,
             load,
             is_attached,
+            warms_up,
+            survives_power_loss,
             ends_after_faults,
             recovery,
             timeout,
@@ -224,7 +235,8 @@ impl Scheduler {
         let shared = Rc::new(Shared {
             board: Board::new(backend.names().len()),
             layout,
-            origin,
+            origin: Cell::new(origin),
+            survives_power_loss,
             load,
             may_overrun: B::IS_REAL_TIME && !is_attached,
             ends_after_faults,
@@ -250,6 +262,9 @@ impl Scheduler {
         });
         Self {
             tasks: tasks.collect(),
+            warm_up: (shared.occurrences.first())
+                .filter(|_| warms_up)
+                .map(|first| WarmUp::new(origin, first.at)),
             names: backend.names().to_vec(),
             coming: shared.occurrences.iter().copied().collect(),
             shared: Rc::clone(&shared),
@@ -265,8 +280,11 @@ impl Scheduler {
 
     /// Lets the tasks go on as far as they can. `now` is on the run's clock.
     pub(crate) fn step(&mut self, now: Duration) -> Stepped {
+        if self.is_warming_up(now) {
+            return Stepped::default();
+        }
         let (shared, board) = (&self.shared, &self.shared.board);
-        let now = now.saturating_sub(shared.origin);
+        let now = now.saturating_sub(shared.origin.get());
         if !self.bell.has_rung.swap(false, Ordering::SeqCst) && now < self.alarm {
             return Stepped::default();
         }
@@ -296,7 +314,7 @@ impl Scheduler {
             && !state.has_waiting()
             && !state.is_busy();
         if self.done_at.get().is_none() && (is_done || state.is_past(shared.limit())) {
-            self.done_at.get_or_init(|| shared.origin + now);
+            self.done_at.get_or_init(|| shared.origin.get() + now);
         }
         self.alarm = if stepped.has_ordered {
             now
@@ -321,7 +339,7 @@ impl Scheduler {
 
     /// When the next step is due unless a task [wakes](Self::woken) before, on the run's clock.
     pub(crate) fn alarm(&self) -> Duration {
-        self.shared.origin.saturating_add(self.alarm)
+        self.shared.origin.get().saturating_add(self.alarm)
     }
 
     pub(crate) async fn woken(&self) {
@@ -332,6 +350,7 @@ impl Scheduler {
     /// take effect after the healing.
     pub(crate) fn end(&mut self) {
         self.coming.clear();
+        self.warm_up = None;
         self.shared.board.change(|state| state.is_ending = true);
         self.alarm = Duration::ZERO;
     }

@@ -31,7 +31,9 @@ impl Scheduler {
                 matches!(trigger, Trigger::WritesDuring(_) | Trigger::WritesAfter(_))
             }) || matches!(fault.effect, Effect::Failover(_) | Effect::Crashes(_))
         };
-        self.shared.ends_after_faults || self.shared.faults.iter().any(waits)
+        self.warm_up.is_some()
+            || self.shared.ends_after_faults
+            || self.shared.faults.iter().any(waits)
     }
 
     /// A write that was invoked at that time of the run is acknowledged. Behind a proxy, the leader is taken to have
@@ -53,7 +55,7 @@ impl Scheduler {
         let mut state = self.shared.board.state();
         state.acknowledged += 1;
         let writes = state.writes.entry((shard, node)).or_default();
-        writes.push_back(invoked.saturating_sub(self.shared.origin));
+        writes.push_back(invoked.saturating_sub(self.shared.origin.get()));
         if writes.len() > WRITES {
             writes.pop_front();
         }

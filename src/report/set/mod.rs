@@ -14,8 +14,7 @@ use super::recorded::Recorded;
 use super::verdict::RunVerdict;
 use super::verdict::word::Word;
 use super::words::{capital, many};
-use super::{anomaly, assumed, crashes, isolation, situations};
-use crate::exit::INTERRUPTED;
+use super::{anomaly, assumed, conditions, crashes, isolation, situations};
 use crate::store::PLAN;
 use crate::trial::Scenario;
 use crate::trial::situation::{Reach, Situations};
@@ -62,11 +61,22 @@ impl Row<'_> {
             .clone()
             .or_else(|| open.into_iter().find_map(|claim| claim.why.clone()));
         let observed = || Some(format!("observed: {}", harms(run, allowed)?));
-        harms(run, told)
+        let decision = run.decision();
+        let symptom = decision
+            .symptoms()
+            .min_by_key(|test| test.word)
+            .map(|test| test.why.clone());
+        let remark = harms(run, told)
+            .or(conditions::untested(run))
+            .or(symptom)
             .or(why)
             .or_else(observed)
             .or_else(|| tested(run))
-            .unwrap_or_default()
+            .unwrap_or_default();
+        match run.outcome().attempts.len() {
+            0 => remark,
+            earlier => format!("{remark} ({} attempts)", earlier + 1),
+        }
     }
 }
 
@@ -153,11 +163,10 @@ impl<'a> Set<'a> {
                     .position(|found| found.trials.contains(&row.name)),
             )
         });
-        if code == 0 && set.rows.iter().all(|row| row.word != Word::Held)
-            || code == 1 && set.found.is_empty()
-            || code == INTERRUPTED && set.rows[0].word == Word::Violated
-        {
-            set.word = set.rows[0].word;
+        // The code also knows of an interruption, and of missing trials.
+        let of_rows = Word::of_all(set.rows.iter().map(|row| row.word));
+        if of_rows.code() == code || of_rows == Word::Violated {
+            set.word = of_rows;
         }
         Some(set)
     }
@@ -168,7 +177,7 @@ impl<'a> Set<'a> {
             verdict.word(),
         );
         let mut run = Recorded::read(place);
-        run.verdict.exit_code = verdict.exit_code;
+        run.verdict.apply(verdict.terms());
         let account = Account::lead(&run);
         let name = match &account {
             Some(account) => account.name.clone(),
@@ -203,7 +212,10 @@ impl<'a> Set<'a> {
     /// In how many trials it got its word.
     pub(crate) fn share(&self) -> String {
         match (
-            self.rows.iter().filter(|row| row.word == self.word).count(),
+            self.rows
+                .iter()
+                .filter(|row| Word::of_all([row.word]) == self.word)
+                .count(),
             self.rows.len(),
         ) {
             (0, all) => format!("after {}", many(all, "trial")),
@@ -220,11 +232,14 @@ impl<'a> Set<'a> {
         let kinds = Vec::from_iter(
             broken.map(|found| format!("{} in {}", found.name, many(found.trials.len(), "trial"))),
         );
-        match self.word {
+        let result = match self.word {
             _ if !kinds.is_empty() => capital(&kinds.join(", ")) + ".",
             Word::Held => "No promise was broken.".to_owned(),
             Word::Unexpected => "An anomaly that must be found was not.".to_owned(),
-            _ if self.rows[0].word == Word::Held => {
+            Word::Violated | Word::Observed | Word::Skipped => {
+                format!("{}: {}.", self.rows[0].name, self.rows[0].remark())
+            }
+            _ if self.rows[0].word.passes() => {
                 "No promise was broken, but trials are missing.".to_owned()
             }
             _ => format!(
@@ -232,6 +247,16 @@ impl<'a> Set<'a> {
                 self.rows[0].name,
                 self.rows[0].remark()
             ),
+        };
+        match self
+            .rows
+            .iter()
+            .filter(|row| row.word.is_untested())
+            .count()
+        {
+            0 => result,
+            1 => format!("{result} 1 trial was not tested."),
+            count => format!("{result} {count} trials were not tested."),
         }
     }
 
@@ -252,27 +277,26 @@ impl<'a> Set<'a> {
                 0 => crashes::NOT_TESTED.to_owned(),
                 points => format!("{} of {points} crash points were hit.", all.hit.len()),
             });
-        let mut conditions = Vec::new();
-        let observed = self
+        let (mut all, mut said) = (Vec::new(), Vec::new());
+        for row in self
             .rows
             .iter()
-            .filter(|_| self.code != 1)
-            .filter_map(|row| {
-                let condition = row
-                    .run
-                    .condition()
-                    .filter(|one| !conditions.contains(one))?;
-                conditions.push(condition);
-                Some(format!(
-                    "OBSERVED in {}: {}. {}",
-                    row.name,
-                    row.remark(),
-                    crashes::condition(condition)
-                ))
-            });
-        observed
-            .chain([uncaught, failover, points].into_iter().flatten())
-            .collect()
+            .filter(|row| self.code != 1 || row.word == Word::Violated)
+        {
+            let remarks = conditions::remarks(row.run).join(" ");
+            if !remarks.is_empty()
+                && !said.contains(&remarks)
+                && (row.finding.is_some() || row.word.passes())
+            {
+                all.push(format!("{}: {remarks}", row.name));
+                said.push(remarks);
+            }
+        }
+        all.extend([uncaught, failover, points].into_iter().flatten());
+        if self.code == 0 {
+            all.extend(conditions::of_a_pass(self.runs));
+        }
+        all
     }
 
     /// That the claims were assumed, and the line that changes them.

@@ -1,74 +1,88 @@
-//! Whether a run passes. Exit codes, JUnit, summaries and pages all show this one decision.
+//! The one function that decides a run. Exit codes, words, JUnit, summaries and pages all show its result.
+//!
+//! 1. The worst result wins.
+//! 2. A symptom passes only if a file or flag allows it, or evidence explains it. A guess leaves it undecided.
+//! 3. A later attempt can close a gap, and never removes a symptom.
+
+#[cfg(test)]
+mod tests;
 
 use checkers::Verdict;
+use serde::{Deserialize, Serialize};
 
+use super::excuses::Excuse;
+use super::outcome::{Control, Outcome, Symptom};
+use super::word::Word;
 use super::{ClaimVerdict, Finding, RunVerdict, Status};
 use crate::trial::claim::{Claim, Expected};
+use crate::trial::evidence::GapKind;
 use crate::trial::expect::Wanted;
+use crate::trial::undeclared::Unpromised;
 
-/// What flags say about passing.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Terms<'a> {
+/// What a command and its flags say about passing.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Terms {
     /// They replace the expectations of the trial.
-    pub expect: &'a [Wanted],
+    pub expect: Vec<Wanted>,
     /// The claim and the anomaly of each kind of finding that is known, and fails nothing.
-    pub known: &'a [(String, String)],
+    pub known: Vec<(String, String)>,
     /// Whether an undecided claim passes, if another one is decided.
     pub passes_undecided: bool,
+    /// Whether anomalies are what the command measures, so that only the claims of every run can fail.
+    pub measures: bool,
 }
 
-/// The result of a test, from best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
-    Passed,
-    /// Not held, and the terms allow that.
-    Tolerated,
-    NothingToCheck,
-    Undecided,
-    Failed,
-    NotValid,
+/// What a test found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Found {
+    /// What was expected.
+    Nothing,
+    /// Something went wrong, and the terms or the trial allow it.
+    Allowed,
+    /// Something went wrong. It passes only with an excuse.
+    Symptom,
+    /// Something was not tested.
+    Gap,
 }
 
-/// A claim, an expectation, or the run as a whole.
+/// A claim, an expectation, a suspicion, another attempt, or the run as a whole.
 #[derive(Clone, Debug)]
 pub(crate) struct Test<'v> {
     pub name: String,
-    pub mark: Mark,
+    pub word: Word,
+    pub found: Found,
     /// Why it did not pass.
     pub why: String,
+    /// What came of the excuse for its symptom.
+    pub remark: Option<String>,
     /// The findings that fail it.
     pub findings: Vec<&'v Finding>,
 }
 
-/// All tests of a run.
 #[derive(Clone, Debug)]
-pub(crate) struct Decision<'v>(pub Vec<Test<'v>>);
+pub(crate) struct Decision<'v> {
+    pub word: Word,
+    pub tests: Vec<Test<'v>>,
+}
 
 impl<'v> Decision<'v> {
-    /// The exit code.
     pub(crate) fn code(&self) -> u8 {
-        let status = match self.0.iter().map(|test| test.mark).max() {
-            Some(Mark::Passed | Mark::Tolerated) => Status::Held,
-            Some(Mark::NothingToCheck) => Status::NothingToCheck,
-            Some(Mark::Undecided) => Status::Undecided,
-            Some(Mark::Failed) => Status::Violated,
-            Some(Mark::NotValid) | None => Status::NotValid,
-        };
-        status.exit_code()
+        self.word.code()
     }
 
     /// The tests that keep the run from passing.
     pub(crate) fn failing(&self) -> impl Iterator<Item = &Test<'v>> {
-        self.0.iter().filter(|test| test.mark > Mark::Tolerated)
+        self.tests.iter().filter(|test| !test.word.passes())
+    }
+
+    pub(crate) fn symptoms(&self) -> impl Iterator<Item = &Test<'v>> {
+        (self.tests.iter()).filter(|test| test.found == Found::Symptom)
     }
 
     /// The exit code and what caused it, in a sentence.
     pub(crate) fn sentence(&self) -> String {
-        let worst = self.0.iter().map(|test| test.mark).max();
-        let causes = self
-            .0
-            .iter()
-            .filter(|test| Some(test.mark) == worst && test.mark != Mark::Passed);
+        let causes = (self.tests.iter())
+            .filter(|test| test.word == self.word && test.found != Found::Nothing);
         let causes: Vec<&str> = causes.map(|test| test.why.as_str()).take(3).collect();
         match (self.code(), causes.join("; ")) {
             (0, causes) if causes.is_empty() => "Passed, exit 0.".to_owned(),
@@ -78,23 +92,64 @@ impl<'v> Decision<'v> {
     }
 }
 
-fn test<'v>(name: &str, mark: Mark, why: String) -> Test<'v> {
+fn test<'v>(name: &str, word: Word, found: Found, why: String) -> Test<'v> {
     Test {
         name: name.to_owned(),
-        mark,
+        word,
+        found,
         why,
+        remark: None,
         findings: Vec::new(),
     }
 }
 
+/// The word for a claim of which something is expected, before any excuse.
+pub(crate) fn compare(verdict: Verdict, expected: Expected) -> Word {
+    match (verdict, expected) {
+        (Verdict::Undecided, _) => Word::Undecided,
+        (Verdict::Held, Expected::Violated) => Word::Unexpected,
+        (Verdict::Held, _) => Word::Held,
+        (Verdict::Violated, Expected::Held) => Word::Violated,
+        (Verdict::Violated, _) => Word::AsExpected,
+    }
+}
+
+/// The word for a symptom that nothing expects, and what came of its excuse.
+fn weigh(symptom: &Symptom, control: Option<&Control>) -> (Word, Option<String>) {
+    let plain = match symptom.suspicion {
+        Some(_) => Word::Undecided,
+        None => Word::Violated,
+    };
+    let fault = match &symptom.excuse {
+        None => return (plain, symptom.suspicion.clone()),
+        Some(Excuse::Declared(how)) => return (Word::Observed, Some(how.clone())),
+        Some(Excuse::Guessed(line)) => return (Word::Undecided, Some(line.clone())),
+        Some(Excuse::Needs(fault)) => fault,
+    };
+    let counts = format!("that counts only with {}", fault.setting());
+    let (word, remark) = match control {
+        Some(Control::NotRecorded) => (Word::Observed, format!("this run had {fault}; {counts}")),
+        Some(Control::Run(run)) if run.code() == 0 => (
+            Word::Observed,
+            format!("a control run without {fault} was clean; {counts}"),
+        ),
+        Some(Control::Run(run)) if !run.has_only_gaps() => {
+            (plain, format!("a control run without {fault} failed too"))
+        }
+        Some(Control::Run(_)) | None => (
+            Word::Undecided,
+            format!("no control run showed whether it needs {fault}; {counts}"),
+        ),
+    };
+    (word, Some(remark))
+}
+
 impl RunVerdict {
     /// Decides whether the run passes on these terms.
-    pub(crate) fn decide(&self, terms: &Terms<'_>) -> Decision<'_> {
-        let claims = self
-            .claims
-            .iter()
-            .map(|claim| self.test_claim(claim, terms));
-        let mut tests: Vec<Test<'_>> = claims.collect();
+    pub(crate) fn decide(&self, terms: &Terms) -> Decision<'_> {
+        let outcome = self.outcome();
+        let claims = self.claims.iter();
+        let mut tests = Vec::from_iter(claims.map(|claim| self.test_claim(claim, &outcome, terms)));
         if self.is_judged() {
             tests.extend(
                 terms
@@ -102,37 +157,70 @@ impl RunVerdict {
                     .iter()
                     .filter_map(|wanted| self.test_wanted(wanted)),
             );
+            tests.extend(self.test_suspicions(&outcome, terms));
+            self.weigh_gaps(&mut tests, &outcome, terms);
         }
-        // A build cannot rely on a run that decided nothing about the data.
-        let decides =
-            |test: &Test<'_>| test.mark == Mark::Passed && !Claim::is_of_every_run(&test.name);
-        if terms.passes_undecided && tests.iter().any(decides) {
-            let undecided = tests.iter_mut().filter(|test| test.mark == Mark::Undecided);
-            undecided.for_each(|test| test.mark = Mark::Tolerated);
-        }
-        let mut run = self
-            .test_run(terms)
-            .map(|(mark, why)| test("run", mark, why));
-        if self.exposure().unpromised.is_some() && self.unclear.is_empty() {
-            // An interrupted run is still no pass.
-            let excused = tests
-                .iter_mut()
-                .chain(run.as_mut().filter(|_| !self.cut_short));
-            for test in excused.filter(|test| test.mark > Mark::Tolerated) {
-                test.mark = Mark::Tolerated;
-                test.why += ", under a condition that the system does not promise to survive";
-            }
-        }
-        tests.extend(run);
-        Decision(tests)
+        tests.extend(
+            self.test_run(terms)
+                .map(|(word, why)| test("run", word, Found::Gap, why)),
+        );
+        // A failure of the harness may be what broke a claim.
+        let broken = tests
+            .iter()
+            .map(|test| test.word)
+            .find(|word| word.code() == Word::NotValid.code());
+        let own = broken
+            .or(tests.iter().map(|test| test.word).min())
+            .unwrap_or(Word::NotValid);
+        let earlier = Vec::from_iter(
+            (1..)
+                .zip(&outcome.attempts)
+                .map(|(number, attempt)| attempt.test_as_attempt(number, terms)),
+        );
+        let word = earlier.iter().map(|test| test.word).fold(own, Word::min);
+        tests.extend(earlier);
+        Decision { word, tests }
+    }
+
+    /// Whether it does not pass, although nothing went wrong. Only then can a repeat help.
+    pub(crate) fn has_only_gaps(&self) -> bool {
+        let decision = self.decide(&Terms::default());
+        decision.word != Word::Unexpected
+            && !decision.word.passes()
+            && decision.failing().all(|test| test.found == Found::Gap)
+    }
+
+    /// The word for a finding of a search. One that the decision does not know is never a pass.
+    pub(crate) fn worst_symptom(&self) -> Word {
+        let decision = self.decide(&Terms::default());
+        decision
+            .symptoms()
+            .map(|test| test.word)
+            .min()
+            .unwrap_or(Word::Undecided)
+    }
+
+    pub(crate) fn has_symptoms(&self) -> bool {
+        self.decide(&Terms::default()).symptoms().next().is_some()
+    }
+
+    /// Whether a control run can still change its result.
+    pub(crate) fn awaits_control(&self) -> bool {
+        let (outcome, decision) = (self.outcome(), self.decide(&Terms::default()));
+        let is_open = |symptom: &Symptom| {
+            matches!(symptom.excuse, Some(Excuse::Needs(_)))
+                && decision
+                    .symptoms()
+                    .any(|test| test.name == symptom.test_name())
+        };
+        outcome.control.is_none()
+            && decision.word == Word::Undecided
+            && outcome.symptoms.iter().any(is_open)
     }
 
     /// The exit code with `--expect`, and a sentence for each expectation that is not met.
     pub(crate) fn expecting(&self, expect: &[Wanted]) -> (u8, Vec<String>) {
-        let decision = self.decide(&Terms {
-            expect,
-            ..Terms::default()
-        });
+        let decision = self.decide(&Terms::expecting(expect));
         let unmet = decision.failing().filter(|_| !expect.is_empty());
         (
             decision.code(),
@@ -140,116 +228,242 @@ impl RunVerdict {
         )
     }
 
-    fn test_claim(&self, claim: &ClaimVerdict, terms: &Terms<'_>) -> Test<'_> {
-        let name = &claim.claim;
+    /// What the trial alone expects of a claim.
+    fn promised(&self, claim: &ClaimVerdict) -> Option<Expected> {
+        // `fails-over` is only reported for a system that promises it.
+        let must_hold = !self.has_expectations()
+            || claim.claim == Claim::FAILS_OVER
+            || Claim::is_of_every_run(&claim.claim) && claim.verdict == Verdict::Violated;
+        match self.has_inserted_any() {
+            true => Some(Expected::Held),
+            false => claim.expected.or(must_hold.then_some(Expected::Held)),
+        }
+    }
+
+    fn test_claim(&self, claim: &ClaimVerdict, outcome: &Outcome, terms: &Terms) -> Test<'_> {
+        let (name, promised) = (&claim.claim, self.promised(claim));
         let all = claim.findings.iter().filter_map(|id| self.finding(id));
-        let findings: Vec<&Finding> = all
-            .clone()
-            .filter(|finding| !terms.knows(finding))
-            .collect();
+        let findings = Vec::from_iter(all.clone().filter(|finding| !terms.knows(finding)));
         let is_known = findings.is_empty() && all.clone().next().is_some();
-        let is_vital = Claim::is_of_every_run(name);
-        let expected = if terms.expect.contains(&Wanted::Held(name.clone())) {
+        let is_asked = terms.expect.contains(&Wanted::Held(name.clone()));
+        let expected = if is_asked {
             Some(Expected::Held)
         } else if all.clone().any(|finding| terms.wants(finding)) {
             Some(Expected::Violated)
-        } else if terms.expect.is_empty() && self.has_inserted_any() {
-            Some(Expected::Held)
-        } else if terms.expect.is_empty() {
-            claim
-                .expected
-                .or((!self.has_expectations()).then_some(Expected::Held))
+        } else if terms.expect.is_empty() && !terms.measures {
+            promised
         } else {
-            claim
-                .expected
-                .filter(|_| is_vital && claim.verdict == Verdict::Violated)
+            promised.filter(|_| Claim::is_of_every_run(name) && claim.verdict == Verdict::Violated)
         };
-        let (mark, why) = match (claim.verdict, expected) {
-            (Verdict::Held, Some(Expected::Violated)) => {
-                (Mark::Failed, "held, and the trial expects a violation")
-            }
-            (Verdict::Held, _) => (Mark::Passed, "held"),
-            (Verdict::Violated, Some(Expected::Violated | Expected::Any)) => {
-                (Mark::Passed, "is violated, as expected")
+        let expects = |wanted| self.claims.iter().any(|one| one.expected == Some(wanted));
+        // A violation that passes heads the report if the run is about it.
+        let allowed = match promised {
+            Some(Expected::Held) => Word::Observed,
+            Some(_) if expects(Expected::Violated) || !expects(Expected::Held) => Word::AsExpected,
+            _ => Word::Held,
+        };
+        let compared = expected.map(|expected| compare(claim.verdict, expected));
+        let (mut word, found, why) = match (claim.verdict, compared) {
+            (Verdict::Held, Some(Word::Unexpected)) => (
+                Word::Unexpected,
+                Found::Gap,
+                "held, and the trial expects a violation",
+            ),
+            (Verdict::Held, _) => (Word::Held, Found::Nothing, "held"),
+            (Verdict::Violated, Some(Word::AsExpected)) => {
+                (allowed, Found::Nothing, "is violated, as expected")
             }
             (Verdict::Violated, _) if is_known => {
-                (Mark::Tolerated, "is violated by known findings")
+                (allowed, Found::Allowed, "is violated by known findings")
             }
-            (Verdict::Violated, None) if !is_vital => {
-                (Mark::Tolerated, "is violated, and no expectation names it")
-            }
-            (Verdict::Violated, _) => (Mark::Failed, "must hold, and is violated"),
-            // It is only reported for a system that promises it.
-            (Verdict::Undecided, None)
-                if *name == Claim::FAILS_OVER && terms.expect.is_empty() && self.is_judged() =>
-            {
-                (Mark::Undecided, "must hold, and is undecided")
-            }
-            (Verdict::Undecided, None) => (Mark::Tolerated, "is undecided"),
-            (Verdict::Undecided, _) if !self.is_judged() => (Mark::Tolerated, "is undecided"),
-            (Verdict::Undecided, Some(Expected::Held)) => {
-                (Mark::Undecided, "must hold, and is undecided")
-            }
-            (Verdict::Undecided, Some(_)) => (Mark::Undecided, "is undecided"),
+            (Verdict::Violated, None) => (
+                allowed,
+                Found::Allowed,
+                "is violated, and no expectation names it",
+            ),
+            (Verdict::Violated, Some(word)) => (word, Found::Symptom, "must hold, and is violated"),
+            (Verdict::Undecided, Some(word)) if self.is_judged() => match expected {
+                Some(Expected::Held) => (word, Found::Gap, "must hold, and is undecided"),
+                _ => (word, Found::Gap, "is undecided"),
+            },
+            (Verdict::Undecided, _) => (Word::Held, Found::Gap, "is undecided"),
+        };
+        let symptoms = outcome
+            .symptoms
+            .iter()
+            .filter(|one| found == Found::Symptom && one.test_name() == *name);
+        let mut remark = None;
+        if let Some(worst) = symptoms
+            .map(|one| weigh(one, outcome.control.as_ref()))
+            .min()
+        {
+            (word, remark) = worst;
+        }
+        let why = match &remark {
+            Some(remark) => format!("{name} is violated ({remark})"),
+            None => format!("{name} {why}"),
         };
         Test {
             findings,
-            ..test(name, mark, format!("{name} {why}"))
+            remark,
+            ..test(name, word, found, why)
+        }
+    }
+
+    /// The symptoms that prove nothing, unless a violation of their claim is allowed.
+    fn test_suspicions(&self, outcome: &Outcome, terms: &Terms) -> Vec<Test<'_>> {
+        let mut tests: Vec<Test<'_>> = Vec::new();
+        for symptom in &outcome.symptoms {
+            let claim = self.claims.iter().find(|one| one.claim == symptom.claim);
+            let is_expected = claim
+                .and_then(|one| one.expected)
+                .is_some_and(|one| one != Expected::Held);
+            let is_named = self.findings.iter().any(|finding| {
+                finding.claim == symptom.claim && (terms.wants(finding) || terms.knows(finding))
+            });
+            if let Some(why) = symptom
+                .suspicion
+                .clone()
+                .filter(|_| !is_expected && !is_named)
+            {
+                let (word, mut remark) = weigh(symptom, outcome.control.as_ref());
+                remark.take_if(|_| claim.is_some_and(|one| one.verdict == Verdict::Violated));
+                tests.push(Test {
+                    remark,
+                    ..test(&symptom.test_name(), word, Found::Symptom, why)
+                });
+            }
+        }
+        tests.sort_by_key(|test| (test.name.clone(), test.word));
+        tests.dedup_by_key(|test| test.name.clone());
+        tests
+    }
+
+    /// Adds the gap of a standard trial. A gap counts unless its fault does not, or a crash that is allowed has left it.
+    fn weigh_gaps(&self, tests: &mut Vec<Test<'_>>, outcome: &Outcome, terms: &Terms) {
+        let kind = outcome.gap.as_ref().map(|gap| gap.kind);
+        tests.extend(outcome.gap.iter().map(|gap| {
+            let word = match gap.kind {
+                GapKind::Inapplicable => Word::Skipped,
+                GapKind::Missed | GapKind::Unproven | GapKind::NodeDown => Word::Undecided,
+            };
+            test("evidence", word, Found::Gap, gap.why.clone())
+        }));
+        // A build cannot rely on a run that decided nothing about the data.
+        let has_decided = tests
+            .iter()
+            .any(|test| test.found == Found::Nothing && !Claim::is_of_every_run(&test.name));
+        let has_allowed_crash = kind == Some(GapKind::NodeDown)
+            && tests
+                .iter()
+                .any(|test| test.name == Claim::NO_CRASH && test.word.passes());
+        let word = match kind {
+            _ if self.exposure().unpromised.is_some() || has_allowed_crash => Word::Skipped,
+            _ if terms.passes_undecided && has_decided => Word::Held,
+            Some(GapKind::Missed) => Word::NotTested,
+            _ => Word::Undecided,
+        };
+        for test in tests {
+            if (test.found, test.word) == (Found::Gap, Word::Undecided) {
+                test.word = word;
+            }
+        }
+    }
+
+    /// What is left of an attempt after a later one: its symptoms.
+    fn test_as_attempt<'v>(&self, number: usize, terms: &Terms) -> Test<'v> {
+        let (name, decision) = (format!("attempt {number}"), self.decide(terms));
+        match decision.symptoms().min_by_key(|test| test.word) {
+            Some(worst) => {
+                let why = format!("in {name}, {}", worst.why);
+                Test {
+                    remark: Some(why.clone()),
+                    ..test(&name, worst.word, Found::Symptom, why)
+                }
+            }
+            None => {
+                let why = self.why.as_deref().unwrap_or("it decided nothing");
+                test(
+                    &name,
+                    Word::Held,
+                    Found::Gap,
+                    format!("{name} was repeated: {why}"),
+                )
+            }
         }
     }
 
     /// An expectation that no claim of the verdict stands for.
     fn test_wanted(&self, wanted: &Wanted) -> Option<Test<'_>> {
-        let (name, mark, why) = match wanted {
+        let (name, word, why) = match wanted {
             Wanted::Held(name) if self.claims.iter().any(|claim| claim.claim == *name) => {
                 return None;
             }
-            Wanted::Held(name) => (name, Mark::Failed, "must hold, and was not checked"),
+            Wanted::Held(name) => (name, Word::Unexpected, "must hold, and was not checked"),
             Wanted::Found(name) if self.findings.iter().any(|finding| finding.anomaly == *name) => {
                 return None;
             }
-            Wanted::Found(name) => (name, Mark::Failed, "must be found, and was not"),
+            Wanted::Found(name) => (name, Word::Unexpected, "must be found, and was not"),
         };
-        Some(test(name, mark, format!("{name} {why}")))
+        Some(test(name, word, Found::Gap, format!("{name} {why}")))
     }
 
     /// What keeps the run from passing, whatever its claims say.
-    fn test_run(&self, terms: &Terms<'_>) -> Option<(Mark, String)> {
+    fn test_run(&self, terms: &Terms) -> Option<(Word, String)> {
         let why = || {
             self.why
                 .clone()
                 .unwrap_or_else(|| "no claim was checked".to_owned())
         };
-        let unusable = |why: &str| {
-            Some((
-                Mark::NotValid,
-                format!("its verdict.json cannot be used: {why}"),
-            ))
-        };
-        let excuses_divergence = self.findings.iter().any(|finding| {
-            finding.claim == Claim::CONVERGENCE.checker()
-                && (terms.wants(finding) || terms.knows(finding))
-        });
+        let unusable =
+            |word, why: &str| Some((word, format!("its verdict.json cannot be used: {why}")));
         match self.status {
-            Status::NotValid => Some((Mark::NotValid, why())),
-            Status::NothingToCheck => Some((Mark::NothingToCheck, why())),
-            Status::Unknown => unusable("its status is not known"),
+            // That the system runs on more nodes was schism's guess.
+            Status::NotValid | Status::NothingToCheck
+                if self.exposure().did_not_form
+                    && !self.cut_short
+                    && matches!(self.exposure().unpromised, Some(Unpromised::Nodes(_))) =>
+            {
+                Some((Word::Skipped, why()))
+            }
+            Status::NotValid => Some((Word::NotValid, why())),
+            Status::NothingToCheck => Some((Word::NothingToCheck, why())),
+            Status::Unknown => unusable(Word::NoVerdict, "its status is not known"),
             Status::Violated if !self.refutes() => {
-                unusable("it is violated, and names no claim that is")
+                unusable(Word::NotValid, "it is violated, and names no claim that is")
             }
             Status::Held if self.count(Verdict::Held) == 0 => {
-                unusable("it is held, and names no claim that is")
+                unusable(Word::NotValid, "it is held, and names no claim that is")
             }
-            _ if !self.unclear.is_empty() => unusable(&self.unclear[0]),
-            _ if self.cut_short || !self.is_sound() && !excuses_divergence => {
-                Some((Mark::Undecided, why()))
+            _ if !self.unclear.is_empty() => unusable(Word::NotValid, &self.unclear[0]),
+            _ if self.is_unreadable::<Outcome>() => {
+                unusable(Word::NotValid, "its outcome is not understood")
+            }
+            _ if self.cut_short || !self.is_judged() || terms.measures && self.why.is_some() => {
+                Some((Word::Undecided, why()))
             }
             _ => None,
         }
     }
 }
 
-impl Terms<'_> {
+impl Symptom {
+    fn test_name(&self) -> String {
+        match self.suspicion {
+            Some(_) => format!("{} in doubt", self.claim),
+            None => self.claim.clone(),
+        }
+    }
+}
+
+impl Terms {
+    pub(crate) fn expecting(expect: &[Wanted]) -> Self {
+        Self {
+            expect: expect.to_vec(),
+            ..Self::default()
+        }
+    }
+
     fn knows(&self, finding: &Finding) -> bool {
         self.known
             .iter()
@@ -260,65 +474,5 @@ impl Terms<'_> {
         self.expect
             .iter()
             .any(|wanted| matches!(wanted, Wanted::Found(name) if *name == finding.anomaly))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::report::crashes::Exposure;
-    use crate::trial::policy::Unpromised;
-
-    #[test]
-    fn an_interruption_does_not_make_an_unpromised_violation_count() {
-        let five = Some(Unpromised::Nodes(5));
-        for (unpromised, cut_short, code) in [(five, false, 0), (five, true, 2), (None, true, 1)] {
-            let claims = r#"[{"claim": "linearizable", "verdict": "violated"}]"#;
-            let mut verdict = RunVerdict {
-                status: Status::Violated,
-                claims: serde_json::from_str(claims).unwrap(),
-                cut_short,
-                ..RunVerdict::default()
-            };
-            verdict.add_section(Some(Exposure {
-                unpromised,
-                ..Exposure::default()
-            }));
-            assert_eq!(verdict.decide(&Terms::default()).code(), code);
-        }
-    }
-
-    #[test]
-    fn claims_must_hold_and_anomalies_be_found() {
-        let verdict = RunVerdict {
-            status: Status::Undecided,
-            claims: vec![ClaimVerdict {
-                claim: "linearizable".into(),
-                verdict: Verdict::Undecided,
-                expected: None,
-                as_expected: true,
-                why: None,
-                findings: Vec::new(),
-            }],
-            findings: vec![Finding {
-                anomaly: "stale-read".into(),
-                ..Finding::default()
-            }],
-            ..RunVerdict::default()
-        };
-        let wanted = |name: &str| name.parse::<Wanted>().expect("it is one");
-        let all = ["linearizable", "no-lost-writes", "stale-read", "lost-write"].map(wanted);
-        let expected = [
-            "linearizable must hold, and is undecided",
-            "no-lost-writes must hold, and was not checked",
-            "lost-write must be found, and was not",
-        ];
-        assert_eq!(
-            verdict.expecting(&all),
-            (1, expected.map(String::from).to_vec())
-        );
-        assert_eq!(verdict.expecting(&all[..1]).0, 2);
-        let error = "stale-raed".parse::<Wanted>().expect_err("it is misspelt");
-        assert!(error.contains("stale-read"), "{error}");
     }
 }

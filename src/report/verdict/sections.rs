@@ -37,6 +37,14 @@ impl Section for crate::report::remedy::Remedy {
     const NAME: &str = "remedy";
 }
 
+impl Section for super::outcome::Outcome {
+    const NAME: &str = "outcome";
+}
+
+impl Section for super::decision::Terms {
+    const NAME: &str = "terms";
+}
+
 impl Section for Layout {
     const NAME: &str = "layout";
 }
@@ -77,7 +85,7 @@ impl Summary {
     pub(super) fn of(evidence: &Evidence) -> Option<Self> {
         let too_slow = evidence
             .holds()
-            .is_err_and(|doubt| doubt.cause == Cause::TooSlow);
+            .is_err_and(|doubt| matches!(doubt.cause, Cause::TooSlow | Cause::NothingAtStake));
         let is_notable = evidence.differ.is_some()
             || evidence.unrecovered.is_some()
             || evidence.is_without_faults
@@ -96,6 +104,11 @@ impl Summary {
 impl RunVerdict {
     pub(in crate::report) fn section<S: Section>(&self) -> Option<S> {
         settings::of_data(self.figures.get(S::NAME)?.clone()).ok()
+    }
+
+    /// Whether it has that section, in a form that this version does not know.
+    pub(super) fn is_unreadable<S: Section>(&self) -> bool {
+        self.figures.contains_key(S::NAME) && self.section::<S>().is_none()
     }
 
     pub(in crate::report) fn add_section<S: Section>(&mut self, section: Option<S>) {

@@ -1,10 +1,9 @@
-//! The word for a run. It follows the exit code, so VIOLATED always means that a promise was broken.
+//! The word for a result. The exit code follows from it, so VIOLATED always means that a promise was broken.
 
 use checkers::Verdict;
 
-use super::decision::Terms;
+use super::decision::{Decision, Terms};
 use super::{ClaimVerdict, RunVerdict, Status};
-use crate::trial::claim::{Claim, Expected};
 
 /// From worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,12 +14,14 @@ pub(crate) enum Word {
     NotValid,
     NoVerdict,
     Undecided,
+    /// A fault that counts did not occur.
+    NotTested,
     NothingToCheck,
     /// An anomaly that fails nothing, in a run that is about it.
     Observed,
     AsExpected,
-    /// It hit no crash point; or it goes beyond the promises, and decided nothing.
-    NotTested,
+    /// It tested nothing, and its fault does not count or cannot apply.
+    Skipped,
     Held,
 }
 
@@ -35,6 +36,36 @@ impl Word {
         }
     }
 
+    pub(crate) fn code(self) -> u8 {
+        let status = match self {
+            Self::Violated | Self::Unexpected => Status::Violated,
+            Self::NotValid | Self::NoVerdict => Status::NotValid,
+            Self::Undecided | Self::NotTested => Status::Undecided,
+            Self::NothingToCheck => Status::NothingToCheck,
+            Self::Observed | Self::AsExpected | Self::Skipped | Self::Held => Status::Held,
+        };
+        status.exit_code()
+    }
+
+    pub(crate) fn passes(self) -> bool {
+        self >= Self::Observed
+    }
+
+    pub(crate) fn is_untested(self) -> bool {
+        matches!(self, Self::NotTested | Self::Skipped)
+    }
+
+    /// The word for several results: the worst, of those that were not skipped.
+    pub(crate) fn of_all(words: impl IntoIterator<Item = Self>) -> Self {
+        let worst = words
+            .into_iter()
+            .min_by_key(|word| (*word == Self::Skipped, *word));
+        match worst.unwrap_or(Self::Held) {
+            Self::NotTested => Self::Undecided,
+            word => word,
+        }
+    }
+
     /// With its sign.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
@@ -46,83 +77,57 @@ impl Word {
             Self::NothingToCheck => Status::NothingToCheck.words(),
             Self::Observed => "! OBSERVED",
             Self::AsExpected => "! OBSERVED, as expected",
-            Self::NotTested => "? NOT TESTED",
+            Self::NotTested | Self::Skipped => "? NOT TESTED",
             Self::Held => Status::Held.words(),
         }
     }
 }
 
 impl RunVerdict {
+    /// Lets every report of it follow these terms. They belong to one command, so the verdict is not stored after this.
+    pub(crate) fn apply(&mut self, terms: Terms) {
+        self.exit_code = self.decide(&terms).code();
+        self.add_section(Some(terms).filter(|terms| *terms != Terms::default()));
+    }
+
+    pub(crate) fn terms(&self) -> Terms {
+        self.section().unwrap_or_default()
+    }
+
+    pub(crate) fn decision(&self) -> Decision<'_> {
+        self.decide(&self.terms())
+    }
+
     pub(crate) fn word(&self) -> Word {
-        self.word_for(self.exit_code)
-    }
-
-    /// `code` is its exit code, which flags may have changed.
-    pub(crate) fn word_for(&self, code: u8) -> Word {
-        let expects = |wanted| {
-            self.claims
-                .iter()
-                .any(|claim| claim.expected == Some(wanted))
-        };
-        let is_broken = self.claims.iter().any(|claim| self.fails(claim));
-        let shows_expected = self
-            .claims
-            .iter()
-            .any(|claim| claim.verdict == Verdict::Violated && claim.expected.is_some());
-        match Word::of_code(code) {
-            _ if self.status == Status::Unknown => Word::NoVerdict,
-            Word::Violated if !(is_broken || self.refutes() && code != self.outcome()) => {
-                Word::Unexpected
-            }
-            Word::Held if self.condition().is_some() || is_broken => Word::Observed,
-            Word::Held if self.is_untested() => Word::NotTested,
-            Word::Held
-                if shows_expected && (expects(Expected::Violated) || !expects(Expected::Held)) =>
-            {
-                Word::AsExpected
-            }
-            word => word,
-        }
-    }
-
-    fn is_untested(&self) -> bool {
-        let exposure = self.exposure();
-        exposure.unpromised.is_some() && self.why.is_some()
-            || exposure.coverage.is_some_and(|all| all.hit.is_empty())
-    }
-
-    fn fails(&self, claim: &ClaimVerdict) -> bool {
-        claim.verdict == Verdict::Violated
-            && self
-                .decide(&Terms::default())
-                .failing()
-                .any(|test| test.name == claim.claim)
+        self.decision().word
     }
 
     /// Whether a claim is violated, and that fails the run.
     pub(crate) fn breaks(&self, claim: &ClaimVerdict) -> bool {
-        match self.exit_code {
-            0 => false,
-            1 if self.outcome() != 1 => claim.verdict == Verdict::Violated,
-            _ => self.fails(claim),
-        }
+        claim.verdict == Verdict::Violated
+            && self.decision().failing().any(|test| {
+                test.name == claim.claim
+                    && (test.word == Word::Violated || self.word() == Word::Violated)
+            })
     }
 
     /// The violated claims that the run is about, and those that the system allows.
     pub(crate) fn violations(&self) -> (Vec<&ClaimVerdict>, Vec<&ClaimVerdict>) {
-        let word = self.word();
+        let decision = self.decision();
         let violated = self
             .claims
             .iter()
             .filter(|claim| claim.verdict == Verdict::Violated);
-        violated.partition(|claim| match word {
-            Word::AsExpected => true,
-            Word::Observed => {
-                !claim.as_expected
-                    || Claim::is_of_every_run(&claim.claim)
-                    || !self.has_expectations()
-            }
-            _ => self.breaks(claim),
+        violated.partition(|claim| {
+            let mut own = decision
+                .tests
+                .iter()
+                .filter(|test| test.name == claim.claim);
+            own.any(|test| match decision.word {
+                Word::AsExpected => true,
+                Word::Observed => test.word <= Word::AsExpected,
+                _ => !test.word.passes(),
+            })
         })
     }
 }
@@ -130,6 +135,7 @@ impl RunVerdict {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::trial::claim::Expected;
     use crate::trial::evidence::{Cause, Doubt, Severity};
 
     #[test]
@@ -150,12 +156,12 @@ mod tests {
             claims: claims.into(),
             ..RunVerdict::default()
         };
-        run.limit(Doubt {
+        run.limit(&[Doubt {
             cause: Cause::HarnessFailed,
             severity: Severity::NotValid,
             why: "a step failed".into(),
-        });
-        run.exit_code = run.outcome();
+        }]);
+        run.exit_code = run.code();
         let (broken, allowed) = run.violations();
         assert_eq!(
             (run.word(), broken.len(), allowed.len()),
@@ -195,7 +201,7 @@ mod tests {
                 status: Status::Undecided,
                 ..RunVerdict::default()
             };
-            run.exit_code = run.outcome();
+            run.exit_code = run.code();
             let is_promised = |expected| {
                 expected == Some(Expected::Held) || pair.iter().all(|one| one.1.is_none())
             };

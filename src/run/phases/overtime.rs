@@ -1,16 +1,18 @@
 //! A load that waits for its faults. On a slow machine they come late, and a fault after the last
 //! operation tests nothing. It also waits for the operations that a pass needs, since a stall can use up a short load.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use checkers::calls::functions::Access;
-use checkers::history::{Kind, Op};
+use checkers::calls::functions::{Access, Function};
+use checkers::history::{F, Kind, Op};
 use workloads::generator::{Context, Generator, Next};
 
 use crate::nemesis::scheduler::Scheduler;
+use crate::systems::error::ErrorKind;
 use crate::trial::Scenario;
-use crate::trial::evidence::load::FEWEST_WRITES;
+use crate::trial::evidence::load::{FEWEST_WRITES, Recent};
 
 /// After a late last fault the load goes on for half of the planned time, and at most for this long.
 const TAIL: Duration = Duration::from_secs(5);
@@ -34,6 +36,12 @@ pub(super) struct Load<'a> {
     missing_writes: usize,
     /// A pass needs an operation that succeeds after this time. None once there was one.
     awaits_success: Option<Duration>,
+    /// How long it goes on after the faults while some operations work, and others mostly fail.
+    time_to_resume: Duration,
+    /// The failures after the faults, of each function that has worked.
+    recent: BTreeMap<F, Recent>,
+    /// The last success at a time when some function mostly failed.
+    failing_at: Duration,
 }
 
 impl<'a> Load<'a> {
@@ -58,6 +66,11 @@ impl<'a> Load<'a> {
             } else {
                 Duration::ZERO
             },
+            time_to_resume: (plan.time_to_resume())
+                .filter(|_| is_paced && plan.warms_up())
+                .unwrap_or_default(),
+            recent: BTreeMap::new(),
+            failing_at: Duration::ZERO,
             missing_writes: FEWEST_WRITES,
             awaits_success: Some(begun + starts.fold(time / 2, Duration::max)),
             operations,
@@ -77,6 +90,26 @@ impl<'a> Load<'a> {
                 .unwrap_or_default(),
         }
     }
+
+    fn resumed_at(&self, faults_done: Duration) -> Duration {
+        self.failing_at
+            .clamp(faults_done, faults_done.saturating_add(self.time_to_resume))
+    }
+
+    fn watch_failures(&mut self, op: &Op) {
+        if op.kind == Kind::Ok {
+            self.recent.entry(op.f.clone()).or_default().add(false);
+            if self.recent.values().any(|recent| recent.mostly_failed()) {
+                self.failing_at = Duration::from_nanos(op.time);
+            }
+        } else if self.faults_done_at.get().is_some()
+            && ErrorKind::of(op) != Some(ErrorKind::NotLeader)
+            && let Some(recent) = self.recent.get_mut(&op.f)
+        {
+            let is_conditional = Function::named(op.f.as_str()).is_some_and(|f| f.is_conditional);
+            recent.add(!(op.kind == Kind::Fail && is_conditional));
+        }
+    }
 }
 
 impl Generator for Load<'_> {
@@ -88,7 +121,7 @@ impl Generator for Load<'_> {
         match self.faults_done_at.get() {
             Some(done)
                 if Duration::from_nanos(ctx.now)
-                    >= self.planned_end.max(*done + self.tail) + grace =>
+                    >= self.planned_end.max(self.resumed_at(*done) + self.tail) + grace =>
             {
                 Next::Done
             }
@@ -97,6 +130,9 @@ impl Generator for Load<'_> {
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {
+        if op.kind != Kind::Invoke && !self.time_to_resume.is_zero() {
+            self.watch_failures(op);
+        }
         if op.kind == Kind::Ok {
             self.awaits_success
                 .take_if(|after| Duration::from_nanos(op.time) > *after);

@@ -9,7 +9,7 @@ use crate::hosts::doctor::memory_available_kb;
 pub(super) const INTERVAL: Duration = Duration::from_millis(500);
 
 /// The counters of CPU time at one moment.
-pub(super) struct Machine {
+pub(in crate::run) struct Machine {
     at: Instant,
     /// In ticks, of all cores.
     idle: u64,
@@ -40,7 +40,7 @@ pub(super) fn free_mb() -> u64 {
 }
 
 impl Machine {
-    pub(super) fn new() -> Self {
+    pub(in crate::run) fn new() -> Self {
         let ticks = numbers("/proc/stat", "cpu ");
         Self {
             at: Instant::now(),
@@ -53,6 +53,11 @@ impl Machine {
                     .unwrap_or(0),
             ),
         }
+    }
+
+    /// Since the last sample.
+    pub(in crate::run) fn was_overloaded(&mut self) -> bool {
+        self.sample().is_some_and(Sample::is_overloaded)
     }
 
     /// What it did since the last sample, if the next is due. A machine that does not say has none.

@@ -5,13 +5,14 @@
 
 mod board;
 mod capacity;
-mod machine;
+pub(super) mod machine;
+mod sequel;
 mod signals;
 pub(crate) mod station;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZero;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
@@ -21,13 +22,14 @@ use checkers::Verdict;
 use self::board::Board;
 use self::capacity::Capacity;
 use self::machine::Machine;
+pub(super) use self::sequel::set_aside;
 use self::station::{Ended, Event, Shape, Station, Work};
 use super::Context;
 use super::episodes::Tenancy;
 use super::live::HeldLog;
 use super::progress::Mode;
 use crate::hosts::image::{Layer, Recipe};
-use crate::report::verdict::{RunVerdict, Status};
+use crate::report::verdict::RunVerdict;
 use crate::store::{self, StoreError};
 use crate::systems::probe::Contact;
 use crate::trial::Scenario;
@@ -136,6 +138,8 @@ pub(crate) struct Runner<'a> {
     /// Jobs that wait for room, each with whether it must run alone.
     waiting: VecDeque<(Job, bool)>,
     done: VecDeque<Done>,
+    /// The runs that wait for their control runs.
+    controlled: Vec<Done>,
     events: mpsc::Receiver<(usize, Event)>,
     sender: mpsc::Sender<(usize, Event)>,
     layers: Vec<(Vec<Recipe>, Vec<Layer>)>,
@@ -168,6 +172,7 @@ impl<'a> Runner<'a> {
             slots_made: 0,
             waiting: VecDeque::new(),
             done: VecDeque::new(),
+            controlled: Vec::new(),
             layers: Vec::new(),
             is_unsafe: false,
             settings,
@@ -250,6 +255,7 @@ impl<'a> Runner<'a> {
         let running = self.running().map(|running| running.job.directory.clone());
         let mut places = Vec::from_iter(running);
         places.extend(self.waiting.drain(..).map(|(job, _)| job.directory));
+        self.controlled.clear();
         self.close();
         Ok(places.iter().try_for_each(|place| store::remove(place))?)
     }
@@ -293,6 +299,8 @@ impl<'a> Runner<'a> {
             self.start(free, job, is_alone)?;
         }
         if self.running().next().is_none() {
+            // After a halt they get none.
+            self.done.extend(self.controlled.drain(..));
             return Ok(false);
         }
         if self.halt() == Some(Halt::Interrupted) {
@@ -450,7 +458,7 @@ impl<'a> Runner<'a> {
         } = ended;
         let slot = self.slots.get_mut(&id).expect("its event was taken");
         let Some(Running {
-            mut job,
+            job,
             begun,
             crowded,
             ..
@@ -472,36 +480,15 @@ impl<'a> Runner<'a> {
             };
         }
         self.is_unsafe |= job.plan.is_attached() && !has_recovered(&verdict);
-        // A search has other episodes, and repeats its suspects itself.
-        let is_expendable =
-            job.plan.policy().is_drawn && (job.tenancy != Tenancy::Last || !verdict.refutes());
-        if crowded > took / 4
-            && failed_only_in_liveness(&verdict)
-            && !is_expendable
-            && self.halt().is_none()
-        {
-            self.board.erase();
-            tracing::warn!(
-                "{} did not pass on an overloaded machine, and is repeated alone; that run stays in {}",
-                job.plan.name,
-                job.directory.join(store::ATTEMPTS).display()
-            );
-            set_aside(&job.directory)?;
-            if job.tenancy == Tenancy::Later {
-                job.tenancy = Tenancy::First;
-            }
-            self.waiting.push_back((job, true));
-        } else {
-            self.done.push_back(Done {
-                job,
-                verdict,
-                past,
-                took,
-                tested,
-                slot: id,
-            });
-        }
-        Ok(())
+        let done = Done {
+            job,
+            verdict,
+            past,
+            took,
+            tested,
+            slot: id,
+        };
+        self.follow(done, crowded > took / 4)
     }
 }
 
@@ -547,83 +534,4 @@ fn has_recovered(verdict: &RunVerdict) -> bool {
         .claim(Claim::RECOVERS)
         .is_some_and(|of| of.verdict != Verdict::Violated)
         && verdict.unrecovered().is_none()
-}
-
-/// Whether a slow machine could explain all that kept a run from passing.
-fn failed_only_in_liveness(verdict: &RunVerdict) -> bool {
-    let liveness =
-        [Claim::RECOVERS, Claim::FAILS_OVER, Claim::CONVERGENCE].map(|claim| claim.to_string());
-    let mut violated = verdict.claims.iter().filter(|of| verdict.breaks(of));
-    verdict.exit_code != Status::Held.exit_code()
-        && verdict.status != Status::Held
-        && !verdict.is_stuck()
-        && violated.all(|of| liveness.contains(&of.claim))
-}
-
-/// Moves the files of a run into the next directory below `attempts`.
-fn set_aside(place: &Path) -> Result<(), StoreError> {
-    let moved = || {
-        let attempts = place.join(store::ATTEMPTS);
-        let aside = attempts
-            .join((std::fs::read_dir(&attempts).map_or(0, Iterator::count) + 1).to_string());
-        std::fs::create_dir_all(&aside)?;
-        for entry in std::fs::read_dir(place)? {
-            let name = entry?.file_name();
-            if name != store::ATTEMPTS {
-                std::fs::rename(place.join(&name), aside.join(&name))?;
-            }
-        }
-        Ok(())
-    };
-    moved().map_err(|source| StoreError::Io {
-        doing: "set aside",
-        path: place.to_owned(),
-        source,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn overload_excuses_only_replicas_that_may_be_catching_up() {
-        let is_repeated = |stuck: bool| {
-            let verdict = json!({
-                "status": "violated",
-                "exit-code": 1,
-                "claims": [{"claim": "convergence", "verdict": "violated"}],
-                "figures": {"evidence": {"differ": "n1 differs from n2, n3", "stuck": stuck}},
-            });
-            failed_only_in_liveness(&serde_json::from_value(verdict).unwrap())
-        };
-        assert_eq!([false, true].map(is_repeated), [true, false]);
-    }
-
-    #[test]
-    fn overload_excuses_no_violation_of_safety() {
-        for (status, code, violated, is_repeated) in [
-            ("held", 0, &[][..], false),
-            ("undecided", 2, &[], true),
-            ("not-valid", 3, &[], true),
-            ("violated", 1, &["recovers"], true),
-            ("violated", 1, &["no-crash"], false),
-            ("violated", 1, &["recovers", "no-lost-writes"], false),
-        ] {
-            let claims =
-                Vec::from_iter(violated.iter().map(
-                    |claim| json!({"claim": claim, "verdict": "violated", "as-expected": true}),
-                ));
-            let verdict = serde_json::from_value(
-                json!({"status": status, "exit-code": code, "claims": claims}),
-            );
-            assert_eq!(
-                failed_only_in_liveness(&verdict.unwrap()),
-                is_repeated,
-                "{status} {violated:?}"
-            );
-        }
-    }
 }

@@ -18,7 +18,7 @@ pub(crate) struct Signature {
     /// Of a crash, the template of its fatal line.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
-    /// A machine that is short of CPU time can cause it, so it counts only if a repeat shows it too.
+    /// It is about recovery or convergence. Without a proof it is undecided until a repeat shows it too.
     #[serde(skip)]
     pub is_suspect: bool,
 }
@@ -61,7 +61,13 @@ impl Signature {
             .is_some_and(|of| !of.findings.is_empty());
         let all = [
             (
-                is_down || verdict.unrecovered().is_some(),
+                is_down
+                    || verdict.unrecovered().is_some()
+                    || verdict
+                        .outcome()
+                        .symptoms
+                        .iter()
+                        .any(|one| one.claim == Claim::RECOVERS),
                 Claim::RECOVERS,
                 "no-recovery",
             ),

@@ -25,8 +25,9 @@ use crate::report::metric::Metric;
 use crate::suites::promises::Promises;
 
 use crate::report::verdict::RunVerdict;
-use crate::systems::description::Exploring;
 use crate::systems::description::process::ALL;
+use crate::systems::description::survival::ONE;
+use crate::systems::description::{Exploring, SystemFile};
 use crate::trial::load::CasKeys;
 use crate::trial::{Scenario, containers};
 use crate::{settings, suggest};
@@ -106,6 +107,17 @@ pub(crate) struct Swarm {
     decks: Decks,
 }
 
+/// That `survives` has a word which names no fault.
+pub(crate) fn unknown_fault(system: &SystemFile) -> Option<String> {
+    let known = [&HARSHER[..], &["torn-write"]].concat();
+    let mut kinds = system
+        .survived()
+        .into_iter()
+        .map(|word| word.trim_end_matches(ONE));
+    let kind = kinds.find(|kind| !known.contains(kind))?;
+    Some(suggest::unknown("fault of explore.survives", kind, known))
+}
+
 /// Whether the hosts can have this kind of fault.
 fn is_possible(kind: &str, base: &Scenario) -> bool {
     !base.in_docker()
@@ -135,15 +147,11 @@ impl Swarm {
             .system
             .described()
             .ok_or("the reference nodes are searched in memory")?;
-        let facts = system.explore.clone();
-        if let Some(kind) = facts
-            .survives
-            .iter()
-            .flatten()
-            .find(|kind| !HARSHER.contains(&kind.as_str()))
-        {
-            return Err(suggest::unknown("fault of explore.survives", kind, HARSHER));
-        }
+        unknown_fault(system).map_or(Ok(()), Err)?;
+        let facts = Exploring {
+            survives: Some(system.survived().into_iter().map(String::from).collect()),
+            ..system.explore.clone()
+        };
         let harsher = HARSHER.into_iter().filter(|kind| facts.promises(kind));
         if facts.files.is_none() && facts.promises("damage") {
             return Err(

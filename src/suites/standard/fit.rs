@@ -6,8 +6,8 @@ use crate::systems::client::Route;
 use crate::systems::workload::Properties;
 use crate::trial::Scenario;
 use crate::trial::load::CasKeys;
-use crate::trial::policy::HARSH;
 use crate::trial::situation::Situation;
+use crate::trial::undeclared::HARSH;
 
 /// The registers that can get compare-and-sets with this client.
 pub(crate) fn cas_keys(base: &Scenario, speaks: &[&str]) -> Option<CasKeys> {
@@ -72,10 +72,13 @@ pub(super) fn faults(trial: &mut Scenario) {
     else {
         return;
     };
+    let is_fixed = trial.has_fixed_primary();
     for fault in &mut trial.faults {
         match &mut fault.effect {
             // Without a failover, the victim and the minority would only wait.
-            Effect::Crashes(crashes) if facts.needs_majority || trial.system.is_promoted() => {
+            Effect::Crashes(crashes)
+                if facts.needs_majority || is_fixed || trial.system.is_promoted() =>
+            {
                 crashes.quorum = Some(false)
             }
             Effect::Kill(_) if facts.in_memory && fault.role.is_none() => {
@@ -112,6 +115,25 @@ pub(super) fn faults(trial: &mut Scenario) {
     }
 }
 
+/// Why a trial runs only if `--only` names it.
+pub(super) fn unasked(trial: &Scenario) -> Option<String> {
+    let system = trial.system.described()?;
+    if trial.has_fixed_primary() && trial.reach.iter().any(|one| one.needs_failover()) {
+        return Some(
+            "the primary is fixed, since explore.failover is manual and there is no step promote"
+                .to_owned(),
+        );
+    }
+    system.explore.survives.as_ref()?;
+    let mut harms = trial.faults.iter().map(|fault| fault.effect.harm());
+    let kind =
+        harms.find(|kind| HARSH.contains(kind) && !system.survives_on_one(kind.row().name))?;
+    Some(format!(
+        "explore.survives does not name {}",
+        kind.row().name
+    ))
+}
+
 /// Why a system's file rules a trial out.
 pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
     let mut harms = trial.faults.iter().map(|fault| fault.effect.harm());
@@ -127,14 +149,6 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
             .any(|one| trial.reach.contains(one));
     if facts.in_memory && needs_disk {
         return Some("the system file says explore.in-memory".to_owned());
-    }
-    if let Some(kind) = harms.find(|kind| {
-        HARSH.contains(kind) && facts.survives.is_some() && !facts.promises(kind.row().name)
-    }) {
-        return Some(format!(
-            "explore.survives does not name {}",
-            kind.row().name
-        ));
     }
     let is_subtle = trial.has_fault(Kind::Slow) && !trial.has_fault(Kind::Partition);
     if is_subtle && !(trial.load.has_registers() && trial.promises_linearizability()) {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::Value as Data;
 
 use super::roles::Role;
+use super::survival::{After, Workaround};
 use super::{SystemFile, Word};
 use crate::hosts::image::Recipe;
 use crate::settings::Pattern;
@@ -87,11 +88,20 @@ impl Default for Probing {
 pub(crate) struct Exploring {
     /// What it promises, besides its isolation level. Default: the claims of each `[[promise]]`, or else all that its workloads check.
     pub claims: Vec<String>,
-    /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`, and on one
-    /// node `disk-full`, `disk-error`, `disk-read-only`, `disk-old` and `damage`. Without this key `power-loss`, `disk-error` and
-    /// `clock` are tried, and what only they show is reported without failing the run.
+    /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`, `torn-write`, and on one
+    /// node `disk-full`, `disk-error`, `disk-read-only`, `disk-old` and `damage`. `power-loss:one` means one node, but not all.
+    /// Without this key `power-loss`, `disk-error` and `clock` are tried, and what needs them is reported without failing the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub survives: Option<Vec<String>>,
+    /// For a claim, the event after which it need not hold: `kill`, `kill:all`, `torn-write` or `failover`.
+    #[serde(rename = "except-after", skip_serializing_if = "BTreeMap::is_empty")]
+    pub except_after: BTreeMap<String, After>,
+    /// Where the file departs from the makers' defaults to avoid a known bug. The summary of a pass names each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub workarounds: Vec<Workaround>,
+    /// The options of the standard trials and of searches, unless `--options` names others.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub options: BTreeMap<String, Word>,
     /// Whether another node takes over by itself. Default: automatic if it is seen to elect a leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failover: Option<Failover>,

@@ -10,6 +10,7 @@ pub(crate) mod refusals;
 pub(crate) mod roles;
 pub(crate) mod shipped;
 mod steps;
+pub(crate) mod survival;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -168,6 +169,12 @@ pub(crate) struct Quote {
     /// The claims that follow. Those of all promises that fit must hold, unless `explore.claims` names others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<String>,
+    /// Faults to add to `explore.survives` with these options.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub survives: Vec<String>,
+    /// Exceptions to add to `explore.except-after` with these options.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub except_after: BTreeMap<String, survival::After>,
     /// Where they stand.
     pub source: String,
 }

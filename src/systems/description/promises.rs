@@ -1,17 +1,22 @@
 //! What a system file promises with the options that are chosen.
 
-use super::{Quote, SystemFile};
+use std::collections::BTreeMap;
+
+use super::{Quote, SystemFile, Word};
 use crate::systems::Promise;
 
 impl SystemFile {
-    fn fitting_promises(&self) -> impl Iterator<Item = &Quote> {
+    pub(super) fn fitting_promises(&self) -> impl Iterator<Item = &Quote> {
+        self.promises
+            .iter()
+            .filter(|promise| self.has_options(&promise.when))
+    }
+
+    pub(super) fn has_options(&self, options: &BTreeMap<String, Word>) -> bool {
         let chosen = self.chosen();
-        self.promises.iter().filter(move |promise| {
-            promise
-                .when
-                .iter()
-                .all(|(name, word)| chosen.get(name) == Some(&word.to_string()))
-        })
+        options
+            .iter()
+            .all(|(name, word)| chosen.get(name) == Some(&word.to_string()))
     }
 
     /// Its makers' words.
@@ -38,14 +43,26 @@ impl SystemFile {
 
     /// A misspelt condition would silently drop its claims. An attached system takes its promises from a file with more options.
     pub(super) fn check_promises(&self) -> Result<(), String> {
-        let stated = self
-            .promises
-            .iter()
-            .filter(|promise| self.deploy && !promise.claims.is_empty());
+        let stated = self.promises.iter().filter(|promise| {
+            self.deploy
+                && promise.claims.len() + promise.survives.len() + promise.except_after.len() > 0
+        });
         for promise in stated {
             self.clone()
                 .choose(promise.when.clone())
                 .map_err(|why| format!("promise.when: {why}"))?;
+        }
+        let workarounds = self
+            .explore
+            .workarounds
+            .iter()
+            .map(|one| ("workarounds.when", &one.when));
+        for (key, options) in workarounds.chain([("options", &self.explore.options)]) {
+            if self.deploy && !options.is_empty() {
+                self.clone()
+                    .choose(options.clone())
+                    .map_err(|why| format!("explore.{key}: {why}"))?;
+            }
         }
         Ok(())
     }

@@ -1,10 +1,11 @@
 //! Chooses the claims of a run, checks them, and amends the reports by what only the run knows.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::compose::side_by_side;
-use checkers::history::History;
+use checkers::history::{History, Nanos, Op, Process};
 use checkers::queue::Redelivering;
 use checkers::{Availability, Budget, Checker, Loss, Report, Stale, Verdict};
 
@@ -72,6 +73,32 @@ impl Scenario {
         reports.pop_if(|report| is_unasked && report.verdict == Verdict::Undecided);
         reports
     }
+
+    /// Whether the history before that time violates a claim.
+    pub(crate) fn violates_by(&self, calls: &Calls, claim: &str, time: Nanos) -> bool {
+        let mut ops = events(calls);
+        ops.retain(|op| op.time < time);
+        let (Ok(history), Ok(claim)) = (History::new(ops), claim.parse()) else {
+            return true;
+        };
+        let reports = Budget::unlimited().run_for(Duration::from_secs(20), |budget| {
+            self.check(&Calls::of(&history), budget)
+        });
+        reports
+            .iter()
+            .any(|report| is_on(report, claim) && report.verdict == Verdict::Violated)
+    }
+}
+
+fn events(calls: &Calls) -> Vec<Op> {
+    let all = (0..).take(calls.len()).map(|call| calls.ops(call));
+    let mut ops = Vec::from_iter(
+        all.flat_map(|(invocation, completion)| [Some(invocation), completion])
+            .flatten(),
+    );
+    ops.extend_from_slice(calls.nemesis());
+    ops.sort_by_key(|op| op.index);
+    ops
 }
 
 impl Checked<'_> {
@@ -157,19 +184,13 @@ fn deleted_keys(run: &Checked<'_>, reports: &mut [Report]) {
     if run.plan.load.delete_percent == 0 {
         return;
     }
-    let all = (0..).take(run.calls.len()).map(|call| run.calls.ops(call));
-    let mut ops = Vec::from_iter(
-        all.flat_map(|(invocation, completion)| [Some(invocation), completion])
-            .flatten(),
-    );
+    let mut ops = events(run.calls);
     let deleted: BTreeSet<_> = ops
         .iter()
         .filter(|op| op.f == "delete")
         .map(|op| op.key.clone())
         .collect();
-    ops.retain(|op| !deleted.contains(&op.key));
-    ops.extend_from_slice(run.calls.nemesis());
-    ops.sort_by_key(|op| op.index);
+    ops.retain(|op| op.process == Process::Nemesis || !deleted.contains(&op.key));
     let Ok(others) = History::new(ops).map(|history| Calls::of(&history)) else {
         return;
     };
@@ -240,9 +261,7 @@ mod tests {
         let trial = "name = 't'\nsystem = 'etcd'\nload = { workload = 'register', cas-percent = 30 }\nexpect.convergence = 'held'";
         let plan = Scenario::parse(trial, std::path::Path::new("t")).unwrap();
         let (calls, budget) = (Calls::of(&History::new(ops).unwrap()), Budget::unlimited());
-        let reports = budget.run_for(std::time::Duration::from_secs(3), |budget| {
-            plan.check(&calls, budget)
-        });
+        let reports = budget.run_for(Duration::from_secs(3), |budget| plan.check(&calls, budget));
         let convergence = reports
             .iter()
             .find(|report| report.checker == "convergence");

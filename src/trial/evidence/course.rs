@@ -5,13 +5,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use checkers::calls::Calls;
+use checkers::calls::functions::Access;
 use checkers::faults::Event;
 use checkers::history::{Kind, Nanos};
 
+use super::load::FEWEST_WRITES;
 use super::planned::Planned;
 use super::{DONE, INTERRUPTED, SIMULATED};
 use crate::nemesis::effects::Effect;
 use crate::nemesis::fault::Fault;
+use crate::nemesis::scheduler::warm_up::WARM;
 use crate::nemesis::target::Target;
 use crate::systems::layout::Layout;
 use crate::trial::Scenario;
@@ -203,6 +206,31 @@ impl<'a> Run<'a> {
         ))
     }
 
+    /// That the first fault of a standard trial came before the load worked.
+    pub(super) fn nothing_at_stake(&self) -> Option<String> {
+        let faults = self.faults.iter().filter(|_| self.plan.warms_up());
+        // Crashes wait for writes themselves, and a delay takes none away.
+        let (start, one) = faults
+            .filter(|one| !matches!(one.fault.effect, Effect::Crashes(_) | Effect::Slow(_)))
+            .filter_map(|one| Some((one.start?.index, one)))
+            .min_by_key(|(start, _)| *start)?;
+        let is_at_stake = |(call, access): &(u32, Access)| {
+            (*access, self.calls.outcome[*call as usize]) == (Access::Writes, Kind::Ok)
+                && self.calls.end_index(*call).is_some_and(|end| end < start)
+        };
+        let writes = self
+            .numbers()
+            .zip(self.calls.accesses())
+            .filter(is_at_stake)
+            .count();
+        (writes < FEWEST_WRITES).then(|| {
+            format!(
+                "the {} came after {writes} acknowledged writes, and a pass needs {FEWEST_WRITES}",
+                one.fault.kind()
+            )
+        })
+    }
+
     /// The first fault that hit only shards on which no client worked meanwhile.
     pub(super) fn idle_shard(&self) -> Option<String> {
         let mut required = self
@@ -298,6 +326,18 @@ impl<'a> Run<'a> {
             event.map(|event| event.began)
         };
         Some((time_of(self.load.0)?, time_of(self.load.1)?))
+    }
+
+    /// The same without the warm-up, in which operations may fail.
+    pub(super) fn warm_load_times(&self) -> Option<(Nanos, Nanos)> {
+        let (begun, ended) = self.load_times()?;
+        let first = self.faults.first().filter(|_| self.plan.warms_up());
+        let warm = first.and_then(|one| {
+            one.start?
+                .began
+                .checked_sub(WARM.min(one.at).as_nanos().try_into().ok()?)
+        });
+        Some((begun.max(warm.unwrap_or(0)), ended))
     }
 
     fn numbers(&self) -> impl Iterator<Item = u32> {

@@ -44,7 +44,7 @@ impl Ending<'_> {
         self.observed?.settling.as_ref()
     }
 
-    fn more_time(&self) -> String {
+    pub(super) fn more_time(&self) -> String {
         format!("raise {} if it needs more time", self.limit)
     }
 

@@ -2,6 +2,7 @@
 //! handful of writes do.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::calls::functions::{Access, Function};
@@ -24,17 +25,33 @@ pub(crate) fn most_frequent<'e>(errors: impl IntoIterator<Item = &'e str>) -> Op
     kinds.into_values().max().map(|(_, example)| example)
 }
 
+/// Which of the last 32 operations of one function failed.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Recent(u32);
+
+impl Recent {
+    pub(crate) fn add(&mut self, has_failed: bool) {
+        self.0 = self.0 << 1 | u32::from(has_failed);
+    }
+
+    pub(crate) fn mostly_failed(self) -> bool {
+        self.0.count_ones() > u32::BITS / 2
+    }
+}
+
 #[derive(Clone, Copy, Default)]
 struct Tally {
     all: usize,
     failed: usize,
     /// Conditional operations that were turned down or aborted. They are not among `all`.
     refused: usize,
+    recent: Recent,
 }
 
 impl Tally {
     fn add(&mut self, has_failed: bool) {
         self.all += 1;
+        self.recent.add(has_failed);
         self.failed += usize::from(has_failed);
     }
 
@@ -58,6 +75,8 @@ pub(super) struct Outcomes<'c> {
     writes: usize,
     /// The calls that the tallies count as failed.
     failed: Vec<u32>,
+    /// For how long the load went on after the last fault.
+    healed_for: Duration,
 }
 
 impl<'c> Outcomes<'c> {
@@ -101,6 +120,7 @@ impl<'c> Outcomes<'c> {
             let (before, outside) = &mut tallies[f];
             if is_refused && conditional[f] {
                 outside.refused += 1;
+                outside.recent.add(false);
                 before.refused += usize::from(next == 0);
                 continue;
             }
@@ -115,12 +135,32 @@ impl<'c> Outcomes<'c> {
             tallies,
             writes,
             failed,
+            healed_for: Duration::from_nanos(
+                broken.last().map_or(0, |(_, to)| end.saturating_sub(*to)),
+            ),
         }
     }
 
     /// That most operations failed from the start. Failures that begin only after a fault are its effect.
     pub(super) fn failing(&self) -> Option<String> {
         self.failures(|before| before.all == 0 || before.mostly_failed())
+    }
+
+    /// That an operation which worked before the faults still mostly fails this long after them.
+    pub(super) fn still_failing(&self, after: Duration) -> Option<String> {
+        let mut named = self.calls.fs.list().iter().zip(&self.tallies);
+        let (f, _) = named.find(|(_, (before, outside))| {
+            before.all > 0
+                && !before.mostly_failed()
+                && outside.mostly_failed()
+                && outside.recent.mostly_failed()
+        })?;
+        let seconds = self.healed_for.as_secs();
+        (self.healed_for >= after).then(|| {
+            self.with_error(&format!(
+                "most {f} operations still failed {seconds} s after healing"
+            ))
+        })
     }
 
     /// The load of a standard trial is not the user's to change.

@@ -10,12 +10,14 @@ mod ending;
 pub(crate) mod eviction;
 mod facts;
 mod failover;
+mod gaps;
 pub(crate) mod load;
 mod planned;
 pub(crate) mod replicas;
 mod rules;
 mod shards;
 mod situations;
+mod suspicions;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,6 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use self::ending::Ending;
 use self::facts::Facts;
+pub(crate) use self::gaps::{Gap, GapKind};
 use self::replicas::Replicas;
 pub(crate) use self::rules::{Cause, Doubt, Severity};
 use crate::nemesis::witness::Seen;
@@ -170,7 +173,11 @@ pub(crate) enum Source {
 /// What the [`rules`] say of a run. Only [`Evidence::of`] makes one.
 #[derive(Clone, Debug)]
 pub(crate) struct Evidence {
-    doubt: Option<Doubt>,
+    /// The rules that it does not meet, in their order.
+    pub doubts: Vec<Doubt>,
+    pub gap: Option<Gap>,
+    /// What went wrong without a proof, each with the claim that it concerns.
+    pub suspicions: Vec<(Claim, String)>,
     /// What the run tested.
     pub situations: Option<Situations>,
     /// None for one replication group and nothing else.
@@ -214,11 +221,13 @@ impl Evidence {
         if source == Source::File && !calls.has_phases() {
             // Nothing is known of the run behind another tool's history.
             return Self {
-                doubt: differ.filter(|_| !may_differ).map(|differ| Doubt {
-                    cause: Cause::ReplicasDiffer,
+                doubts: Vec::from_iter(differ.filter(|_| !may_differ).map(|differ| Doubt {
+                    cause: Cause::Unsettled,
                     severity: Severity::Partial,
                     why: format!("the final reads disagree: {differ}"),
-                }),
+                })),
+                gap: None,
+                suspicions: Vec::new(),
                 situations: None,
                 layout: None,
                 differ: None,
@@ -242,18 +251,19 @@ impl Evidence {
             },
         };
         let facts = Facts::new(plan, &layout, &events, ending, source, trouble);
-        let (mut doubt, notes) = rules::apply(&facts);
+        let (mut doubts, notes) = rules::apply(&facts);
         // A history without a trial expects no faults, so it is never invalid.
-        if let Some(doubt) = &mut doubt
-            && source == Source::File
-            && doubt.severity == Severity::NotValid
-        {
-            doubt.severity = Severity::Partial;
+        for doubt in &mut doubts {
+            if source == Source::File && doubt.severity == Severity::NotValid {
+                doubt.severity = Severity::Partial;
+            }
         }
         let stuck_ms = facts.ending.settling().and_then(Settling::stuck_ms);
         let has_ended = facts.run.cut_short().is_none();
         Self {
-            doubt,
+            gap: gaps::of(&facts, doubts.first()),
+            suspicions: suspicions::of(&facts),
+            doubts,
             situations: facts.situations,
             layout: (!layout.is_plain()).then(|| layout.clone()),
             is_stuck: differ.is_some() && !may_differ && stuck_ms.is_some(),
@@ -267,7 +277,7 @@ impl Evidence {
 
     /// Whether claims without a violation are held: only if the run meets every rule.
     pub(crate) fn holds(&self) -> Result<(), Doubt> {
-        self.doubt.clone().map_or(Ok(()), Err)
+        self.doubts.first().cloned().map_or(Ok(()), Err)
     }
 }
 

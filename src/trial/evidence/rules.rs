@@ -24,6 +24,7 @@ pub(crate) struct Doubt {
 pub(crate) enum Cause {
     HarnessFailed,
     EndedEarly,
+    Untested,
     FaultWithoutEffect,
     UnfeltPartition,
     ShortFault,
@@ -32,11 +33,39 @@ pub(crate) enum Cause {
     TooSlow,
     FailingLoad,
     TooFewWrites,
+    NothingAtStake,
     IdleShard,
     Unsettled,
     ReplicasDiffer,
     SurvivalUnchecked,
     MissedSituation,
+}
+
+impl Cause {
+    /// Whether the trial's fault or situation did not occur as it should.
+    pub(super) fn is_missed_fault(self) -> bool {
+        matches!(
+            self,
+            Self::NothingAtStake | Self::IdleShard | Self::MissedSituation
+        ) || RULES
+            .iter()
+            .any(|rule| (rule.0, rule.1) == (self, Topic::Faults))
+    }
+
+    /// Whether a claim depends on the evidence that is missing.
+    pub(crate) fn touches(self, claim: &str) -> bool {
+        let is = |claims: &[Claim]| claims.iter().any(|one| one.as_str() == claim);
+        match self {
+            Self::Unsettled => !is(&[Claim::NO_CRASH, Claim::FAILS_OVER]),
+            // These are about what clients saw, whatever the replicas hold in the end.
+            Self::ReplicasDiffer => {
+                !(Claim::is_of_every_run(claim)
+                    || is(&[Claim::LINEARIZABLE, Claim::NO_STALE_READS])
+                    || checkers::Level::find(claim).is_some())
+            }
+            _ => true,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,11 +90,12 @@ enum Topic {
 /// The function says why a run does not meet the rule.
 type Rule = (Cause, Topic, Severity, fn(&Facts<'_>) -> Option<String>);
 
-/// The first that a run does not meet is its doubt.
+/// The first that a run does not meet is the reason in its verdict.
 #[rustfmt::skip]
 const RULES: &[Rule] = &[
     (Cause::HarnessFailed,      Topic::Run,    Severity::NotValid, harness_failed),
     (Cause::EndedEarly,         Topic::Run,    Severity::CutShort, |facts| facts.run.cut_short()),
+    (Cause::Untested,           Topic::Run,    Severity::Partial,  untested),
     (Cause::FaultWithoutEffect, Topic::Faults, Severity::NotValid, |facts| facts.run.fault_without_effect(facts.awaits_impossible())),
     (Cause::UnfeltPartition,    Topic::Faults, Severity::NotValid, unfelt_partition),
     (Cause::ShortFault,         Topic::Faults, Severity::Partial,  |facts| facts.run.short_fault()),
@@ -74,6 +104,7 @@ const RULES: &[Rule] = &[
     (Cause::TooSlow,            Topic::Load,   Severity::Partial,  too_slow),
     (Cause::FailingLoad,        Topic::Load,   Severity::Partial,  |facts| facts.load.failing()),
     (Cause::TooFewWrites,       Topic::Load,   Severity::Partial,  too_few_writes),
+    (Cause::NothingAtStake,     Topic::Run,    Severity::Partial,  |facts| facts.run.nothing_at_stake()),
     (Cause::IdleShard,          Topic::Load,   Severity::Partial,  |facts| facts.run.idle_shard()),
     (Cause::Unsettled,          Topic::Ending, Severity::Partial,  |facts| facts.ending.unsettled()),
     (Cause::ReplicasDiffer,     Topic::Ending, Severity::Partial,  replicas_differ),
@@ -84,6 +115,17 @@ const RULES: &[Rule] = &[
 fn harness_failed(facts: &Facts<'_>) -> Option<String> {
     let recorded = || facts.calls.nemesis().iter().find_map(|op| op.error.clone());
     facts.trouble.clone().or_else(recorded)
+}
+
+/// A fault says why it could not test what it should.
+fn untested(facts: &Facts<'_>) -> Option<String> {
+    let mut entries = facts.calls.nemesis().iter();
+    let said = entries.find_map(|op| op.value.get("untested")?.as_str());
+    let tally = facts.seen().and_then(|seen| seen.at_points.as_ref());
+    let no_files = tally.filter(|tally| tally.coverage.points.is_empty()).map(
+        |_| "no server was seen to change a file; if it has none, write explore.in-memory = true",
+    );
+    said.or(no_files).map(str::to_owned)
 }
 
 fn unfelt_partition(facts: &Facts<'_>) -> Option<String> {
@@ -127,8 +169,8 @@ fn missed_situation(facts: &Facts<'_>) -> Option<String> {
     ))
 }
 
-/// The doubt about a run, if there is one, and the notes on it.
-pub(super) fn apply(facts: &Facts<'_>) -> (Option<Doubt>, Vec<String>) {
+/// The doubts about a run, and the notes on it.
+pub(super) fn apply(facts: &Facts<'_>) -> (Vec<Doubt>, Vec<String>) {
     let unmet = Vec::from_iter(RULES.iter().filter_map(|&(cause, topic, severity, rule)| {
         let why = rule(facts)?;
         Some((
@@ -141,10 +183,10 @@ pub(super) fn apply(facts: &Facts<'_>) -> (Option<Doubt>, Vec<String>) {
         ))
     }));
     let notes = notes(facts, &unmet);
-    let doubt = unmet
+    let doubts = unmet
         .into_iter()
-        .find_map(|(topic, doubt)| weighed(facts, topic, doubt));
-    (doubt, notes)
+        .filter_map(|(topic, doubt)| weighed(facts, topic, doubt));
+    (doubts.collect(), notes)
 }
 
 /// What an unmet rule means for a run of this purpose.
@@ -152,6 +194,8 @@ fn weighed(facts: &Facts<'_>, topic: Topic, mut doubt: Doubt) -> Option<Doubt> {
     let has_lost = || checkers::loss::ledger(facts.calls).lost().len() > 0;
     match topic {
         Topic::Faults if facts.has_enough_faults() => return None,
+        // Nothing has failed: schism's own trial did not fit the system.
+        Topic::Faults if facts.plan.policy().is_of_set => doubt.severity = Severity::Partial,
         // A drill's loss shows that something happened, even if no server says so.
         Topic::Faults if facts.plan.policy().measures_failover && has_lost() => {
             doubt.severity = Severity::Partial

@@ -314,7 +314,12 @@ impl<'c> Course<'c> {
                 return None;
             }
             CrashPoint => "no server was seen to change a file",
-            PowerLoss if system.is(|system| system.explore.promises("power-loss")) => return None,
+            PowerLoss
+                if self.plan.reach.contains(&situation)
+                    || system.is(|system| system.survives("power-loss")) =>
+            {
+                return None;
+            }
             PowerLoss => "explore.survives does not name power-loss",
             OldWritesRead if self.read_at_end.is_empty() => "the workload has no final reads",
             OldWritesRead => return None,
@@ -326,6 +331,7 @@ impl<'c> Course<'c> {
                     "it needs three nodes in a shard"
                 }
             }
+            BothSides if self.plan.has_fixed_primary() => "the primary is fixed",
             EachNodeCutOff if system.has_leader() => "the leader is known",
             DeposedLeader | OneWayPartition | OldLeaderReturns | RepeatedElections
                 if !system.has_leader() =>

@@ -93,20 +93,16 @@ fn a_missing_sync_fails_a_run_only_if_power_loss_is_promised() {
         &[
             "OBSERVED",
             "n1 lost power",
-            "counts only with explore.survives",
+            "control run without the fault power-loss was clean",
         ],
     );
     has(
         &run(&store("explore.survives = ['power-loss']"), 1, arguments),
         &["VIOLATED", "n1 lost power"],
     );
+    let place = store("explore.survives = []");
     has(
-        &output(
-            64,
-            store("explore.survives = []")
-                .command(&format!("run {arguments}"))
-                .envs(std::env::vars()),
-        ),
+        &output(0, place.command("plan system.toml").envs(std::env::vars())),
         &["does not name power-loss"],
     );
 }
@@ -161,14 +157,6 @@ fn points_that_no_server_comes_to_are_not_tested() {
     has(
         &run(&place, 3, "t.toml"),
         &["no server came to the point", "fsync wal"],
-    );
-    has(
-        &run(
-            &place,
-            0,
-            "system.toml --only crash-points --options bug=hides-files",
-        ),
-        &["Crash points were not tested"],
     );
 }
 

@@ -8,6 +8,7 @@
 
 mod case;
 mod deployed;
+mod standard;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -46,6 +47,18 @@ struct Outcome {
     place: Place,
 }
 
+fn shows_defect(ledger: &str) -> bool {
+    let noted = |word| -> BTreeSet<&str> {
+        ledger
+            .lines()
+            .filter_map(|line| line.strip_prefix(word))
+            .collect()
+    };
+    !noted("defect").is_empty()
+        || !noted("acknowledged").is_subset(&noted("stored"))
+        || !noted("skipped").is_disjoint(&noted("stored"))
+}
+
 fn run(system: &str, trial: &str) -> Outcome {
     let place = Place::new("oracle");
     let files = [
@@ -81,20 +94,12 @@ fn run(system: &str, trial: &str) -> Outcome {
         );
     }
     let verdict: Value = serde_json::from_str(&read("runs/latest/verdict.json")).unwrap();
-    let noted = |word| -> BTreeSet<&str> {
-        ledger
-            .lines()
-            .filter_map(|line| line.strip_prefix(word))
-            .collect()
-    };
     Outcome {
         code,
         said,
         accuses: code == 1 || !verdict["findings"].as_array().unwrap().is_empty(),
-        is_defective: !noted("defect").is_empty()
-            || !noted("acknowledged").is_subset(&noted("stored"))
-            || !noted("skipped").is_disjoint(&noted("stored")),
-        has_dropped: !noted("dropped").is_empty(),
+        is_defective: shows_defect(&ledger),
+        has_dropped: ledger.contains("dropped"),
         place,
     }
 }
@@ -186,6 +191,7 @@ fn assert_says(system: &str, trial: &str, code: i32, parts: &[&str]) {
     for part in parts {
         assert!(said.contains(part), "{part:?} is not in\n{}", outcome.said);
     }
+    crate::support::stored::keep(&outcome.place, code, parts);
 }
 
 #[track_caller]

@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::support::place::Place;
 use crate::support::program::has;
 
-fn check(run: &str, code: i32, more_claims: &str) -> String {
+fn check(run: &str, code: i32, more_claims: &str, keys: &str) -> String {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/quick/unreachable")
         .join(run);
@@ -16,20 +16,29 @@ fn check(run: &str, code: i32, more_claims: &str) -> String {
         "plan.toml",
         &plan.replace("[expect]", &format!("[expect]\n{more_claims}")),
     );
+    crate::stored::declare(&place, keys);
     std::fs::copy(stored.join(history), place.0.join(history)).expect("a stored run");
     Vec::from_iter(place.run(code, "check .").split_whitespace()).join(" ")
 }
 
 #[test]
-fn only_a_system_without_linearizability_may_refuse_a_second_failover() {
-    has(&check("no-second-failover", 0, ""), &["A second failover"]);
+fn only_a_file_allows_a_system_to_refuse_a_second_failover() {
+    let line = "except-after.fails-over = \"failover\"";
+    has(&check("no-second-failover", 2, "", ""), &[line]);
     has(
-        &check("no-second-failover", 2, "linearizable = 'held'"),
+        &check("no-second-failover", 0, "", line),
+        &["A second failover"],
+    );
+    has(
+        &check("no-second-failover", 2, "linearizable = 'held'", ""),
         &["never came"],
     );
 }
 
 #[test]
 fn a_shard_of_two_has_no_third_node_to_partition() {
-    has(&check("shard-of-two", 0, ""), &["HELD"]);
+    has(
+        &check("shard-of-two", 0, "", ""),
+        &["NOT TESTED", "three nodes in a shard"],
+    );
 }

@@ -40,6 +40,8 @@ const WINDOW: Duration = Duration::from_secs(3);
 const NAMED_WINDOW: Duration = Duration::from_secs(8);
 /// How long a majority gets to acknowledge writes. After that the partition is healed.
 const PATIENCE: Duration = Duration::from_secs(12);
+/// How often that wait begins again while a victim starts. It may never get ready without its peers.
+const START_PATIENCES: usize = 2;
 /// After this many such waits in a row there are no more partitions.
 const STRIKES: usize = 2;
 /// A node lags when it has missed this many writes, or those of this time.
@@ -251,13 +253,21 @@ impl<B: Backend> Director<'_, B> {
     /// Waits until writes are acknowledged. Returns whether that happened beside a partition; else it heals that.
     async fn settle(&mut self) -> Result<bool, End> {
         let cut = self.cut_off();
-        if !cut.is_empty()
-            && self
+        // A slow victim has its whole time after it has started.
+        for _ in (0..=START_PATIENCES).filter(|_| !cut.is_empty()) {
+            let board = self.scene.life.board;
+            let was_starting = (self.tally.crashes.last())
+                .is_some_and(|crash| board.state().faults.contains_key(&crash.fault_id));
+            if self
                 .scene
                 .await_writes(&cut, PATIENCE, &mut self.leader)
                 .await
-        {
-            return Ok(true);
+            {
+                return Ok(true);
+            }
+            if !was_starting {
+                break;
+            }
         }
         self.strikes += usize::from(!cut.is_empty());
         self.cut(Vec::new()).await?;
@@ -458,6 +468,9 @@ impl<B: Backend> Director<'_, B> {
         };
         if by == Harm::DiskError && scene.goes_on().is_ok() {
             scene.hosts.may_exit(life.spot(victim, Role::Swaps)).await;
+            self.tally
+                .first_error_ms
+                .get_or_insert(life.stamp(life.board.now()));
             files::release(node, true).await?;
             life.board.sleep(AFTER_ERROR).await;
         }
@@ -487,6 +500,9 @@ impl<B: Backend> Director<'_, B> {
                 .map_err(End::from)
                 .and(Err(End::Over))
         } else {
+            if by == Harm::DiskError {
+                scene.hosts.has_exited(victim).await;
+            }
             crash.fault_id = down.id;
             let names = crash.at.iter().map(|hit| hit.point.to_string());
             self.tally.coverage.points.extend(names.clone());
@@ -547,10 +563,10 @@ impl<B: Backend> Director<'_, B> {
 
     /// The first power loss at a point keeps the names and loses the data, which exposes the most.
     fn harm(&self, crash: &Crash) -> (usize, Fault) {
-        let (entry, template) = self.scene.template(if crash.by == Harm::Kill {
-            Part::Kill
-        } else {
-            Part::PowerLoss
+        let (entry, template) = self.scene.template(match crash.by {
+            Harm::PowerLoss => Part::PowerLoss,
+            Harm::DiskError if self.scene.life.shared.survives_power_loss => Part::PowerLoss,
+            Harm::DiskError | Harm::Kill => Part::Kill,
         });
         let (mut fault, mut rng) = (template.clone(), self.scene.life.shared.rng.borrow_mut());
         if let Effect::PowerLoss(loss) = &mut fault.effect {

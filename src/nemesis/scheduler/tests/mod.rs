@@ -445,6 +445,8 @@ fn run<const ON_HOSTS: bool>(race: Option<&[&str]>, seed: u64, log: &mut String,
         seed,
         rng,
         origin: ORIGIN,
+        warms_up: false,
+        survives_power_loss: false,
         load: LOAD,
         is_attached,
     };

@@ -15,7 +15,7 @@ use crate::report::verdict::RunVerdict;
 use crate::settings::Span;
 use crate::systems::workload::{Objects, Properties};
 use crate::trial::Scenario;
-use crate::trial::policy::HARSH;
+use crate::trial::undeclared::HARSH;
 
 /// What tells the standard trials of crash points apart.
 fn class(plan: &Scenario) -> Option<(Harm, Moment)> {

@@ -95,7 +95,18 @@ const CASES: &[Case] = &[
     (Cause::HarnessFailed, Severity::NotValid, |run| run.last("heal").error = Some("no route".into())),
     (Cause::EndedEarly, Severity::CutShort, |run| run.last("phase").value = Value::str("interrupted")),
     (Cause::EndedEarly, Severity::CutShort, |run| run.ops.truncate(1000)),
-    (Cause::FaultWithoutEffect, Severity::NotValid, |run| run.set("partition", "proven", json!(false))),
+    (Cause::Untested, Severity::Partial, |run| run.set("partition", "untested", json!("why"))),
+    (Cause::NothingAtStake, Severity::Partial, |run| {
+        run.plan.purpose = Purpose::Standard;
+        run.plan.system = Scenario::of_named("etcd").unwrap().system;
+        let fault = run.last("partition").index;
+        let early = run.ops.iter_mut().filter(|op| op.index < fault && op.kind == Kind::Ok && op.f != "read");
+        early.skip(3).for_each(|op| op.kind = Kind::Fail);
+    }),
+    (Cause::FaultWithoutEffect, Severity::Partial, |run| {
+        run.plan.purpose = Purpose::Standard;
+        run.set("partition", "proven", json!(false));
+    }),
     (Cause::FaultWithoutEffect, Severity::NotValid, |run| run.ops.retain(|op| op.f != "partition")),
     (Cause::UnfeltPartition, Severity::NotValid, |run| run.set("evidence", "seen.dropped-by-fault", json!([[1, 0]]))),
     (Cause::UnfeltPartition, Severity::NotValid, |run| {
@@ -134,12 +145,13 @@ fn each_rule_doubts_the_run_that_lacks_its_evidence() {
         let mut run = good.clone();
         spoil(&mut run);
         run.evidence()
-            .doubt
+            .holds()
+            .err()
             .map(|doubt| (doubt.cause, doubt.severity))
     });
     let expected = CASES.iter().map(|case| Some((case.0, case.1)));
     assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
-    assert_eq!(good.evidence().doubt, None);
+    assert_eq!(good.evidence().doubts, []);
     for (cause, ..) in RULES {
         assert!(
             CASES.iter().any(|case| case.0 == *cause),
@@ -154,7 +166,7 @@ fn a_fault_that_missed_is_only_a_note_in_an_episode() {
     run.plan.purpose = Purpose::Episode;
     run.add_unfired_fault();
     let evidence = run.evidence();
-    assert_eq!((evidence.doubt, evidence.notes.len()), (None, 1));
+    assert_eq!((evidence.doubts.len(), evidence.notes.len()), (0, 1));
 }
 
 #[test]

@@ -1,0 +1,184 @@
+use rand::rngs::ChaCha8Rng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+
+use super::*;
+use crate::nemesis::effects::Kind;
+use crate::report::campaign::worse;
+use crate::report::crashes::Exposure;
+use crate::trial::evidence::Gap;
+
+const CLAIMS: [&str; 4] = ["linearizable", "no-lost-writes", "no-crash", "recovers"];
+const POWER_LOSS: Unpromised = Unpromised::Fault(Kind::PowerLoss);
+
+fn one_of<T: Clone>(rng: &mut ChaCha8Rng, all: &[T]) -> T {
+    all.choose(rng).unwrap().clone()
+}
+
+fn add_symptom(run: &mut RunVerdict, rng: &mut ChaCha8Rng) -> Symptom {
+    let excuses = [
+        None,
+        Some(Excuse::Needs(POWER_LOSS)),
+        Some(Excuse::Declared("why".into())),
+        Some(Excuse::torn_write()),
+    ];
+    let symptom = Symptom {
+        claim: one_of(rng, &CLAIMS).into(),
+        suspicion: rng.random_bool(0.3).then(|| "why".into()),
+        excuse: one_of(rng, &excuses),
+        ..Symptom::default()
+    };
+    for claim in run
+        .claims
+        .iter_mut()
+        .filter(|claim| claim.claim == symptom.test_name())
+    {
+        claim.verdict = Verdict::Violated;
+    }
+    let mut outcome = run.outcome();
+    outcome.symptoms.push(symptom.clone());
+    run.conclude(outcome);
+    symptom
+}
+
+fn draw(rng: &mut ChaCha8Rng, may_have_control: bool) -> RunVerdict {
+    let gap = one_of(
+        rng,
+        &[
+            None,
+            None,
+            Some(GapKind::Missed),
+            Some(GapKind::Unproven),
+            Some(GapKind::Inapplicable),
+        ],
+    );
+    let claims = CLAIMS.map(|name| ClaimVerdict {
+        claim: name.into(),
+        verdict: match gap {
+            Some(GapKind::Missed | GapKind::Unproven) => Verdict::Undecided,
+            _ => Verdict::Held,
+        },
+        expected: Some(Expected::Held),
+        as_expected: true,
+        why: None,
+        findings: Vec::new(),
+    });
+    let mut run = RunVerdict {
+        status: if rng.random_bool(0.1) {
+            Status::NotValid
+        } else {
+            Status::Undecided
+        },
+        cut_short: rng.random_bool(0.1),
+        claims: claims.into(),
+        ..RunVerdict::default()
+    };
+    run.add_section(Some(Exposure {
+        unpromised: one_of(rng, &[None, Some(POWER_LOSS)]),
+        ..Exposure::default()
+    }));
+    run.conclude(Outcome {
+        gap: gap.map(|kind| Gap {
+            kind,
+            why: "why".into(),
+        }),
+        control: (may_have_control && rng.random())
+            .then(|| Control::Run(Box::new(draw(rng, false)))),
+        ..Outcome::default()
+    });
+    for _ in 0..rng.random_range(0..3) {
+        add_symptom(&mut run, rng);
+    }
+    run
+}
+
+fn for_seeds(check: impl Fn(u64, RunVerdict, &mut ChaCha8Rng)) {
+    for seed in 0..1500 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        check(seed, draw(rng, true), rng);
+    }
+}
+
+#[test]
+fn a_further_symptom_never_improves_the_exit_code() {
+    for_seeds(|seed, mut run, rng| {
+        let before = run.code();
+        let symptom = add_symptom(&mut run, rng);
+        assert_eq!(worse(before, run.code()), run.code(), "{seed}");
+        assert!(run.word() <= Word::Observed, "{seed}");
+        let is_clean =
+            matches!(run.outcome().control, Some(Control::Run(control)) if control.code() == 0);
+        match symptom.excuse {
+            Some(Excuse::Declared(_)) => {}
+            Some(Excuse::Needs(_)) if is_clean => {}
+            _ => assert_ne!(run.code(), 0, "{seed}"),
+        }
+    });
+}
+
+#[test]
+fn a_later_attempt_closes_a_gap_and_never_removes_a_symptom() {
+    for_seeds(|seed, first, rng| {
+        let mut last = draw(rng, true);
+        let alone = last.word();
+        last.conclude(Outcome {
+            attempts: vec![first.clone().row()],
+            ..last.outcome()
+        });
+        assert!(last.word() <= alone, "{seed}");
+        match first.word() {
+            _ if first.outcome().symptoms.is_empty() => assert_eq!(last.word(), alone, "{seed}"),
+            word @ (Word::Violated | Word::Observed) => assert!(last.word() <= word, "{seed}"),
+            _ => assert!(first.has_only_gaps() || last.code() != 0, "{seed}"),
+        }
+    });
+}
+
+#[test]
+fn the_word_agrees_with_the_stored_code_and_nothing_excuses_the_harness() {
+    for_seeds(|seed, run, _| {
+        let stored: RunVerdict = serde_json::from_value(serde_json::json!(run)).unwrap();
+        assert_eq!(stored.row().word().code(), run.exit_code, "{seed}");
+        assert_eq!(run.status == Status::NotValid, run.exit_code == 3, "{seed}");
+        assert!(!run.cut_short || run.exit_code != 0, "{seed}");
+        let Outcome { gap, symptoms, .. } = run.outcome();
+        assert!(
+            run.word() != Word::Held || gap.is_none() && symptoms.is_empty(),
+            "{seed}"
+        );
+    });
+}
+
+#[test]
+fn claims_must_hold_and_anomalies_be_found() {
+    let verdict = RunVerdict {
+        status: Status::Undecided,
+        claims: vec![ClaimVerdict {
+            claim: "linearizable".into(),
+            verdict: Verdict::Undecided,
+            expected: None,
+            as_expected: true,
+            why: None,
+            findings: Vec::new(),
+        }],
+        findings: vec![Finding {
+            anomaly: "stale-read".into(),
+            ..Finding::default()
+        }],
+        ..RunVerdict::default()
+    };
+    let wanted = |name: &str| name.parse::<Wanted>().expect("it is one");
+    let all = ["linearizable", "no-lost-writes", "stale-read", "lost-write"].map(wanted);
+    let expected = [
+        "linearizable must hold, and is undecided",
+        "no-lost-writes must hold, and was not checked",
+        "lost-write must be found, and was not",
+    ];
+    assert_eq!(
+        verdict.expecting(&all),
+        (1, expected.map(String::from).to_vec())
+    );
+    assert_eq!(verdict.expecting(&all[..1]).0, 2);
+    let error = "stale-raed".parse::<Wanted>().expect_err("it is misspelt");
+    assert!(error.contains("stale-read"), "{error}");
+}

@@ -1,0 +1,267 @@
+//! The symptoms of a run, and the one table of what can excuse them.
+//!
+//! An excuse covers one symptom at one node and time. None covers a run, or a failure of the harness.
+
+use checkers::Verdict;
+use checkers::calls::Calls;
+use checkers::faults::{Event, events_of};
+use checkers::history::Kind as Completion;
+use serde::{Deserialize, Serialize};
+
+use super::outcome::Symptom;
+use super::{Finding, RunVerdict};
+use crate::nemesis::effects::Kind;
+use crate::nemesis::effects::crashes::Harm;
+use crate::nemesis::scheduler::record::Record;
+use crate::nemesis::witness::Seen;
+use crate::systems::description::SystemFile;
+use crate::systems::description::survival::After;
+use crate::trial::Scenario;
+use crate::trial::claim::{Claim, Expected};
+use crate::trial::evidence::Observed;
+use crate::trial::undeclared::Unpromised;
+
+const MS: u64 = 1_000_000;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Excuse {
+    /// A file allows it; this says how.
+    Declared(String),
+    /// It came after an undeclared fault. It passes only if the control run is clean.
+    Needs(Unpromised),
+    /// It may be correct, so it is undecided. This has the line that settles it.
+    Guessed(String),
+}
+
+/// The first that applies is the symptom's excuse.
+const EXCUSES: [fn(&Run<'_>, &Symptom) -> Option<Excuse>; 4] = [
+    excepted_by_the_file,
+    outage_after_an_allowed_crash,
+    after_an_undeclared_fault,
+    refusal_of_a_torn_write,
+];
+
+fn excepted_by_the_file(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
+    // A trial of the user's own says what it expects.
+    run.plan.policy().is_chosen().then_some(())?;
+    let mut exceptions = run.system.exceptions();
+    exceptions.find_map(|(claim, after)| {
+        let (applies, event) = match after {
+            After::Kill => (run.was_killed(1, symptom), "a kill"),
+            After::KillAll => (
+                run.was_killed(run.plan.data_count(), symptom),
+                "a kill of all nodes",
+            ),
+            After::TornWrite => (run.refused_torn_write(symptom), "a torn write"),
+            After::Failover => (
+                run.has_no_second_failover && symptom.suspicion.is_some(),
+                "a first failover",
+            ),
+        };
+        (applies && *claim == symptom.claim).then(|| {
+            Excuse::Declared(format!(
+                "the system file does not promise {claim} after {event}"
+            ))
+        })
+    })
+}
+
+fn outage_after_an_allowed_crash(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
+    let expected = run.plan.expect.get(&Claim::NO_CRASH);
+    let is_allowed = |crash: &Symptom| {
+        expected.is_some_and(|one| *one != Expected::Held)
+            || excepted_by_the_file(run, crash).is_some()
+    };
+    run.follows_from_crashes(symptom, is_allowed)
+        .then(|| Excuse::Declared("it follows from a crash that is allowed".to_owned()))
+}
+
+fn after_an_undeclared_fault(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
+    let unpromised = run.plan.unpromised()?;
+    let came_before = match unpromised {
+        Unpromised::Fault(Kind::DiskError) => run
+            .first_io_error_ms()
+            .is_some_and(|first| symptom.at_ms.is_none_or(|at| at >= first)),
+        Unpromised::Fault(kind) => run.before(symptom).any(|one| one.f == kind.row().name),
+        Unpromised::Nodes(_) | Unpromised::TornWrite => true,
+    };
+    came_before.then_some(Excuse::Needs(unpromised))
+}
+
+fn refusal_of_a_torn_write(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
+    let is_refusal = run.refused_torn_write(symptom)
+        || run.follows_from_crashes(symptom, |crash| run.refused_torn_write(crash));
+    (is_refusal && run.plan.policy().is_chosen() && !run.system.survives("torn-write"))
+        .then(Excuse::torn_write)
+}
+
+impl Excuse {
+    pub(super) fn torn_write() -> Self {
+        Self::Guessed(format!(
+            "a server may refuse to start after a torn write; allow that with \
+             explore.except-after.no-crash = \"torn-write\", or forbid it with {}",
+            Unpromised::TornWrite.setting()
+        ))
+    }
+}
+
+/// What excuses are computed from.
+struct Run<'a> {
+    plan: &'a Scenario,
+    system: &'a SystemFile,
+    /// The faults that were proven.
+    faults: Vec<Event<'a>>,
+    seen: Seen,
+    has_no_second_failover: bool,
+}
+
+impl Run<'_> {
+    fn excuse(&self, symptom: &Symptom) -> Option<Excuse> {
+        EXCUSES.iter().find_map(|excuse| excuse(self, symptom))
+    }
+
+    /// A proof need not list the read that showed it, such as the final read after a lost write. So a violation is too early for its
+    /// excuse only if the history up to then has one.
+    fn violations<'f>(
+        &self,
+        claim: &str,
+        findings: impl Iterator<Item = &'f Finding>,
+        calls: &Calls,
+    ) -> Vec<Symptom> {
+        let at = |at_ms| Symptom {
+            claim: claim.to_owned(),
+            at_ms,
+            ..Symptom::default()
+        };
+        let in_the_end = self.excuse(&at(None));
+        let (mut all, early): (Vec<_>, Vec<_>) = findings
+            .map(|finding| at(shown_ms(finding, calls)))
+            .partition(|one| self.excuse(one) == in_the_end);
+        let last = early.iter().filter_map(|one| one.at_ms).max();
+        all.extend(last.map(|ms| {
+            at(self
+                .plan
+                .violates_by(calls, claim, (ms + 1) * MS)
+                .then_some(ms))
+        }));
+        all
+    }
+
+    fn before(&self, symptom: &Symptom) -> impl Iterator<Item = &Event<'_>> {
+        // A crash that a fault comes upon is noticed while that fault is injected.
+        let is_crash = symptom.claim == Claim::NO_CRASH;
+        self.faults.iter().filter(move |fault| {
+            let since = if is_crash { fault.ended } else { fault.began };
+            symptom.at_ms.is_none_or(|at| at >= since / MS)
+        })
+    }
+
+    fn was_killed(&self, at_once: usize, symptom: &Symptom) -> bool {
+        self.before(symptom).any(|fault| {
+            [Kind::Kill, Kind::PowerLoss]
+                .iter()
+                .any(|kind| fault.f == kind.row().name)
+                && Record::of(fault.value).nodes.unwrap_or_default().len() >= at_once
+        })
+    }
+
+    fn first_io_error_ms(&self) -> Option<u64> {
+        let tally = self.seen.at_points.as_ref()?;
+        tally.first_error_ms.or_else(|| {
+            // 0.3.0 recorded only the crash, which followed within a second.
+            let crash = tally.crashes.iter().find(|one| one.by == Harm::DiskError)?;
+            let id = i64::try_from(crash.fault_id).ok();
+            let event = self.faults.iter().find(|fault| fault.id() == id)?;
+            Some((event.began / MS).saturating_sub(1000))
+        })
+    }
+
+    fn refused_torn_write(&self, symptom: &Symptom) -> bool {
+        let tally = self.seen.at_points.iter().filter(|all| all.refused_torn);
+        tally.filter_map(|all| all.crashes.last()).any(|crash| {
+            let id = i64::try_from(crash.fault_id).ok();
+            symptom.claim == Claim::NO_CRASH
+                && crash.by == Harm::PowerLoss
+                && symptom.node.as_ref() == Some(&crash.node)
+                && self.before(symptom).any(|fault| fault.id() == id)
+        })
+    }
+
+    fn crashes(&self) -> impl Iterator<Item = Symptom> {
+        self.seen.crashes.iter().map(|crash| Symptom {
+            claim: Claim::NO_CRASH.to_string(),
+            node: Some(crash.node.clone()),
+            at_ms: crash.seen_ms,
+            ..Symptom::default()
+        })
+    }
+
+    /// A node that is down cannot be compared, and without a majority no write need succeed.
+    fn follows_from_crashes(&self, symptom: &Symptom, counts: impl Fn(&Symptom) -> bool) -> bool {
+        let nodes = self.crashes().filter(counts).map(|crash| crash.node);
+        let down = std::collections::BTreeSet::from_iter(nodes).len();
+        symptom.claim == Claim::RECOVERS && down * 2 >= self.plan.data_count()
+            || symptom.claim == Claim::CONVERGENCE && symptom.suspicion.is_some() && down > 0
+    }
+}
+
+/// When the last operation of a proof completed. None if the proof has no operation.
+fn shown_ms(finding: &Finding, calls: &Calls) -> Option<u64> {
+    let time = |call: u32| match calls.outcome[call as usize] {
+        Completion::Ok | Completion::Fail => calls.ended(call),
+        Completion::Info | Completion::Invoke => Some(calls.time(calls.begins[call as usize])),
+    };
+    let times = calls.by_indices(&finding.ops).into_iter().filter_map(time);
+    times.max().map(|time| time / MS)
+}
+
+/// All symptoms of a run of a described system, each with its excuse.
+pub(super) fn symptoms(
+    plan: &Scenario,
+    calls: &Calls,
+    verdict: &RunVerdict,
+    suspicions: Vec<(Claim, String)>,
+) -> Vec<Symptom> {
+    let mut all = Vec::from_iter(verdict.divergence());
+    let Some(system) = plan.system.described() else {
+        return all;
+    };
+    let mut faults = events_of(calls.nemesis());
+    faults.retain(|fault| fault.id().is_some() && Record::of(fault.value).proven);
+    let run = Run {
+        plan,
+        system,
+        faults,
+        seen: Observed::of(calls).unwrap_or_default().seen,
+        has_no_second_failover: (verdict.situations()).is_some_and(|all| all.no_second_failover),
+    };
+    for claim in (verdict.claims.iter()).filter(|claim| claim.verdict == Verdict::Violated) {
+        let findings = claim.findings.iter().filter_map(|id| verdict.finding(id));
+        match claim.claim == Claim::NO_CRASH {
+            true => all.extend(run.crashes()),
+            false => all.extend(run.violations(&claim.claim, findings, calls)),
+        }
+    }
+    all.extend(suspicions.into_iter().map(|(claim, why)| Symptom {
+        claim: claim.to_string(),
+        suspicion: Some(why),
+        ..Symptom::default()
+    }));
+    all.sort_by_key(|symptom| symptom.at_ms.unwrap_or(u64::MAX));
+    let mut distinct: Vec<Symptom> = Vec::new();
+    for mut symptom in all {
+        symptom.excuse = run.excuse(&symptom);
+        let timeless = |one: &Symptom| Symptom {
+            at_ms: None,
+            ..one.clone()
+        };
+        if !distinct
+            .iter()
+            .any(|one| timeless(one) == timeless(&symptom))
+        {
+            distinct.push(symptom);
+        }
+    }
+    distinct
+}

@@ -1,0 +1,75 @@
+//! What a standard trial left untested. Unlike a symptom, a gap can be closed by a repeat.
+
+use serde::{Deserialize, Serialize};
+
+use super::facts::Facts;
+use super::{Doubt, Severity};
+use crate::trial::situation::{Occurrence, Reach};
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Gap {
+    pub kind: GapKind,
+    pub why: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum GapKind {
+    /// The trial's fault or situation did not occur.
+    Missed,
+    /// The run showed that it cannot occur in this system.
+    Inapplicable,
+    /// It occurred, and other evidence is missing.
+    Unproven,
+    /// Evidence is missing because a node has crashed.
+    NodeDown,
+}
+
+pub(super) fn of(facts: &Facts<'_>, doubt: Option<&Doubt>) -> Option<Gap> {
+    let (kind, why) = match doubt {
+        Some(doubt) if doubt.severity != Severity::Partial => return None,
+        Some(doubt) if doubt.cause == super::Cause::Untested => {
+            (GapKind::Missed, doubt.why.clone())
+        }
+        _ if !facts.plan.policy().is_of_set => return None,
+        Some(doubt) if facts.seen().is_some_and(|seen| !seen.crashes.is_empty()) => {
+            (GapKind::NodeDown, doubt.why.clone())
+        }
+        Some(doubt) if doubt.cause.is_missed_fault() => (GapKind::Missed, doubt.why.clone()),
+        Some(doubt) => (GapKind::Unproven, doubt.why.clone()),
+        None => (GapKind::Inapplicable, inapplicable(facts)?),
+    };
+    Some(Gap { kind, why })
+}
+
+fn inapplicable(facts: &Facts<'_>) -> Option<String> {
+    let plan = facts.plan;
+    if let Some(crashes) = plan.faults.iter().find_map(|one| one.effect.crashes()) {
+        let coverage = &facts.seen()?.at_points.as_ref()?.coverage;
+        let has_quorums = crashes.quorum != Some(false)
+            && facts.layout.groups().iter().all(|group| group.len() >= 3);
+        return if coverage.hit.is_empty() {
+            // The other trials must reach a crash point.
+            Some("no write crossed a block boundary, so none could be torn".to_owned())
+        } else {
+            (has_quorums && coverage.through_victim == 0).then(|| {
+                "no quorum that needed a crashed node took writes, so its peers may have hidden a loss"
+                    .to_owned()
+            })
+        };
+    }
+    let all = facts.situations.as_ref()?;
+    // If the driver chooses the nodes, a failover is all that the history can show.
+    let is_unobservable = all.failover_ms.is_some() && all.clinging.is_none()
+        || !plan.reach.is_empty() && plan.reach.iter().all(|one| !one.needs_failover())
+        || !plan.system.has_leader();
+    let is_wanted = |one: &&Occurrence| plan.reach.contains(&one.situation);
+    if all.with(Reach::Reached).any(|one| is_wanted(&one))
+        || is_unobservable && !facts.awaits_impossible()
+    {
+        return None;
+    }
+    // A trial loses its situations once another has shown that.
+    let first = all.with(Reach::NotApplicable).find(is_wanted);
+    Some(first.map_or("nothing fails over".to_owned(), |one| one.detail.clone()))
+}

@@ -1,0 +1,120 @@
+//! Faults that schism tries although the system file does not declare them, and the control run without them.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::Scenario;
+use super::situation::Situation;
+use crate::nemesis::effects::crashes::{Harm, Moment};
+use crate::nemesis::effects::{Effect, Kind};
+use crate::nemesis::fault::Fault;
+use crate::nemesis::target::Target;
+use crate::systems::description::process::ALL;
+
+/// The faults that count only if `survives` names them.
+pub(crate) const HARSH: [Kind; 3] = [Kind::PowerLoss, Kind::DiskError, Kind::Clock];
+
+/// What schism chose for a run beyond the promises of the system file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Unpromised {
+    Fault(Kind),
+    /// A larger cluster than its file names.
+    Nodes(u8),
+    /// Only in verdicts of 0.3.0.
+    TornWrite,
+}
+
+impl Unpromised {
+    /// What makes it count, in a system file.
+    pub(crate) fn setting(self) -> String {
+        match self {
+            Self::Fault(kind) => format!("{:?} in explore.survives", kind.row().name),
+            Self::TornWrite => "\"torn-write\" in explore.survives".to_owned(),
+            Self::Nodes(count) => format!("explore.nodes = [3, {count}]"),
+        }
+    }
+}
+
+impl fmt::Display for Unpromised {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Fault(kind) => write!(f, "the fault {}", kind.row().name),
+            Self::TornWrite => f.write_str("a torn write"),
+            Self::Nodes(count) => write!(f, "{count} nodes"),
+        }
+    }
+}
+
+impl Scenario {
+    pub(crate) fn unpromised(&self) -> Option<Unpromised> {
+        let policy = self.policy();
+        let system = self.system.described().filter(|_| policy.is_chosen())?;
+        let is_new = |size: &u8| {
+            policy.is_of_set
+                && *size == 5
+                && system.nodes.unwrap_or(3) < 5
+                && !system.explore.nodes.contains(size)
+                && system.roles.is_empty()
+        };
+        let fault = self.faults.iter().find(|fault| self.is_undeclared(fault));
+        fault
+            .map(|fault| Unpromised::Fault(fault.effect.harm()))
+            .or(self.lab_size().filter(is_new).map(Unpromised::Nodes))
+    }
+
+    fn is_undeclared(&self, fault: &Fault) -> bool {
+        let kind = fault.effect.harm();
+        let hits_one = self.data_count() > 1
+            && matches!(
+                fault.target,
+                None | Some(Target::Leader | Target::Follower | Target::Random | Target::InTurn)
+            );
+        HARSH.contains(&kind)
+            && fault.effect != Effect::Clock(Default::default())
+            && !self.system.is(|system| match hits_one {
+                true => system.survives_on_one(kind.row().name),
+                false => system.survives(kind.row().name),
+            })
+    }
+
+    /// The same run without what is [unpromised](Self::unpromised). Each fault keeps its place, since others may wait for it: a
+    /// kill replaces a power loss or an I/O error, and a clock jumps by nothing.
+    pub(crate) fn control(&self) -> Self {
+        let mut control = self.clone();
+        control.name += "-control";
+        if let Some(Unpromised::Nodes(_)) = self.unpromised() {
+            control.resize(self.system.nodes().unwrap_or(3));
+        }
+        for fault in &mut control.faults {
+            match &mut fault.effect.clone() {
+                _ if !self.is_undeclared(fault) => {}
+                Effect::Clock(_) => fault.effect = Effect::Clock(Default::default()),
+                Effect::Crashes(crashes) => {
+                    crashes.by = Harm::Kill;
+                    replace(&mut crashes.during, Moment::TornWrite, Moment::Load);
+                    fault.effect = Effect::Crashes(crashes.clone());
+                }
+                _ => {
+                    fault.effect = Effect::Kill(Default::default());
+                    if self.services().all.len() > self.node_count() {
+                        fault.effect.default_to(ALL);
+                    }
+                }
+            }
+        }
+        replace(
+            &mut control.reach,
+            Situation::PowerLoss,
+            Situation::AllKilled,
+        );
+        control
+    }
+}
+
+fn replace<T: Copy + PartialEq>(list: &mut [T], old: T, new: T) {
+    for one in list.iter_mut().filter(|one| **one == old) {
+        *one = new;
+    }
+}

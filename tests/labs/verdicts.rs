@@ -1,0 +1,157 @@
+//! What passes and what does not, on a store of one node with planted defects. `tests/quick/stored.rs` has the same runs.
+
+use crate::support::place::Place;
+use crate::support::program::{has, output};
+use crate::support::stored;
+
+const NO_SYNC: (&str, &str) = ("bug != \"does-not-sync\"", "False");
+const DECLARED: &str = "explore.survives = ['power-loss', 'disk-error']";
+/// Changes can use `starts`, the number of this start, and `age()`, the seconds since the first request.
+const PRELUDE: &str = r#"import functools, random, time
+with open("starts", "a") as file:
+    starts = file.tell() + file.write("x")
+    file.flush()
+    os.fsync(file)
+first = functools.cache(time.monotonic)
+age = lambda: time.monotonic() - first()
+data = json"#;
+
+/// Makes the store refuse a request under this condition.
+fn refusal(condition: &str) -> String {
+    format!("if {condition}: return self.send_error(503)\n        with lock:")
+}
+
+#[track_caller]
+fn assert_run(trial: &str, keys: &str, changes: &[(&str, &str)], code: i32, parts: &[&str]) {
+    let place = Place::new("verdicts");
+    let mut store = include_str!("crashes/store.py").to_owned();
+    for (old, new) in [("data = json", PRELUDE)].iter().chain(changes) {
+        assert!(store.contains(old), "{old}");
+        store = store.replace(old, new);
+    }
+    place.file("store.py", &store);
+    place.file(
+        "system.toml",
+        &format!("{keys}\n{}", include_str!("crashes/system.toml")),
+    );
+    let mut run = place.command(&format!("run system.toml --only {trial}"));
+    let said = output(code, run.envs(std::env::vars()));
+    has(&Vec::from_iter(said.split_whitespace()).join(" "), parts);
+    stored::keep(&place, code, parts);
+}
+
+#[test]
+fn a_loss_that_needs_an_undeclared_fault_is_observed() {
+    let parts = [
+        "OBSERVED",
+        "were lost",
+        "without the fault power-loss was clean",
+        "control ✓ HELD",
+    ];
+    assert_run("power-loss", "", &[NO_SYNC, ("> 2000", "> 1e9")], 0, &parts);
+}
+
+#[test]
+fn a_loss_that_a_kill_causes_too_counts() {
+    let forgets = [
+        ("data.update(json.loads(line) for line in whole)", ""),
+        ("> 2000", "> 1e9"),
+    ];
+    assert_run("power-loss", "", &forgets, 1, &["VIOLATED", "failed too"]);
+}
+
+#[test]
+fn a_stale_read_before_the_fault_counts() {
+    let stale = (
+        "data.get(self.path)",
+        "None if starts == 1 and len(data) > 30 else data.get(self.path)",
+    );
+    assert_run("power-loss", "", &[stale], 1, &["VIOLATED", "stale"]);
+}
+
+#[test]
+fn a_survived_fault_gets_its_line() {
+    let keys = "explore.workarounds = [{ note = 'Its cache is off.' }]";
+    assert_run(
+        "power-loss",
+        keys,
+        &[],
+        0,
+        &[
+            "HELD",
+            "explore.survives = [\"power-loss\"]",
+            "Its cache is off.",
+        ],
+    );
+}
+
+#[test]
+fn a_fault_waits_until_writes_are_at_stake() {
+    // It stalls with everything synced, and syncs nothing after that.
+    let cold = refusal("age() < 6 and len(data) > 12 and starts == 1");
+    let changes = [
+        (NO_SYNC.0, "len(data) <= 20"),
+        ("> 2000", "> 1e9"),
+        ("with lock:", &cold),
+    ];
+    assert_run("power-loss", DECLARED, &changes, 1, &["were lost"]);
+}
+
+#[test]
+fn a_refusal_of_a_torn_write_is_undecided() {
+    let changes = [
+        (".split(\"\\n\")[:-1]", ".splitlines()"),
+        ("> 2000", "> 1e9"),
+    ];
+    assert_run(
+        "torn-writes",
+        &format!("{DECLARED}\nexplore.recovery = '4s'"),
+        &changes,
+        2,
+        &["n1 crashed", "explore.except-after.no-crash"],
+    );
+}
+
+#[test]
+fn an_io_error_explains_no_crash_of_the_next_process() {
+    let crash = "if starts == 2: print('panic: later', flush=True)\n        with lock:";
+    assert_run(
+        "io-errors",
+        DECLARED,
+        &[("with lock:", crash)],
+        1,
+        &["panic: later"],
+    );
+}
+
+#[test]
+fn a_few_successes_are_no_recovery() {
+    let limps = refusal("starts > 1 and self.command == 'PUT' and random.random() < 0.9");
+    let parts = ["write operations still failed"];
+    assert_run(
+        "all-killed",
+        "explore.recovery = '6s'",
+        &[("with lock:", &limps)],
+        2,
+        &parts,
+    );
+}
+
+#[test]
+fn one_failed_recovery_in_ten_counts() {
+    let stuck = refusal("starts == 10");
+    let parts = ["No write succeeded after healing"];
+    assert_run(
+        "crash-points",
+        "explore.recovery = '4s'",
+        &[("with lock:", &stuck)],
+        1,
+        &parts,
+    );
+}
+
+#[test]
+fn crash_points_without_a_file_are_not_tested() {
+    let hides = ("bug == \"hides-files\"", "True");
+    assert_run("crash-points", "", &[hides], 2, &["NOT TESTED"]);
+}

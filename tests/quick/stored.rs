@@ -1,0 +1,150 @@
+//! The rules of the verdict and their wording, on the runs that lab tests have stored.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "helpers of tests may panic as tests may"
+)]
+
+use std::fs;
+
+use crate::support::place::Place;
+use crate::support::program::{has, output};
+use crate::support::stored;
+
+const OBSERVED: &str = "a_loss_that_needs_an_undeclared_fault_is_observed-1";
+const HELD: &str = "a_survived_fault_gets_its_line-1";
+const TORN: &str = "a_refusal_of_a_torn_write_is_undecided-1";
+
+fn run(name: &str) -> Place {
+    let place = Place::new(name);
+    stored::unpack(name, &place.0);
+    place
+}
+
+fn read(place: &Place, file: &str) -> String {
+    fs::read_to_string(place.0.join(file)).unwrap()
+}
+
+#[track_caller]
+fn says(place: &Place, code: i32, arguments: &str) -> String {
+    Vec::from_iter(place.run(code, arguments).split_whitespace()).join(" ")
+}
+
+/// The run as if its system file had these keys under `[explore]`.
+pub(crate) fn declare(place: &Place, keys: &str) {
+    let mut plan: toml::Table = read(place, "plan.toml").parse().unwrap();
+    let explore = plan["own"]
+        .as_table_mut()
+        .unwrap()
+        .entry("explore")
+        .or_insert(toml::Table::new().into());
+    explore
+        .as_table_mut()
+        .unwrap()
+        .extend(keys.parse::<toml::Table>().unwrap());
+    place.file("plan.toml", &plan.to_string());
+}
+
+#[test]
+fn each_stored_run_gets_its_result_and_its_words() {
+    let files = Vec::from_iter(fs::read_dir(stored::directory()).unwrap().flatten());
+    assert!(files.len() >= 30);
+    for file in files {
+        let place = run(file
+            .file_name()
+            .to_str()
+            .unwrap()
+            .trim_end_matches(".tar.zst"));
+        let expected = read(&place, stored::EXPECTED);
+        let lines = Vec::from_iter(expected.lines());
+        let code = lines[0].parse().unwrap();
+        has(&says(&place, code, "check ."), &lines[1..]);
+        place.run(code, "ci .");
+    }
+}
+
+#[test]
+fn the_system_file_settles_what_counts() {
+    #[rustfmt::skip]
+    let cases = [
+        (OBSERVED, "survives = ['power-loss']", 1),
+        (OBSERVED, "survives = ['power-loss:one']", 0),
+        (OBSERVED, "survives = ['power-loss']\nexcept-after.no-lost-writes = 'kill:all'", 1),
+        (OBSERVED, "survives = ['power-loss']\nexcept-after = { no-lost-writes = 'kill:all', linearizable = 'kill', no-stale-reads = 'kill' }", 0),
+        ("a_stale_read_before_the_fault_counts-1", "except-after = { linearizable = 'kill', no-stale-reads = 'kill' }", 1),
+        (TORN, "survives = ['power-loss', 'torn-write']", 1),
+        (TORN, "except-after.no-crash = 'torn-write'", 0),
+        ("an_io_error_explains_no_crash_of_the_next_process-1", "except-after.no-crash = 'torn-write'", 1),
+    ];
+    for (name, keys, code) in cases {
+        let place = run(name);
+        declare(&place, keys);
+        has(
+            &says(&place, code, "check ."),
+            &[if code == 0 { "OBSERVED" } else { "VIOLATED" }],
+        );
+    }
+}
+
+#[test]
+fn an_undeclared_fault_excuses_nothing_without_its_control_run() {
+    let place = run(OBSERVED);
+    fs::remove_file(place.0.join("verdict.json")).unwrap();
+    has(
+        &says(&place, 2, "check ."),
+        &["were lost", "No control run"],
+    );
+}
+
+#[test]
+fn ci_warns_of_an_observed_loss() {
+    let place = run(OBSERVED);
+    let said = output(0, place.command("ci .").env("GITHUB_ACTIONS", "true"));
+    has(&said, &["::warning title=store-power-loss::", "were lost"]);
+}
+
+#[test]
+fn a_clean_repeat_closes_a_gap_and_keeps_a_symptom() {
+    for (first, code, element) in [
+        ("one_failed_recovery_in_ten_counts-1", 1, "failure"),
+        ("a_few_successes_are_no_recovery-1", 2, "error"),
+        ("crash_points_without_a_file_are_not_tested-1", 0, "skipped"),
+    ] {
+        let place = run(HELD);
+        stored::unpack(first, &place.0.join("attempts/1"));
+        has(&says(&place, code, "check ."), &["attempt 1"]);
+        place.file("verdict.json", &place.run(code, "check . --format json"));
+        place.run(code, "ci .");
+        has(
+            &read(&place, "junit.xml"),
+            &[&format!("name=\"attempt 1\"><{element}")],
+        );
+    }
+}
+
+#[test]
+fn a_trial_can_expect_a_node_that_stays_down() {
+    let place = run(TORN);
+    let mut plan: toml::Table = read(&place, "plan.toml").parse().unwrap();
+    plan.remove("purpose").unwrap();
+    plan["expect"] = toml::toml!(no - crash = "violated").into();
+    place.file("plan.toml", &plan.to_string());
+    has(&says(&place, 0, "check ."), &["OBSERVED", "n1 crashed"]);
+}
+
+#[test]
+#[ignore = "needs ../shared/cases/shipped"]
+fn false_results_of_real_servers_are_corrected() {
+    let check = |name: &str, code| {
+        let run = format!(
+            "{}/../shared/cases/shipped/{name}",
+            env!("CARGO_MANIFEST_DIR")
+        );
+        says(&Place::new(name), code, &format!("check {run}"))
+    };
+    has(
+        &check("kafka-power-loss", 0),
+        &["NOT TESTED", "after 0 acknowledged writes"],
+    );
+    has(&check("cassandra-all-killed", 2), &["no-crash ✓ held"]);
+}
