@@ -51,7 +51,10 @@ pub(crate) fn run(
     if plans.iter().any(Scenario::uses_lab) {
         findings = doctor::machine(None);
     }
-    let mut recipes = image::lab_recipes(&plans);
+    for recipe in &image::lab_recipes(&plans) {
+        findings.extend(check(recipe, &images, &mut progress));
+    }
+    let mut recipes = Vec::new();
     for system in plans.iter().filter_map(|plan| plan.system.described()) {
         let drivers = system.fill_in(&system.client.drivers);
         if !recipes.contains(&drivers) {
@@ -59,7 +62,7 @@ pub(crate) fn run(
         }
     }
     for recipe in &recipes {
-        findings.extend(check(recipe, &images, &mut progress));
+        findings.extend(check(recipe, &images.of_clients(), &mut progress));
     }
     doctor::print(args, &findings, Some(subject), out).map_err(Refused::failed)
 }

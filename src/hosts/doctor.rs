@@ -1,12 +1,14 @@
 //! Finds what is missing on this machine or on the hosts of an inventory, which faults need it, and how
 //! to install it.
 //!
-//! Every check uses the tool: one that is installed and refused by the kernel is missing.
+//! This machine is checked in a real lab, so a failure has the remedy that a run would give.
 
+mod tryout;
+
+use std::cell::LazyCell;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
@@ -14,7 +16,7 @@ use serde::Serialize;
 use crate::hosts::facts::clock_offset_ms;
 use crate::hosts::footprint::{self, LOGIN, Login};
 use crate::hosts::inventory::{self, Host, InventoryError};
-use crate::hosts::lab::{self, find_tool};
+use crate::hosts::lab::{self, find_tool, place};
 use crate::hosts::remote::ssh::Limits;
 use crate::hosts::remote::{self, Remote, RemoteError};
 
@@ -83,7 +85,8 @@ pub enum DoctorError {
     Print(#[from] std::io::Error),
 }
 
-/// Runs the checks, prints them, and returns the exit code: 0, or 3 if one failed.
+/// Runs the checks, prints them, and returns the exit code: 0, or 3 if one failed. To check this machine it boots a lab,
+/// so the process must have one thread.
 ///
 /// # Errors
 ///
@@ -218,21 +221,59 @@ fn missing(status: Status, seen: impl Into<String>, costs: &'static str, fix: &s
     }
 }
 
-/// A check of this machine: its id and how it is done.
-type Check = (&'static str, fn() -> Probe);
+/// An error of a lab ends with its remedy.
+fn failure(status: Status, error: &str, costs: &'static str) -> Missing {
+    let (seen, fix) = error
+        .rsplit_once("; ")
+        .unwrap_or((error, "none is known; please report this"));
+    missing(status, seen, costs, fix)
+}
 
-const CHECKS: [Check; 11] = [
-    ("sshd", || installed("sshd", "openssh-server")),
-    ("ssh-keygen", || installed("ssh-keygen", "openssh-client")),
-    ("ip", || installed("ip", "iproute2")),
-    ("user-namespaces", user_namespaces),
-    ("subordinate-ids", subordinate_ids),
-    ("nft", nft),
-    ("kernel", kernel),
-    ("disks", disks),
-    ("cgroup", cgroup),
-    ("resources", resources),
-    ("node-binary", || Ok(node_program().display().to_string())),
+const NO_LAB: &str = "the lab; other hosts can be used";
+
+/// How a check of this machine is done.
+enum Check {
+    Here(fn() -> Probe),
+    /// Only if a lab boots.
+    AfterLab(fn() -> Probe),
+    /// By [`tryout::lab`]; with how bad its failure is, and what that costs.
+    InLab(Status, &'static str),
+}
+
+const CHECKS: [(&str, Check); 15] = [
+    ("sshd", Check::Here(|| installed("sshd", "openssh-server"))),
+    (
+        "ssh-keygen",
+        Check::Here(|| installed("ssh-keygen", "openssh-client")),
+    ),
+    ("ip", Check::Here(|| installed("ip", "iproute2"))),
+    ("lab", Check::InLab(Status::Fail, NO_LAB)),
+    (
+        "user-namespaces",
+        Check::InLab(
+            Status::Warn,
+            "isolation: the lab's nodes run as the machine's own root",
+        ),
+    ),
+    ("subordinate-ids", Check::AfterLab(subordinate_ids)),
+    ("image", Check::InLab(Status::Fail, "systems with an image")),
+    (
+        "nft",
+        Check::InLab(Status::Fail, "network faults in the lab"),
+    ),
+    ("kernel", Check::InLab(Status::Warn, NO_RULES)),
+    (
+        "tracer",
+        Check::InLab(Status::Warn, "the faults crashes, power-loss and disk-slow"),
+    ),
+    ("clock", Check::InLab(Status::Warn, "the fault clock")),
+    ("disks", Check::AfterLab(disks)),
+    ("cgroup", Check::Here(cgroup)),
+    ("resources", Check::Here(resources)),
+    (
+        "node-binary",
+        Check::Here(|| Ok(node_program().display().to_string())),
+    ),
 ];
 
 pub(crate) fn machine(only: Option<&str>) -> Vec<Finding> {
@@ -246,10 +287,31 @@ pub(crate) fn machine(only: Option<&str>) -> Vec<Finding> {
         }];
     }
     let wanted = |id: &&str| only.is_none_or(|only| only == *id);
+    let lab = LazyCell::new(tryout::lab);
+    // A lab that does not boot is one problem, however many checks need it.
+    let no_lab = |id, error| {
+        (only.is_some() || id == "lab").then(|| Err(failure(Status::Fail, error, NO_LAB)))
+    };
+    let probe = |id: &'static str, check: &Check| match check {
+        Check::Here(probe) => Some(probe()),
+        Check::AfterLab(probe) => match &*lab {
+            Ok(_) => Some(probe()),
+            Err(error) => no_lab(id, error),
+        },
+        Check::InLab(status, costs) => match &*lab {
+            Ok(outcomes) => Some(
+                outcomes[id]
+                    .clone()
+                    .map_err(|error| failure(*status, &error, costs)),
+            ),
+            Err(error) => no_lab(id, error),
+        },
+    };
     CHECKS
         .iter()
         .filter(|(id, _)| wanted(id))
-        .map(|(id, probe)| match probe() {
+        .filter_map(|(id, check)| Some((id, probe(id, check)?)))
+        .map(|(id, probe)| match probe {
             Ok(seen) => Finding {
                 id: (*id).to_owned(),
                 status: Status::Ok,
@@ -276,15 +338,7 @@ pub(crate) fn machine(only: Option<&str>) -> Vec<Finding> {
 fn installed(tool: &str, package: &str) -> Probe {
     find_tool(tool)
         .map(|path| path.display().to_string())
-        .ok_or_else(|| {
-            let fix = format!("apt-get install {package}");
-            missing(
-                Status::Fail,
-                "not found",
-                "the lab; other hosts can be used",
-                &fix,
-            )
-        })
+        .ok_or_else(|| missing(Status::Fail, "not found", NO_LAB, &place::install(package)))
 }
 
 pub(crate) fn is_root() -> bool {
@@ -297,118 +351,13 @@ pub(crate) fn is_real_root() -> bool {
     is_root() && map.split_whitespace().take(2).all(|id| id == "0")
 }
 
-/// Runs a command in new namespaces, as a lab has them; what it said if it failed.
-fn try_inside(command: &[&str]) -> Result<(), String> {
-    let Some(unshare) = find_tool("unshare") else {
-        return Err("unshare is not installed (apt-get install util-linux)".to_owned());
-    };
-    let output = Command::new(unshare)
-        .args([
-            "--user",
-            "--map-root-user",
-            "--net",
-            "--pid",
-            "--fork",
-            "--mount-proc",
-            "--",
-        ])
-        .args(command)
-        .stdin(Stdio::null())
-        .output()
-        .map_err(|error| error.to_string())?;
-    if output.status.success() {
-        return Ok(());
-    }
-    let said = String::from_utf8_lossy(&output.stderr);
-    Err(said
-        .lines()
-        .next()
-        .unwrap_or("it failed without a word")
-        .to_owned())
-}
-
-fn user_namespaces() -> Probe {
-    let fix = "sysctl -w user.max_user_namespaces=10000 kernel.unprivileged_userns_clone=1 \
-               kernel.apparmor_restrict_unprivileged_userns=0 (those that exist)";
-    match try_inside(&["true"]) {
-        Ok(()) => Ok("this user can make them".to_owned()),
-        Err(said) if is_root() => Err(missing(
-            Status::Warn,
-            said,
-            "nothing, but the lab's nodes then run as the machine's own root",
-            fix,
-        )),
-        Err(said) => Err(missing(
-            Status::Fail,
-            said,
-            "the lab, unless run as root",
-            fix,
-        )),
-    }
-}
-
 fn subordinate_ids() -> Probe {
-    if is_root() {
-        return Ok("not needed by root".to_owned());
-    }
-    if find_tool("newuidmap").is_none() {
-        let fix = "apt-get install uidmap";
-        return Err(missing(
-            Status::Fail,
-            "newuidmap not found",
-            "the lab, unless run as root",
-            fix,
-        ));
-    }
-    let uid = rustix::process::getuid().as_raw().to_string();
-    let output = Command::new("id").arg("-un").output();
-    let user = output.map_or(uid.clone(), |o| {
-        String::from_utf8_lossy(&o.stdout).trim().to_owned()
-    });
-    let ranges = fs::read_to_string("/etc/subuid").unwrap_or_default();
-    let has_range = ranges.lines().any(|line| {
-        line.split(':')
-            .next()
-            .is_some_and(|owner| owner == user || owner == uid)
-    });
-    if has_range {
-        Ok(format!("{user} has a range"))
+    Ok(if is_root() {
+        "not needed by root"
     } else {
-        let fix = format!(
-            "as root: usermod --add-subuids 100000-165535 --add-subgids 100000-165535 {user}"
-        );
-        let seen = format!("{user} has no range in /etc/subuid");
-        Err(missing(
-            Status::Fail,
-            seen,
-            "the lab, unless run as root",
-            &fix,
-        ))
+        "this user has a range"
     }
-}
-
-fn nft() -> Probe {
-    let costs = "partitions on this machine's lab";
-    let Some(nft) = find_tool("nft") else {
-        return Err(missing(
-            Status::Fail,
-            "not found",
-            costs,
-            "apt-get install nftables",
-        ));
-    };
-    let nft = nft.to_string_lossy().into_owned();
-    let rule = "add table inet t; add chain inet t c { type filter hook input priority 0; }; \
-                add rule inet t c ip saddr 192.0.2.1 drop";
-    match try_inside(&[&nft, rule]) {
-        Ok(()) => Ok("rules can be made in a namespace".to_owned()),
-        Err(said) => Err(missing(
-            Status::Fail,
-            said,
-            costs,
-            "modprobe nf_tables, or another kernel",
-        )),
-    }
+    .to_owned())
 }
 
 /// Faults for which the kernel needs more than the usual rules of a firewall, each with such rules.
@@ -432,53 +381,12 @@ const RULES: [(&str, &str); 3] = [
 /// What a kernel cannot do that does not take all [`RULES`].
 const NO_RULES: &str = "the faults that it does not take the rules of";
 
-fn kernel() -> Probe {
-    let nft = find_tool("nft").map(|nft| nft.to_string_lossy().into_owned());
-    let takes = |rules: &str| (nft.as_deref()).is_some_and(|nft| try_inside(&[nft, rules]).is_ok());
-    let refused = RULES.iter().filter(|(_, rules)| !takes(rules));
-    let mut refused: Vec<&str> = refused.map(|(fault, _)| *fault).collect();
-    let throttles = find_tool("tc").is_some_and(|tc| {
-        let qdisc = ["qdisc", "add", "dev", "lo", "root", "htb"];
-        try_inside(&[&[&*tc.to_string_lossy()][..], &qdisc].concat()).is_ok()
-    });
-    if !throttles {
-        refused.push("throttle");
-    }
-    if refused.is_empty() {
-        return Ok("takes the rules of every fault".to_owned());
-    }
-    let seen = format!("does not take the rules of {}", refused.join(", "));
-    Err(missing(Status::Warn, seen, NO_RULES, KERNEL))
-}
+/// The modules for those rules, and for `throttle`.
+const KERNEL: &str = "nft_numgen nft_reject_inet nft_fwd_netdev sch_htb";
 
-const KERNEL: &str = "modprobe nft_numgen nft_reject_inet nft_fwd_netdev, or another kernel";
-
-/// Makes a small disk as hosts of a lab have it, in a namespace of its own.
 fn disks() -> Probe {
-    // Its directory may have blanks in its name, so everything happens within it.
-    const TRY: &str = r#"set -e; PATH=$PATH:/usr/sbin:/sbin; at=$(mktemp -d); cd "$at"
-        trap 'umount place 2>/dev/null; cd /; rm -r --one-file-system -- "$at"' EXIT
-        truncate -s 16M disk; mkfs.ext4 -q disk; mkdir place
-        mount -o loop disk place; fsfreeze -f place; fsfreeze -u place"#;
-    let costs = "the faults power-loss, disk-error, disk-full and disk-old";
-    let bad = |seen: &str, fix| Err(missing(Status::Warn, seen, costs, fix));
-    if !is_root() {
-        return bad("only root can mount them", "run schism as root");
-    }
-    let mut command = Command::new("unshare");
-    let command = command.args(["--mount", "sh", "-c", TRY]);
-    match command.stdin(Stdio::null()).output() {
-        Ok(done) if done.status.success() => Ok("hosts of a lab can have their own".to_owned()),
-        Ok(done) => {
-            let said = String::from_utf8_lossy(&done.stderr);
-            let said = said.lines().next().unwrap_or("it failed without a word");
-            bad(
-                said,
-                "apt-get install e2fsprogs mount util-linux, and modprobe loop",
-            )
-        }
-        Err(error) => bad(&error.to_string(), "apt-get install util-linux"),
-    }
+    let costs = "the faults disk-error, disk-full, disk-old and disk-read-only";
+    tryout::disks().map_err(|error| failure(Status::Warn, &error, costs))
 }
 
 fn cgroup() -> Probe {
@@ -494,7 +402,7 @@ fn cgroup() -> Probe {
         None => Err(missing(
             Status::Warn,
             "version 2 is not mounted",
-            "freezing a whole host; nothing else",
+            "the number of parallel labs ignores a container's limits",
             "mount -t cgroup2 none /sys/fs/cgroup",
         )),
     }
@@ -588,6 +496,7 @@ const HOST_TOOLS: [(&str, &str, &str, Status); 6] = [
 
 async fn look_at(remote: &dyn Remote) -> Result<Facts, RemoteError> {
     let tools = HOST_TOOLS.map(|(tool, ..)| tool).join(" ");
+    let installers = place::INSTALLERS.map(|(installer, _)| installer).join(" ");
     let rules = RULES.map(|(fault, rules)| {
         let rules = remote::quote(rules);
         format!(
@@ -596,7 +505,7 @@ async fn look_at(remote: &dyn Remote) -> Result<Facts, RemoteError> {
     });
     let rules = rules.concat();
     let script = format!(
-        "PATH=$PATH:/usr/sbin:/sbin; {rules}for t in {tools} iptables; do command -v $t >/dev/null && \
+        "PATH=$PATH:/usr/sbin:/sbin; {rules}for t in {tools} {installers} iptables; do command -v $t >/dev/null && \
          echo $t; done; [ \"$(id -u)\" = 0 ] && echo +root; \
          {{ nft list tables || sudo -n nft list tables; }} >/dev/null 2>&1 && echo +nft; \
          sudo -n true >/dev/null 2>&1 && echo +sudo; echo +user=$(id -un); {LOGIN}"
@@ -748,10 +657,12 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
         "all faults that need root",
         &fix,
     );
+    let install =
+        |package| place::install_with(|tool| facts.has.iter().any(|word| word == tool), package);
     for (tool, costs, package, bad) in HOST_TOOLS {
         let is_there = facts.has.iter().any(|word| word == tool);
         let seen = if is_there { "found" } else { "not found" };
-        let fix = format!("apt-get install {package}");
+        let fix = install(package);
         judge(tool, is_there, bad, seen.to_owned(), costs, &fix);
     }
     let has_rules = facts.has.iter().any(|word| word == "+nft");
@@ -787,7 +698,7 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
         Status::Warn,
         seen,
         NO_RULES,
-        KERNEL,
+        &place::modules(KERNEL),
     );
     let seen = format!("{:+.1} ms", facts.clock_offset_ms);
     let is_near = facts.clock_offset_ms.abs() < 1000.0;
@@ -798,7 +709,7 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
         Status::Warn,
         seen,
         costs,
-        "apt-get install chrony",
+        &install("chrony"),
     );
     let start = milliseconds(facts.shell_start);
     let seen = format!("starts in {start:.0} ms");
@@ -817,16 +728,6 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn every_finding_that_is_not_fine_has_a_fix() {
-        for finding in machine(None) {
-            assert!(
-                finding.status == Status::Ok || !finding.fix.is_empty(),
-                "{finding:?}"
-            );
-        }
-    }
 
     #[test]
     fn a_host_that_is_down_is_one_finding_with_the_remedy() {

@@ -158,7 +158,7 @@ impl SystemFile {
         }
         let drivers = self.fill_in(&self.client.drivers);
         if !drivers.is_empty() {
-            let layer = images.provide(&drivers, progress)?;
+            let layer = images.of_clients().provide(&drivers, progress)?;
             self.client.environment = drivers.environment(&layer);
         }
         Ok(())

@@ -636,7 +636,7 @@ fn what_is_missing_is_named_with_its_remedy() {
     let said = text(&output);
     assert!(said.contains("fail  sshd: not found"), "{said}");
     assert!(
-        said.contains("fix: apt-get install openssh-server"),
+        said.contains("fix: run as root: apt-get install openssh-server"),
         "{said}"
     );
 }
@@ -656,7 +656,7 @@ fn doctor_prints_one_check_or_all_for_people_or_programs() {
     let one = run(&mut schism(&["doctor", "nft"]));
     assert_eq!(
         one,
-        "  ok    nft: rules can be made in a namespace\nNo problems.\n"
+        "  ok    nft: a partition dropped packets, and healed\nNo problems.\n"
     );
     let none = schism(&["doctor", "nfft"]).output().unwrap();
     assert!(

@@ -14,6 +14,7 @@ mod newcomer;
 mod oracle;
 mod own_system;
 mod parallel;
+mod places;
 mod server;
 mod slurm;
 mod standard;

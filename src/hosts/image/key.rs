@@ -9,6 +9,7 @@ use std::path::Path;
 use sha2::{Digest, Sha256};
 
 use super::managers::Manager;
+use super::python::Python;
 use super::{ImageError, Recipe};
 
 /// Changes when layers are built in another way.
@@ -18,7 +19,7 @@ pub(super) const STATUS: &str = "/var/lib/dpkg/status";
 
 /// The key of a recipe on this machine, as hexadecimal digits. `related` names the packages of the
 /// machine whose versions matter to it.
-pub(super) fn of(recipe: &Recipe, related: &str) -> Result<String, ImageError> {
+pub(super) fn of(recipe: &Recipe, related: &str, python: Python) -> Result<String, ImageError> {
     let mut hash = Sha256::new();
     put(&mut hash, FORMAT.as_bytes());
     put(&mut hash, std::env::consts::ARCH.as_bytes());
@@ -39,6 +40,9 @@ pub(super) fn of(recipe: &Recipe, related: &str) -> Result<String, ImageError> {
             put(&mut hash, &list.len().to_le_bytes());
             list.iter().for_each(|item| put(&mut hash, item.as_bytes()));
         }
+    }
+    if !recipe.wheels.is_empty() {
+        put(&mut hash, format!("{python:?} {}", python.abi()).as_bytes());
     }
     if !recipe.packages.is_empty() {
         let status = fs::read(STATUS).map_err(|_| Manager::Apt.missing())?;

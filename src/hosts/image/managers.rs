@@ -4,11 +4,12 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use super::build::Builder;
 use super::{ImageError, Recipe, key};
-use crate::hosts::lab::find_tool;
+use crate::hosts::lab::place;
+use crate::hosts::lab::tools::{find_tool, on_path, printed};
 
 /// From this minor version on, Go fetches the toolchain that a module asks for.
 const GO_MINOR: u32 = 21;
@@ -60,25 +61,6 @@ impl Recipe {
     }
 }
 
-/// The command that installs a package on this distribution, from its names in Debian, Arch and Alpine.
-macro_rules! install {
-    ($package:literal, $arch:literal, $alpine:literal) => {
-        [
-            (
-                "apt-get",
-                concat!("run as root: apt-get install ", $package),
-            ),
-            ("dnf", concat!("run as root: dnf install ", $package)),
-            ("zypper", concat!("run as root: zypper install ", $package)),
-            ("pacman", concat!("run as root: pacman -S ", $arch)),
-            ("apk", concat!("run as root: apk add ", $alpine)),
-        ]
-        .into_iter()
-        .find(|(tool, _)| find_tool(tool).is_some())
-        .map_or("install it", |(_, command)| command)
-    };
-}
-
 impl Manager {
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -118,7 +100,9 @@ impl Manager {
     }
 
     pub(super) fn missing(self) -> ImageError {
-        let pip = install!("python3-pip", "python-pip", "py3-pip");
+        // The released error holds no `String`.
+        let install = |package| &*place::install(package).leak();
+        let pip = install("python3-pip");
         let (tool, what, how) = match self {
             Self::Apt => (
                 "apt-get",
@@ -128,8 +112,8 @@ impl Manager {
             Self::Pip => ("pip", "wheels", pip),
             Self::Micromamba => ("micromamba, conda or pip", "packages of conda-forge", pip),
             Self::Go => ("Go 1.21, conda or pip", "programs in Go", pip),
-            Self::Npm => ("npm", "packages of npm", install!("npm", "npm", "npm")),
-            Self::Maven => ("mvn", "Java archives", install!("maven", "maven", "maven")),
+            Self::Npm => ("npm", "packages of npm", install("npm")),
+            Self::Maven => ("mvn", "Java archives", install("maven")),
         };
         ImageError::MissingTool { tool, what, how }
     }
@@ -164,6 +148,36 @@ impl Builder<'_> {
         Ok(fetched)
     }
 
+    /// The Python that will import the layer's wheels.
+    pub(super) fn interpreter(&self) -> Result<PathBuf, ImageError> {
+        self.python.program().ok_or_else(|| Manager::Pip.missing())
+    }
+
+    /// pip for that Python, which may have none installed.
+    pub(super) fn pip(&mut self) -> Result<Command, ImageError> {
+        let python = self.interpreter()?;
+        if printed(&python, &["-c", "import pip"]).is_some() {
+            let mut pip = Command::new(python);
+            pip.args(["-m", "pip"]);
+            return Ok(pip);
+        }
+        // The pip that it bundles comes first, since that of an older Python may not run on it.
+        let venv = self.cache.join(format!("tools/pip-{}", self.python.abi()));
+        let (bundled, words) = (
+            venv.join("bin/python"),
+            ["-m", "pip", "--python", &python.to_string_lossy()],
+        );
+        let works = || printed(&bundled, &[&words[..], &["--version"]].concat()).is_some();
+        let make =
+            || printed(&python, &["-m", "venv", "--clear", &venv.to_string_lossy()]).is_some();
+        let mut pip = match works() || make() && works() {
+            true => Command::new(&bundled),
+            false => self.manager(Manager::Pip)?,
+        };
+        pip.args(words);
+        Ok(pip)
+    }
+
     /// The command that installs a package of conda-forge.
     pub(super) fn create(&mut self, prefix: &Path, package: &str) -> Result<Command, ImageError> {
         let mut create = self.manager(Manager::Micromamba)?;
@@ -192,18 +206,6 @@ impl Builder<'_> {
             .current_dir(&library);
         Ok(python)
     }
-}
-
-fn on_path(name: &str) -> impl Iterator<Item = PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let places = Vec::from_iter(std::env::split_paths(&path).map(|place| place.join(name)));
-    places.into_iter().filter(|program| program.is_file())
-}
-
-fn printed(program: &Path, arguments: &[&str]) -> Option<String> {
-    let mut command = Command::new(program);
-    let output = command.args(arguments).stdin(Stdio::null()).output().ok()?;
-    (output.status.success()).then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// Reads `go version go1.19.8 linux/amd64`.

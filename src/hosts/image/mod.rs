@@ -20,6 +20,7 @@
 mod build;
 mod key;
 pub(crate) mod managers;
+mod python;
 mod tool;
 
 use std::collections::BTreeMap;
@@ -31,6 +32,7 @@ use rustix::fs::{FlockOperation, flock};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::python::Python;
 use crate::settings;
 
 /// What a layer is made of.
@@ -257,6 +259,7 @@ const FILES: &str = "files";
 #[derive(Clone, Debug)]
 pub struct Images {
     directory: PathBuf,
+    python: Python,
 }
 
 /// A layer in a list.
@@ -294,7 +297,18 @@ impl Images {
     /// Those in `directory`, which need not exist.
     #[must_use]
     pub fn new(directory: PathBuf) -> Self {
-        Self { directory }
+        Self {
+            directory,
+            python: Python::OfNodes,
+        }
+    }
+
+    /// The same, for drivers that run on this machine.
+    pub(crate) fn of_clients(&self) -> Self {
+        Self {
+            python: Python::OfClients,
+            ..self.clone()
+        }
     }
 
     /// The layer of a recipe, built if it is not there; `progress` gets a line for each step.
@@ -334,6 +348,7 @@ impl Images {
         let mut builder = build::Builder {
             cache: &self.directory,
             files: &stage.join(FILES),
+            python: self.python,
             progress,
         };
         let related = builder.build(recipe)?;
@@ -352,12 +367,12 @@ impl Images {
     fn note(&self, recipe: &Recipe) -> Result<PathBuf, ImageError> {
         Ok(self
             .directory
-            .join(format!("related-{}", key::of(recipe, "")?)))
+            .join(format!("related-{}", key::of(recipe, "", self.python)?)))
     }
 
     fn place_of(&self, recipe: &Recipe, note: &Path) -> Result<PathBuf, ImageError> {
         let related = fs::read_to_string(note).unwrap_or_default();
-        Ok(self.place(&key::of(recipe, &related)?))
+        Ok(self.place(&key::of(recipe, &related, self.python)?))
     }
 
     fn lock(&self, progress: &mut dyn FnMut(&str)) -> Result<File, ImageError> {
@@ -390,6 +405,7 @@ impl Images {
         let mut builder = build::Builder {
             cache: &self.directory,
             files: Path::new(""),
+            python: self.python,
             progress,
         };
         Ok(builder.lacking(wanted)?.len())

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use rustix::process::Pid;
 
-use super::{LabError, tool};
+use super::{LabError, tool, tools};
 
 /// A run of ids: `inside..inside + count` are `outside..` in the parent namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,7 +153,7 @@ pub(super) fn map_subordinate(child: Pid) -> Result<(), LabError> {
             .map_err(|error| LabError::step(format!("run {helper}"), error))?;
         if !output.status.success() {
             let cause = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-            return Err(LabError::step(format!("map ids with {helper}"), cause));
+            return Err(LabError::refused(format!("map ids with {helper}"), cause));
         }
     }
     Ok(())
@@ -171,12 +171,10 @@ fn subordinate_range(text: &str, user: &str, uid: u32) -> Option<(u32, u32)> {
     })
 }
 
+/// A user of a directory service is not in `/etc/passwd`.
 fn user_name(uid: u32) -> Option<String> {
-    let passwd = fs::read_to_string("/etc/passwd").ok()?;
-    passwd.lines().find_map(|line| {
-        let words: Vec<&str> = line.split(':').collect();
-        (words.get(2)?.parse() == Ok(uid)).then(|| words[0].to_owned())
-    })
+    let name = tools::printed(&tools::find_tool("id")?, &["-un", &uid.to_string()])?;
+    Some(name.trim_end().to_owned())
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use std::io::{self, BufRead, BufReader, PipeReader, PipeWriter, Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -15,7 +14,9 @@ use rustix::thread::UnshareFlags;
 
 use super::node::{self, Blueprint};
 use super::outside::{code_of, pass_on, wait_for};
+use super::sshd::{self, Sshd};
 use super::sys::{self, Fork, SignalMask};
+use super::tools::Borrowed;
 use super::{Lab, LabError, LabSpec, Phase, Reply, Request, disk, idmap, keys, link};
 use crate::hosts::inventory::{self, Host};
 
@@ -91,18 +92,6 @@ fn halt(spec: &LabSpec, phase: Phase) {
     }
 }
 
-/// Copies the machine's `/etc`, for images to be laid over: in a container some of its files are
-/// mounts, and the kernel lays nothing over those. Files that the user cannot read are left out.
-fn copy_etc(to: &Path) -> Result<(), LabError> {
-    let failed = |cause: String| LabError::step("copy /etc", cause);
-    let copied = Command::new("cp").args(["-a", "/etc"]).arg(to).output();
-    let copied = copied.map_err(|error| failed(error.to_string()))?;
-    if to.join("passwd").is_file() {
-        return Ok(());
-    }
-    Err(failed(String::from_utf8_lossy(&copied.stderr).into_owned()))
-}
-
 struct Booted {
     blueprint: Blueprint,
     nodes: Vec<Option<Pid>>,
@@ -113,16 +102,17 @@ fn boot(spec: &LabSpec, user_namespace: bool) -> Result<Booted, LabError> {
     halt(spec, Phase::Namespaces);
     let scratch = make_scratch()?;
     link::make_bridge()?;
+    link::try_firewall()?;
     halt(spec, Phase::Network);
     let keys = keys::make(&scratch.join("keys"))?;
     let uids = idmap::own_extents("uid_map").map_err(|e| LabError::step("read ids", e))?;
-    let sshd = super::tool("sshd", "openssh-server")?;
     let links = node::unshadow(&spec.layers, scratch.join("links"))
         .map_err(|e| LabError::step("link the programs of images", e))?;
-    let blueprint = Blueprint {
+    let mut blueprint = Blueprint {
         scratch: scratch.clone(),
-        has_penalties: node::has_penalties(&sshd),
-        sshd,
+        sshd: Sshd::find()?,
+        ip: super::tool("ip", "iproute2")?,
+        borrowed: Borrowed::find(),
         ids: idmap::node_ids(&uids, user_namespace),
         login_public: keys.login_public.clone(),
         host_key: keys.host.clone(),
@@ -130,9 +120,7 @@ fn boot(spec: &LabSpec, user_namespace: bool) -> Result<Booted, LabError> {
         layers: [&spec.layers[..], &[links]].concat(),
         disks: spec.disks.then_some(spec.nodes),
     };
-    if !spec.layers.is_empty() {
-        copy_etc(&blueprint.etc())?;
-    }
+    blueprint.merge_images()?;
     for node in 1..=spec.nodes {
         blueprint.make_data(node)?;
     }
@@ -145,9 +133,17 @@ fn boot(spec: &LabSpec, user_namespace: bool) -> Result<Booted, LabError> {
     write_ssh_config(&scratch, spec.nodes, &keys)
         .map_err(|e| LabError::step("write ssh_config", e))?;
     let numbers: Vec<usize> = (1..=spec.nodes).collect();
-    let started = start_nodes(&blueprint, &numbers)?;
+    let mut started = start_nodes(&blueprint, &numbers)?;
     halt(spec, Phase::Nodes);
-    wait_until_listening(&blueprint, &started)?;
+    if let Err(error) = wait_until_listening(&blueprint, &started) {
+        let log = fs::read_to_string(blueprint.log(1)).unwrap_or_default();
+        blueprint.sshd.chroot = Some(sshd::wanted_chroot(&log).ok_or(error)?);
+        for (node, pid) in started {
+            end_node(node, Some(pid))?;
+        }
+        started = start_nodes(&blueprint, &numbers)?;
+        wait_until_listening(&blueprint, &started)?;
+    }
     let nodes = started.into_iter().map(|(_, pid)| Some(pid)).collect();
     Ok(Booted {
         blueprint,
@@ -163,13 +159,9 @@ fn make_scratch() -> Result<PathBuf, LabError> {
         "/",
         MountPropagationFlags::PRIVATE | MountPropagationFlags::REC,
     )
-    .map_err(|e| {
-        let remedy = "if a security module restricts user namespaces, run: \
-                      sysctl -w kernel.apparmor_restrict_unprivileged_userns=0";
-        LabError::step("make mounts private", format!("{e}; {remedy}"))
-    })?;
+    .map_err(|e| LabError::refused("make mounts private", e))?;
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
-    mount("proc", "/proc", "proc", flags, None).map_err(|e| LabError::step("mount /proc", e))?;
+    mount("proc", "/proc", "proc", flags, None).map_err(|e| LabError::refused("mount /proc", e))?;
     let is_empty =
         |path: &&&str| fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
     let places = ["/mnt", "/media", "/srv", "/var/empty", "/opt"];
@@ -263,7 +255,7 @@ fn release_nodes(
         }
         if blueprint.ids.user_namespace {
             idmap::map_node(*pid, blueprint.ids)
-                .map_err(|e| LabError::step(format!("map the ids of n{node}"), e))?;
+                .map_err(|e| LabError::refused(format!("map the ids of n{node}"), e))?;
         }
     }
     link::connect(started)?;
@@ -287,6 +279,19 @@ fn release_nodes(
         }
     }
     Ok(())
+}
+
+fn end_node(node: usize, pid: Option<Pid>) -> Result<(), LabError> {
+    if let Some(pid) = pid {
+        pass_on(pid, libc::SIGKILL);
+        rustix::process::waitpid(Some(pid), WaitOptions::empty())
+            .map_err(|e| LabError::step(format!("kill n{node}"), e))?;
+    }
+    if link::is_connected(node) {
+        link::disconnect(node)
+    } else {
+        Ok(())
+    }
 }
 
 fn node_error(node: usize, report: &mut PipeReader) -> LabError {
@@ -339,7 +344,7 @@ fn wait_until_listening(blueprint: &Blueprint, nodes: &[(usize, Pid)]) -> Result
                 } else {
                     "its sshd does not listen"
                 };
-                let cause = format!("{what}: {tail}");
+                let cause = format!("{what}: {tail}; {}", blueprint.sshd.remedy());
                 return Err(LabError::Node {
                     node: format!("n{node}"),
                     cause,
@@ -537,16 +542,7 @@ impl Keeper {
     }
 
     fn kill(&mut self, node: usize) -> Result<(), LabError> {
-        if let Some(pid) = self.nodes[node - 1].take() {
-            pass_on(pid, libc::SIGKILL);
-            rustix::process::waitpid(Some(pid), WaitOptions::empty())
-                .map_err(|e| LabError::step(format!("kill n{node}"), e))?;
-        }
-        if link::is_connected(node) {
-            link::disconnect(node)
-        } else {
-            Ok(())
-        }
+        end_node(node, self.nodes[node - 1].take())
     }
 
     fn start(&mut self, node: usize) -> Result<Option<i32>, LabError> {

@@ -1,11 +1,12 @@
 //! The lab's network: a bridge in the control namespace and a cable to each node.
 
 use std::io::Write;
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use rustix::process::Pid;
 
-use super::{LabError, tool};
+use super::{LabError, find_tool, place, tool};
 
 /// The control side's name in the bridge.
 const BRIDGE: &str = "br0";
@@ -24,6 +25,19 @@ pub(super) fn make_bridge() -> Result<(), LabError> {
         "link set lo up\nlink add {BRIDGE} address 02:73:63:68:00:fe type bridge\n\
          addr add {CONTROL}/24 dev {BRIDGE}\nlink set {BRIDGE} up\n"
     ))
+    .map_err(|error| error.advise(&place::modules("bridge veth")))
+}
+
+/// Every run begins by listing the rules of its hosts.
+pub(super) fn try_firewall() -> Result<(), LabError> {
+    let listed =
+        find_tool("nft").and_then(|nft| Command::new(nft).args(["list", "tables"]).output().ok());
+    listed
+        .filter(|output| !output.status.success())
+        .map_or(Ok(()), |output| {
+            let said = String::from_utf8_lossy(&output.stderr);
+            Err(LabError::step("use nftables", said.trim()).advise(&place::modules("nf_tables")))
+        })
 }
 
 /// Lays a cable to each of those nodes. The hardware addresses are fixed: a node that comes
@@ -40,7 +54,7 @@ pub(super) fn connect(nodes: &[(usize, Pid)]) -> Result<(), LabError> {
             address(*node)
         )
     });
-    batch(&lines.collect::<String>())
+    batch(&lines.collect::<String>()).map_err(|error| error.advise(&place::modules("veth")))
 }
 
 /// Whether a node's cable is there.
@@ -63,16 +77,21 @@ pub(super) fn disconnect(node: usize) -> Result<(), LabError> {
 }
 
 /// Run inside a node: gives it its address.
-pub(super) fn configure_node(node: usize) -> Result<(), LabError> {
+pub(super) fn configure_node(ip: &Path, node: usize) -> Result<(), LabError> {
     let address = address(node);
-    batch(&format!(
-        "link set lo up\naddr add {address}/24 dev eth0\nlink set eth0 up\n"
-    ))
+    batch_by(
+        ip,
+        &format!("link set lo up\naddr add {address}/24 dev eth0\nlink set eth0 up\n"),
+    )
 }
 
 fn batch(lines: &str) -> Result<(), LabError> {
+    batch_by(&tool("ip", "iproute2")?, lines)
+}
+
+fn batch_by(ip: &Path, lines: &str) -> Result<(), LabError> {
     let failed = |cause: String| LabError::step("set up the lab's network with ip", cause);
-    let mut child = Command::new(tool("ip", "iproute2")?)
+    let mut child = Command::new(ip)
         .args(["-batch", "-"])
         .stdin(Stdio::piped())
         .stdout(Stdio::null())

@@ -42,11 +42,18 @@ mod link;
 mod node;
 #[cfg(target_os = "linux")]
 mod outside;
+pub(crate) mod place;
+#[cfg(target_os = "linux")]
+mod sshd;
 #[cfg(target_os = "linux")]
 mod sys;
+pub(crate) mod tools;
+#[cfg(target_os = "linux")]
+mod union;
 
 #[cfg(not(target_os = "linux"))]
 pub use command::enter;
+pub(crate) use tools::find_tool;
 
 use std::fmt;
 use std::io::{BufRead, BufReader, Write};
@@ -123,7 +130,7 @@ pub enum Entered {
 #[derive(Debug, thiserror::Error)]
 pub enum LabError {
     /// A tool is not installed.
-    #[error("find {tool}, which the lab needs; run: apt-get install {package}")]
+    #[error("find {tool}, which the lab needs; {}", place::install(.package))]
     MissingTool {
         /// The program.
         tool: &'static str,
@@ -131,11 +138,7 @@ pub enum LabError {
         package: &'static str,
     },
     /// The kernel refuses user namespaces.
-    #[error(
-        "make a user namespace ({cause}); allow it with `sysctl -w user.max_user_namespaces=10000 \
-         kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0` \
-         (those that exist), or run as root"
-    )]
+    #[error("make a user namespace: {cause}; {}", place::namespaces())]
     NoUserNamespace {
         /// What the kernel said.
         cause: std::io::Error,
@@ -181,6 +184,19 @@ pub enum LabError {
 }
 
 impl LabError {
+    /// For a step that fails where namespaces are restricted.
+    fn refused(what: impl Into<String>, cause: impl fmt::Display) -> Self {
+        Self::step(what, format!("{cause}; {}", place::namespaces()))
+    }
+
+    /// Adds a remedy to a step, which has none.
+    fn advise(self, remedy: &str) -> Self {
+        match self {
+            Self::Step { what, cause } => Self::step(what, format!("{cause}; {remedy}")),
+            other => other,
+        }
+    }
+
     fn step(what: impl Into<String>, cause: impl fmt::Display) -> Self {
         Self::Step {
             what: what.into(),
@@ -204,41 +220,35 @@ pub fn enter(spec: &LabSpec) -> Result<Entered, LabError> {
         ("sshd", "openssh-server"),
         ("ssh-keygen", "openssh-client"),
         ("ip", "iproute2"),
+        ("bash", "bash"),
+        ("flock", "util-linux"),
+        ("setpriv", "util-linux"),
     ] {
         tool(name, package)?;
+    }
+    let brings_nft = |layer: &Layer| layer.files.join("usr/sbin/nft").exists();
+    if find_tool("iptables").is_none() && !spec.layers.iter().any(brings_nft) {
+        tool("nft", "nftables")?;
     }
     if spec.disks && !rustix::process::geteuid().is_root() {
         let remedy =
             "only root can mount them; run schism as root, or without faults of power and disks";
         return Err(LabError::step("make disks for the hosts", remedy));
     }
+    // Its answer is kept for the errors inside.
+    place::namespaces();
     outside::split(spec)
 }
 
 /// Whether this platform can have a lab.
 pub(crate) const IS_POSSIBLE: bool = cfg!(target_os = "linux");
 
-/// Finds a program in the system's directories; an ordinary user's path may lack some.
+/// Finds a program that Debian has in `package`.
 fn tool(name: &'static str, package: &'static str) -> Result<PathBuf, LabError> {
     find_tool(name).ok_or(LabError::MissingTool {
         tool: name,
         package,
     })
-}
-
-/// Where a program of the system is.
-pub(crate) fn find_tool(name: &str) -> Option<PathBuf> {
-    [
-        "/usr/sbin",
-        "/usr/bin",
-        "/sbin",
-        "/bin",
-        "/usr/local/sbin",
-        "/usr/local/bin",
-    ]
-    .iter()
-    .map(|directory| Path::new(directory).join(name))
-    .find(|path| path.is_file())
 }
 
 /// A running lab, seen from inside.

@@ -7,20 +7,23 @@
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
-use std::os::unix::fs::{PermissionsExt, chown, symlink};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use rustix::mount::{
-    MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_bind, mount_bind_recursive,
-    mount_change, mount_move, mount_remount, unmount,
+    MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_bind_recursive, mount_change,
+    mount_move, mount_remount, unmount,
 };
 use rustix::thread::{CapabilitySet, Gid, Uid, UnshareFlags};
 
 use super::accounts::Accounts;
 use super::idmap::NodeIds;
-use super::{LabError, disk, link, sys};
+use super::sshd::Sshd;
+use super::tools::Borrowed;
+use super::{LabError, disk, link, place, sys, union};
 use crate::hosts::agent;
 use crate::hosts::image::Layer;
 
@@ -29,9 +32,10 @@ pub(super) struct Blueprint {
     /// The lab's own directory, which nodes must not see.
     pub(super) scratch: PathBuf,
     /// The server to run.
-    pub(super) sshd: PathBuf,
-    /// Whether it knows `PerSourcePenalties`.
-    pub(super) has_penalties: bool,
+    pub(super) sshd: Sshd,
+    /// The program that sets up a node's network.
+    pub(super) ip: PathBuf,
+    pub(super) borrowed: Borrowed,
     /// Whom a node's users are.
     pub(super) ids: NodeIds,
     /// The public key that opens the node.
@@ -55,7 +59,8 @@ pub(super) const KEPT: [(&str, u32); 5] = [
     ("/var/log", 0o755),
 ];
 
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// Where nodes see images.
+const LAID_OVER: [&str; 2] = ["usr", "etc"];
 
 impl Blueprint {
     /// Where a node's kept files lie, as the control host sees them.
@@ -63,9 +68,25 @@ impl Blueprint {
         self.scratch.join("nodes").join(format!("n{node}"))
     }
 
-    /// The copy of the machine's `/etc` that images are laid over.
-    pub(super) fn etc(&self) -> PathBuf {
-        self.scratch.join("etc")
+    /// Lays the images over the machine's files, in the lab's directory.
+    pub(super) fn merge_images(&self) -> Result<(), LabError> {
+        for name in LAID_OVER {
+            let roots = self
+                .layers
+                .iter()
+                .map(|layer| &*layer.files)
+                .chain([Path::new("/")]);
+            let sources = Vec::from_iter(
+                roots
+                    .map(|root| root.join(name))
+                    .filter(|path| path.is_dir()),
+            );
+            if sources.len() > 1 {
+                union::merge(&sources, &self.scratch.join(name))
+                    .map_err(|e| LabError::step(format!("lay an image over /{name}"), e))?;
+            }
+        }
+        Ok(())
     }
 
     /// Where a node's sshd logs.
@@ -78,7 +99,10 @@ impl Blueprint {
         let data = self.data(node);
         fs::create_dir_all(&data).map_err(|e| LabError::step("make a node's directory", e))?;
         match self.disks {
-            Some(_) => disk::make(&data)?,
+            Some(_) => disk::make(&data).map_err(|error| match place::is_container() {
+                true => error.advise("start this container as privileged, for its loop devices"),
+                false => error.advise(&place::modules("loop ext4")),
+            })?,
             None => mount_tmpfs(&data, &format!("mode=755,{}", self.owner()))?,
         }
         for (place, mode) in KEPT {
@@ -120,7 +144,7 @@ pub(super) fn become_node(
     go: &mut impl Read,
 ) -> LabError {
     match prepare(blueprint, node, log, report, go) {
-        Ok(mut sshd) => LabError::step("start sshd", sshd.exec()),
+        Ok(mut sshd) => LabError::step("start sshd", sshd.exec()).advise(&blueprint.sshd.remedy()),
         Err(error) => error,
     }
 }
@@ -140,6 +164,10 @@ fn prepare(
     make_places(blueprint, node)?;
     make_devices()?;
     make_etc(blueprint, node)?;
+    if let Some(chroot) = &blueprint.sshd.chroot {
+        make_mount_point(chroot)?;
+        mount_tmpfs(chroot, &format!("mode=755,{},ro", blueprint.owner()))?;
+    }
     make_proc()?;
     rustix::system::sethostname(format!("n{node}").as_bytes())
         .map_err(|e| LabError::step("set the host name", e))?;
@@ -149,7 +177,7 @@ fn prepare(
     } else {
         UnshareFlags::NEWNET
     };
-    sys::unshare(own).map_err(|e| LabError::step("enter the node's own namespaces", e))?;
+    sys::unshare(own).map_err(|e| LabError::refused("enter the node's own namespaces", e))?;
     report
         .write_all(b".")
         .map_err(|e| LabError::step("report", e))?;
@@ -159,14 +187,14 @@ fn prepare(
     become_root()?;
     no_ipv6();
     cap_backoff();
-    link::configure_node(node)?;
+    link::configure_node(&blueprint.ip, node)?;
     if !blueprint.ids.user_namespace {
         drop_capabilities()?;
     }
-    let mut sshd = Command::new(&blueprint.sshd);
+    let mut sshd = Command::new(&blueprint.sshd.program);
     sshd.args(["-D", "-e", "-f", "/run/sshd/config"])
         .env_clear()
-        .env("PATH", PATH)
+        .env("PATH", &blueprint.borrowed.path)
         .current_dir("/")
         .stdin(Stdio::null())
         .stdout(copy)
@@ -181,8 +209,15 @@ fn make_places(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
         MountPropagationFlags::PRIVATE | MountPropagationFlags::REC,
     )
     .map_err(|e| LabError::step("make mounts private", e))?;
-    lay_over(&blueprint.layers, Path::new("/usr"), Path::new("/usr"))?;
-    lay_over(&blueprint.layers, &blueprint.etc(), Path::new("/etc"))?;
+    for name in LAID_OVER {
+        let merged = blueprint.scratch.join(name);
+        if merged.exists() {
+            bind(&merged, &root.join(name))?;
+        }
+    }
+    // Opened before the node's own places hide them.
+    let borrowed = blueprint.borrowed.directories.iter();
+    let borrowed = Vec::from_iter(borrowed.filter_map(|path| Some((path, File::open(path).ok()?))));
     sys::make_tree_read_only(root)
         .map_err(|e| LabError::step("make the file system read-only (Linux 5.12 can)", e))?;
     mount_tmpfs(
@@ -204,6 +239,9 @@ fn make_places(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
             mount_remount(place, MountFlags::BIND | MountFlags::NODEV, c"")
                 .map_err(|e| LabError::step(format!("make {place} writable"), e))?;
         }
+    }
+    for (path, directory) in borrowed {
+        reveal(blueprint, path, &directory)?;
     }
     // A disk can be mounted again only when no node has it any more.
     for other in 1..=blueprint.disks.unwrap_or(0) {
@@ -245,38 +283,51 @@ pub(super) fn unshadow(layers: &[Layer], files: PathBuf) -> std::io::Result<Laye
     })
 }
 
-/// Lays the layers over `lowest`, and mounts the result at `place`. Nothing of it can be written, so
-/// there is no upper directory.
-fn lay_over(layers: &[Layer], lowest: &Path, place: &Path) -> Result<(), LabError> {
-    let name = place.file_name().unwrap_or_default();
-    let mut stack: Vec<String> = layers
-        .iter()
-        .map(|layer| layer.files.join(name))
-        .filter(|files| files.is_dir())
-        .map(|files| files.display().to_string())
-        .collect();
-    if stack.is_empty() {
+/// Shows a directory of the machine at its own path, since programs have that compiled in.
+fn reveal(blueprint: &Blueprint, path: &Path, directory: &File) -> Result<(), LabError> {
+    let is_closed = |above: &&Path| {
+        above
+            .metadata()
+            .is_ok_and(|about| about.mode() & 1 == 0 && about.uid() != blueprint.ids.base)
+    };
+    if let Some(closed) = path.ancestors().skip(1).filter(is_closed).last() {
+        mount_tmpfs(closed, "mode=755")?;
+    }
+    let is_own = ["/run", "/tmp"]
+        .into_iter()
+        .chain(KEPT.map(|(place, _)| place))
+        .any(|own| path == Path::new(own));
+    // An empty one is the mount point of an earlier boot.
+    if is_own || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_some()) {
         return Ok(());
     }
-    stack.push(lowest.display().to_string());
-    let failed =
-        |cause: String| LabError::step(format!("lay an image over {}", place.display()), cause);
-    // A colon parts the directories, and a comma the options.
-    if let Some(odd) = stack.iter().find(|path| path.contains([':', ','])) {
-        return Err(failed(format!(
-            "{odd} has a colon or a comma; choose another --images"
-        )));
-    }
-    let options = std::ffi::CString::new(format!("lowerdir={}", stack.join(":")));
-    let options = options.map_err(|error| failed(error.to_string()))?;
-    mount(
-        "schism-lab",
-        place,
-        "overlay",
-        MountFlags::RDONLY | MountFlags::NODEV,
-        Some(&*options),
+    make_mount_point(path)?;
+    bind(
+        Path::new(&format!("/proc/self/fd/{}", directory.as_raw_fd())),
+        path,
     )
-    .map_err(|error| failed(error.to_string()))
+}
+
+/// Makes a directory. If its parent is the machine's, the node gets a likeness of that parent.
+fn make_mount_point(path: &Path) -> Result<(), LabError> {
+    if union::make_directory(path).is_ok() {
+        return Ok(());
+    }
+    let failed = |error| LabError::step(format!("make {}", path.display()), error);
+    let parent = path
+        .ancestors()
+        .find(|above| above.is_dir())
+        .unwrap_or(path);
+    let stage = Path::new("/run/parent");
+    fs::create_dir(stage).map_err(failed)?;
+    mount_tmpfs(stage, "mode=755")?;
+    union::mirror(parent, stage).map_err(failed)?;
+    mount_move(stage, parent).map_err(|e| failed(e.into()))?;
+    fs::remove_dir(stage)
+        .and_then(|()| union::make_directory(path))
+        .map_err(failed)?;
+    let flags = MountFlags::BIND | MountFlags::RDONLY | MountFlags::NODEV;
+    mount_remount(parent, flags, c"").map_err(|e| failed(e.into()))
 }
 
 fn hide(place: &Path) -> Result<(), LabError> {
@@ -331,7 +382,11 @@ fn make_etc(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
     blueprint.hand_over(Path::new("/run/sshd"), 0o755)?;
     blueprint.put("/run/sshd/host_key", &blueprint.host_key, 0o600)?;
     blueprint.put("/run/sshd/authorized_keys", &blueprint.login_public, 0o644)?;
-    blueprint.put("/run/sshd/config", &sshd_config(blueprint, node), 0o644)?;
+    blueprint.put(
+        "/run/sshd/config",
+        &blueprint.sshd.config(node, &blueprint.borrowed.path),
+        0o644,
+    )?;
 
     let (etc, stage) = (Path::new("/etc"), Path::new("/run/etc"));
     fs::create_dir(stage).map_err(failed)?;
@@ -348,52 +403,11 @@ fn make_etc(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
     blueprint.put("/run/etc/shadow", shadow, 0o600)?;
     // The machine's own keys are not the node's.
     fs::create_dir("/run/etc/ssh").map_err(failed)?;
-    for entry in fs::read_dir(etc).map_err(failed)? {
-        let entry = entry.map_err(failed)?;
-        let (place, kind) = (stage.join(entry.file_name()), entry.file_type());
-        let kind = kind.map_err(failed)?;
-        if place.exists() {
-            continue;
-        }
-        if kind.is_symlink() {
-            let target = fs::read_link(entry.path()).map_err(failed)?;
-            symlink(target, &place).map_err(failed)?;
-        } else if kind.is_dir() || kind.is_file() {
-            if kind.is_dir() {
-                fs::create_dir(&place).map_err(failed)?;
-            } else {
-                File::create(&place).map_err(failed)?;
-            }
-            mount_bind_recursive(entry.path(), &place)
-                .map_err(|e| LabError::step(format!("mount {}", entry.path().display()), e))?;
-        }
-    }
+    union::mirror(etc, stage).map_err(failed)?;
     mount_move(stage, etc).map_err(|e| LabError::step("move /etc into place", e))?;
     fs::remove_dir(stage).map_err(failed)?;
     let flags = MountFlags::BIND | MountFlags::RDONLY | MountFlags::NODEV;
     mount_remount(etc, flags, c"").map_err(|e| LabError::step("make /etc read-only", e))
-}
-
-/// From OpenSSH 9.8 on, a refused key has the whole address blocked for a while.
-pub(super) fn has_penalties(sshd: &Path) -> bool {
-    let mut print = Command::new(sshd);
-    print.args(["-G", "-f", "/dev/null", "-o", "PerSourcePenalties=no"]);
-    print.output().is_ok_and(|output| output.status.success())
-}
-
-fn sshd_config(blueprint: &Blueprint, node: usize) -> String {
-    let address = link::address(node);
-    let mut config = format!(
-        "ListenAddress {address}\nHostKey /run/sshd/host_key\n\
-         AuthorizedKeysFile /run/sshd/authorized_keys\nPidFile none\nUsePAM no\nUseDNS no\n\
-         StrictModes no\nPermitRootLogin prohibit-password\nPasswordAuthentication no\n\
-         KbdInteractiveAuthentication no\nPrintMotd no\nPrintLastLog no\nPermitUserRC no\n\
-         MaxStartups 100:30:200\nSubsystem sftp internal-sftp\nSetEnv PATH={PATH}\n"
-    );
-    if blueprint.has_penalties {
-        config.push_str("PerSourcePenalties no\n");
-    }
-    config
 }
 
 /// A fresh `/proc`, read-only but for the node's own network settings.
@@ -474,7 +488,7 @@ fn drop_capabilities() -> Result<(), LabError> {
 }
 
 fn bind(source: &Path, target: &Path) -> Result<(), LabError> {
-    mount_bind(source, target)
+    mount_bind_recursive(source, target)
         .map_err(|e| LabError::step(format!("mount over {}", target.display()), e))
 }
 

@@ -59,16 +59,19 @@ pub(super) fn split(spec: &LabSpec) -> Result<Entered, LabError> {
 /// Forks with a user namespace if it should have one; says whether it has.
 fn fork_keeper(user_namespace: UserNamespace) -> Result<(Fork, bool), LabError> {
     let is_root = rustix::process::geteuid().is_root();
+    let mut refusal = None;
     if user_namespace == UserNamespace::IfPossible || !is_root {
         match sys::fork_into(NAMESPACES | UnshareFlags::NEWUSER) {
             Ok(fork) => return Ok((fork, true)),
             Err(cause) if !is_root => return Err(LabError::NoUserNamespace { cause }),
-            Err(cause) => tracing::warn!("no user namespace ({cause}): nodes run with real root"),
+            Err(cause) => refusal = Some(cause),
         }
     }
-    sys::fork_into(NAMESPACES)
-        .map(|fork| (fork, false))
-        .map_err(|error| LabError::step("make namespaces (as root)", error))
+    let fork = sys::fork_into(NAMESPACES).map_err(|e| LabError::refused("make namespaces", e))?;
+    if let (Fork::Parent(_), Some(cause)) = (&fork, refusal) {
+        tracing::warn!("no user namespace ({cause}): nodes run with real root");
+    }
+    Ok((fork, false))
 }
 
 /// Gives the keeper its ids and lets it go on. The pipe stays open as long as this process
@@ -79,7 +82,7 @@ fn release(
     mut go: io::PipeWriter,
 ) -> Result<io::PipeWriter, LabError> {
     if user_namespace && rustix::process::geteuid().is_root() {
-        idmap::map_identity(keeper).map_err(|e| LabError::step("map ids", e))?;
+        idmap::map_identity(keeper).map_err(|e| LabError::refused("map ids", e))?;
     } else if user_namespace {
         idmap::map_subordinate(keeper)?;
     }

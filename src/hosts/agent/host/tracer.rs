@@ -18,6 +18,7 @@ use super::sys::{self, Event, Resume, Tracee, Until};
 use super::syscalls;
 use super::vdso::{self, Vdso};
 use crate::hosts::agent::{Job, PLACE, Response, files};
+use crate::hosts::lab::place;
 use crate::hosts::{ClockOrder, procfs};
 
 /// How often leases and delays are looked at.
@@ -180,7 +181,7 @@ impl Tracer {
             && self.files.is_some()
         {
             if let Err(error) = Tracee(process).seize(true) {
-                return reply.fail(format!("ptrace: {error}; allow root to trace"));
+                return reply.fail(format!("ptrace: {error}; {}", place::tracing()));
             }
             self.thread(Tracee(process));
         }
@@ -396,9 +397,7 @@ impl Tracer {
                     }
                     Err(_) if is_ours() || procfs::state(id.0).is_none() => {}
                     Err(error) => {
-                        let why = format!(
-                            "ptrace: {error}; detach any debugger, and allow root to trace"
-                        );
+                        let why = format!("ptrace: {error}; {}", place::tracing());
                         return self.refuse(id.0, &why);
                     }
                 }

@@ -1,0 +1,30 @@
+//! The Python that will import a layer's wheels. A compiled wheel fits only one version.
+
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+use crate::hosts::lab::tools;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Python {
+    OfNodes,
+    /// The first on the path.
+    OfClients,
+}
+
+impl Python {
+    pub(super) fn program(self) -> Option<PathBuf> {
+        match self {
+            Self::OfNodes => tools::python(),
+            Self::OfClients => tools::on_path("python3").next().or_else(tools::python),
+        }
+    }
+
+    /// Such as `cpython-311`; empty without a Python.
+    pub(super) fn abi(self) -> &'static str {
+        const ASK: &str = "import sys; print(sys.implementation.cache_tag + sys.abiflags, end='')";
+        static KNOWN: [OnceLock<String>; 2] = [const { OnceLock::new() }; 2];
+        let ask = || tools::printed(&self.program()?, &["-Sc", ASK]);
+        KNOWN[self as usize].get_or_init(|| ask().unwrap_or_default())
+    }
+}
