@@ -151,6 +151,12 @@ fresh:
 cross: setup
 	scripts/cross
 
+# A lab without root on Debian's own kernels, for amd64 and arm64. It needs Debian on x86-64.
+.PHONY: qemu
+qemu:
+	@scripts/setup qemu
+	scripts/qemu
+
 # The public Rust items of the last release are still there. Without `--release-type`, a step from 0.1 to 0.2
 # would excuse every break.
 RELEASE = f815ff6

@@ -1,6 +1,7 @@
 //! Patches the vDSO, the kernel's functions by which every program reads its clocks.
 //!
-//! The code of `fixtures/clock` goes into the padding at its end, and the functions jump there.
+//! The code of `fixtures/clock` goes into the padding at its end, and the functions jump there. If the padding
+//! is too small, the code replaces the section headers before it, which only debuggers read.
 //! Restoring removes the jumps. The code stays, since a signal handler may still return into it.
 
 use std::collections::BTreeMap;
@@ -49,7 +50,15 @@ impl Vdso {
             usize::try_from(text.sh_addr).ok()?,
         );
         let (ours, kernels) = (symbols(LIBRARY)?, symbols(&original)?);
-        let used = (original.iter().rposition(|byte| *byte != 0)? + HEADER).next_multiple_of(64);
+        let fits = |used: &usize| used + first % 64 + code.len() <= original.len();
+        let ends = [
+            original.iter().rposition(|byte| *byte != 0)? + HEADER,
+            loaded(&original)?,
+        ];
+        let used = ends
+            .map(|end| end.next_multiple_of(64))
+            .into_iter()
+            .find(fits)?;
         let room = used + first % 64;
         let at = |name: &str| Some(room + ours.get(name)? - first);
         let mut patched = original.clone();
@@ -59,7 +68,12 @@ impl Vdso {
             let Some(&entry) = kernels.get(&format!("{prefix}{name}")) else {
                 continue;
             };
-            put(&mut patched, entry, &jump(entry, at(name)?)?)?;
+            let pad = landing_pad(original.get(entry..)?);
+            put(
+                &mut patched,
+                entry,
+                &[pad, &jump(entry + pad.len(), at(name)?)?].concat(),
+            )?;
             if name == "clock_gettime"
                 && IS_X86
                 && let Some(code) = trampoline(&original, entry, at("original")?)
@@ -138,6 +152,27 @@ fn symbols(file: &[u8]) -> Option<BTreeMap<String, usize>> {
     named.collect()
 }
 
+/// The end of what programs use of it.
+fn loaded(file: &[u8]) -> Option<usize> {
+    let segments = ElfBytes::<NativeEndian>::minimal_parse(file)
+        .ok()?
+        .segments()?;
+    let ends = segments
+        .iter()
+        .map(|segment| segment.p_offset + segment.p_filesz);
+    usize::try_from(ends.max()?).ok()
+}
+
+/// With arm64's BTI, an indirect call must land on `bti c`, or on a `paciasp`, whose signature our code would not remove.
+fn landing_pad(function: &[u8]) -> &'static [u8] {
+    match function {
+        [0x5f, 0x24, 0x03, 0xd5, ..] | [0x3f, 0x23, 0x03, 0xd5, ..] if !IS_X86 => {
+            &[0x5f, 0x24, 0x03, 0xd5]
+        }
+        _ => &[],
+    }
+}
+
 fn put(image: &mut [u8], at: usize, bytes: &[u8]) -> Option<()> {
     image.get_mut(at..at + bytes.len())?.copy_from_slice(bytes);
     Some(())
@@ -176,4 +211,22 @@ fn trampoline(image: &[u8], entry: usize, at: usize) -> Option<Vec<u8>> {
         };
     };
     Some([&image[entry..next], &jump(at + next - entry, target)?].concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_vdso_without_padding_has_room_behind_its_code() {
+        let own = std::process::id().cast_signed();
+        let mut full = read(own, &place(own).unwrap()).unwrap();
+        *full.last_mut().unwrap() = 1;
+        let end = loaded(&full).unwrap();
+        let vdso = Vdso::of(full.clone()).unwrap();
+        assert!(vdso.change >= end);
+        assert_eq!(vdso.original[..end], full[..end]);
+        let changed = (0..end).filter(|at| vdso.patched[*at] != full[*at]).count();
+        assert!((1..=16).contains(&changed), "only the jumps: {changed}");
+    }
 }
