@@ -256,7 +256,10 @@ const CHECKS: [(&str, Check); 15] = [
         ),
     ),
     ("subordinate-ids", Check::AfterLab(subordinate_ids)),
-    ("image", Check::InLab(Status::Fail, "systems with an image")),
+    (
+        "overlay",
+        Check::InLab(Status::Fail, "systems with an image"),
+    ),
     (
         "nft",
         Check::InLab(Status::Fail, "network faults in the lab"),

@@ -48,7 +48,7 @@ fn conda(package: &str, version: &str, program: &str) -> String {
 }
 
 const ALL_TRIED: [&str; 5] = [
-    "ok    image",
+    "ok    overlay",
     "ok    nft",
     "ok    kernel",
     "ok    tracer",

@@ -156,6 +156,9 @@ pub(crate) async fn watch(
     node.remote
         .run(&Command::args(["touch", WATCHING]).as_root())
         .await?;
+    // A host that forbids tracing says so now, before a server is blamed for not starting.
+    let nothing = Command::args([&format!("{PLACE}/schism"), "agent", "trace-step", "true"]);
+    node.remote.run(&nothing.as_root()).await?;
     Ok(())
 }
 

@@ -98,8 +98,8 @@ async fn try_all(lab: &Lab) -> Outcomes {
         ("lab", Ok(format!("2 hosts booted on {release}"))),
         ("user-namespaces", user_namespace(node).await),
         (
-            "image",
-            image.map(|_| "hosts see its files in /usr and /etc".to_owned()),
+            "overlay",
+            image.map(|_| "hosts see an image's files in /usr and /etc".to_owned()),
         ),
         ("nft", partition(node, &nodes[1]).await),
         ("kernel", rules(node).await),
