@@ -99,7 +99,7 @@ fn tools_in_a_private_directory_serve_and_the_rest_of_it_stays_hidden() {
             done
             chown 4242 "$own"; chmod 700 "$own"; ln -s "$own" profile; PATH=$PATH:/tmp/profile/bin
             user ./schism doctor
-            user ./schism lab exec --nodes 1 -- sh -c 'ssh -F ${{SCHISM_LAB_INVENTORY%/*}}/ssh_config n1 "echo sees {top}/*/*; ! touch {top}/*/bin/ip"'"#
+            user ./schism lab exec --nodes 1 -- sh -c 'ssh -F ${{SCHISM_LAB_INVENTORY%/*}}/ssh_config n1 "echo sees {top}/*/*; cd {top}/*/bin; ! touch new"'"#
             ),
         );
         has(&said, &ALL_TRIED);
