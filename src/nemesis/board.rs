@@ -4,9 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
+
+use checkers::history::Value;
 
 use super::backend::Partition;
 use super::effects::{Nature, Outage};
@@ -63,6 +65,8 @@ pub(super) struct Live {
     pub applied_at: Duration,
     pub reboots_before: usize,
     pub partition: Option<Partition>,
+    /// See [`Spot::remark`].
+    pub remarks: Vec<(Arc<str>, Value)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -286,6 +290,13 @@ impl Spot<'_> {
             {
                 live.applied_at = state.now;
             }
+        });
+    }
+
+    /// Adds a field to the history's entry for the start of this fault.
+    pub(super) fn remark(self, field: &'static str, text: &str) {
+        self.board.update(self.id, |live| {
+            live.remarks.push((field.into(), Value::str(text)))
         });
     }
 

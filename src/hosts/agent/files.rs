@@ -1,6 +1,5 @@
 //! Crash points and power loss, for servers that were started under the agent's tracer.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -8,12 +7,15 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::{PLACE, Request};
-use crate::hosts::footprint::HOME;
+use crate::hosts::footprint::{HOME, SERVER};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 
 /// Exists while a node is watched, also if its tracer has died.
 const WATCHING: &str = "/run/schism-agent/watching";
+pub(crate) const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+/// Has another id at each read.
+pub(crate) const FRESH_ID: &str = "/proc/sys/kernel/random/uuid";
 
 /// What a system call does to a file. `fdatasync` and `msync` are `Fsync`, `mkdir` and `link` are `Create`, and so on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -77,20 +79,36 @@ pub(crate) struct Hit {
 pub(crate) struct Watched {
     /// Each point of its servers, with how often they came to it.
     pub points: Vec<(Point, u64)>,
-    /// The files that a power loss leaves alone, each with the reason.
-    pub unseen: BTreeMap<String, String>,
-    /// What else a pass must be read with.
-    pub limits: Vec<String>,
+    /// What a power loss could not undo now, in sentences.
+    pub unseen: Vec<String>,
+    pub uring: Uring,
+    /// Whether the tracer has supplied something that tmpfs lacks.
+    pub has_emulated: bool,
+}
+
+/// Servers get io_uring only if they do not start without it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Uring {
+    #[default]
+    Unasked,
+    Refused,
+    Allowed,
 }
 
 impl Watched {
     /// All that makes a power loss weaker than a real one, in words.
     pub(crate) fn caveats(&self) -> impl Iterator<Item = String> {
-        let unseen = self
-            .unseen
-            .iter()
-            .map(|(file, why)| format!("a power loss leaves {file} alone: {why}"));
-        self.limits.iter().cloned().chain(unseen)
+        let uring = match self.uring {
+            Uring::Refused => Some("the servers were refused io_uring"),
+            Uring::Allowed if !self.has_emulated => {
+                Some("the servers did not start without io_uring, and were started again with it")
+            }
+            Uring::Allowed | Uring::Unasked => None,
+        };
+        uring
+            .map(String::from)
+            .into_iter()
+            .chain(self.unseen.iter().cloned())
     }
 }
 
@@ -101,6 +119,12 @@ pub(crate) struct Forgotten {
     pub words: String,
     /// Whether only a part of some write has stayed, or a later block without an earlier one.
     pub is_torn: bool,
+    /// A rename that has stayed without the file's data: "state.new to state".
+    pub renamed_unsynced: Option<String>,
+    /// A file that has lost what ext4 would have saved, though no manual page promises that.
+    pub beyond_ext4: Option<String>,
+    /// Why it was weaker than a real one.
+    pub untested: Option<String>,
 }
 
 /// How much of what was not synced outlasts a power loss.
@@ -120,6 +144,8 @@ pub(crate) enum Survival {
 pub(super) struct Scope {
     /// Files and directories that hold no data.
     pub ignored: Vec<String>,
+    /// Directories that a reboot empties.
+    pub volatile: Vec<String>,
     /// The names of all nodes.
     pub nodes: Vec<String>,
 }
@@ -134,6 +160,7 @@ pub(super) enum Order {
         is_step: bool,
     },
     Settle,
+    AllowUring,
     Report,
     Arm(Trap),
     Await(Duration),
@@ -141,6 +168,9 @@ pub(super) enum Order {
         fails: bool,
     },
     Cut(Survival),
+    /// A cut whose choices follow a real disk.
+    #[cfg(test)]
+    Imitate(serde_json::Value),
 }
 
 /// Watches the servers that start from now on, and forgets all earlier calls. It ends with the agent.
@@ -149,10 +179,19 @@ pub(crate) async fn watch(
     nodes: &[Node],
     mut ignored: Vec<String>,
 ) -> Result<(), DbError> {
-    ignored.extend(["/tmp", "/run", "/proc", "/sys", "/dev", "/var/log"].map(String::from));
+    let volatile = ["/run", "/dev/shm"].map(String::from).into();
+    ignored.push(SERVER.to_owned());
     ignored.extend(["bin", "commands", "run", "server"].map(|own| format!("{HOME}/{own}")));
     let nodes = Vec::from_iter(nodes.iter().map(|node| node.name.to_string()));
-    ask::<()>(node, Order::Watch(Scope { ignored, nodes })).await?;
+    ask::<()>(
+        node,
+        Order::Watch(Scope {
+            ignored,
+            volatile,
+            nodes,
+        }),
+    )
+    .await?;
     node.remote
         .run(&Command::args(["touch", WATCHING]).as_root())
         .await?;
@@ -194,6 +233,10 @@ pub(crate) async fn settle(node: &Node) -> Result<(), DbError> {
     ask(node, Order::Settle).await
 }
 
+pub(crate) async fn allow_uring(node: &Node) -> Result<(), DbError> {
+    ask(node, Order::AllowUring).await
+}
+
 /// An error means that the tracer is dead.
 pub(crate) async fn watched(node: &Node) -> Result<Watched, DbError> {
     ask(node, Order::Report).await
@@ -222,7 +265,7 @@ pub(crate) async fn release(node: &Node, fails: bool) -> Result<(), DbError> {
     ask(node, Order::Release { fails }).await
 }
 
-/// Kills all traced processes at once, waits for their end, and undoes what was not synced.
+/// Kills all traced processes at once, waits for their end, undoes what was not synced, and removes what they had in memory.
 pub(crate) async fn cut_power(node: &Node, survival: Survival) -> Result<Forgotten, DbError> {
     ask(node, Order::Cut(survival)).await
 }

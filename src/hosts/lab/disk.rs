@@ -15,6 +15,7 @@ use rustix::process::Signal;
 use super::{LabError, sys};
 use crate::hosts::procfs;
 
+pub(in crate::hosts) const MOUNT_OPTIONS: &str = "loop,noatime,commit=300,errors=remount-ro";
 /// How much a disk holds; it takes only what is written.
 const SIZE: u64 = 4 << 30;
 /// How much of all that waits to be written the kernel lets wait for one disk at least, in percent.
@@ -61,11 +62,7 @@ pub(super) fn make(place: &Path) -> Result<(), LabError> {
 
 /// Data reaches the disk when it is synced, or after half a minute or more.
 fn mount(place: &Path) -> Result<(), LabError> {
-    run(
-        "mount",
-        &[&image(place), place],
-        &["-o", "loop,noatime,commit=300,errors=remount-ro"],
-    )?;
+    run("mount", &[&image(place), place], &["-o", MOUNT_OPTIONS])?;
     let device = device(place)?;
     // Else the kernel writes early to a device that it does not know yet.
     let share = format!(

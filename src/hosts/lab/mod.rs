@@ -29,7 +29,7 @@ pub mod background;
 #[cfg_attr(not(target_os = "linux"), path = "elsewhere.rs")]
 pub mod command;
 #[cfg(target_os = "linux")]
-mod disk;
+pub(super) mod disk;
 #[cfg(target_os = "linux")]
 mod idmap;
 #[cfg(target_os = "linux")]

@@ -6,11 +6,11 @@ use std::time::Duration;
 use checkers::faults::FaultKind;
 use serde::{Deserialize, Serialize};
 
-use super::process::{restart, take_down};
+use super::process::{Kill, restart, take_down};
 use super::script::Script;
 use super::{Injection, Nature, Outage, Overlap, Row, released, row};
 use crate::hosts::agent;
-use crate::hosts::agent::files::{self, Survival};
+use crate::hosts::agent::files::{self, BOOT_ID, FRESH_ID, Forgotten, Survival};
 use crate::hosts::footprint::REBOOTED;
 use crate::hosts::lab::{self, LabError};
 use crate::nemesis::backend::{Failure, Proof};
@@ -21,6 +21,11 @@ const FATAL: Nature = Nature {
     is_slow: true,
     ..Nature::PLAIN
 };
+
+/// Fields of a power loss in the history; see [`Forgotten`].
+const UNTESTED: &str = "untested";
+pub(crate) const RENAMED_UNSYNCED: &str = "renamed-unsynced";
+pub(crate) const BEYOND_EXT4: &str = "beyond-ext4";
 
 /// Made on a disk that was copied, so that the copy does not have it.
 const NEWER: &str = "/var/lib/schism-newer";
@@ -219,27 +224,30 @@ async fn undo_unsynced(site: &Site<'_>, survival: Survival) -> Proof {
         let find = site.of(*part).processes()?.daemon(node).find();
         untraced += &format!("({find}grep -x 'TracerPid:.0' /proc/$pid/status) 2>/dev/null || :\n");
     }
-    let missed = |why| {
-        Err(Failure::Missed(format!(
-            "the server of {} {why}",
-            node.name
-        )))
-    };
     if !site.run(&untraced).await?.is_empty() {
-        return missed("is not traced, since no step or process.run has started it directly");
+        let why = "since no step or process.run has started it directly";
+        site.spot.remark(
+            UNTESTED,
+            &format!("schism cannot trace the server of {}, {why}", node.name),
+        );
+        return Kill::default().inject(site).await;
     }
-    let watched = files::watched(node).await?;
-    site.witness.note_not_undone(&watched);
-    if watched.points.is_empty() {
-        return missed("has written no data file; keep its data below /var/lib");
-    }
-    let (witness, at) = (site.witness, site.spot.node);
+    site.witness.note_not_undone(&files::watched(node).await?);
+    let mut forgotten = Forgotten::default();
     let cut = async {
-        let forgotten = files::cut_power(node, survival).await?;
-        witness.set_torn(at, forgotten.is_torn);
-        Ok(forgotten.words)
+        forgotten = files::cut_power(node, survival).await?;
+        Ok(forgotten.words.clone())
     };
-    take_down(site, Box::pin(cut)).await
+    let proof = take_down(site, Box::pin(cut)).await;
+    site.witness.set_torn(site.spot.node, forgotten.is_torn);
+    for (field, text) in [
+        (UNTESTED, forgotten.untested),
+        (RENAMED_UNSYNCED, forgotten.renamed_unsynced),
+        (BEYOND_EXT4, forgotten.beyond_ext4),
+    ] {
+        text.iter().for_each(|text| site.spot.remark(field, text));
+    }
+    proof
 }
 
 /// The lab says whether the disk forgot what was not synced. A file that was in memory proves the reboot.
@@ -247,7 +255,8 @@ async fn cut_power(site: &Site<'_>) -> Proof {
     site.excuse().await;
     site.run(&format!(": >{IN_MEMORY}")).await?;
     site.spot.reboot(in_lab(site, lab::cut_power)).await?;
-    site.run(&format!("[ ! -e {IN_MEMORY} ] && : >{REBOOTED}"))
+    // The hosts of a lab share the machine's kernel, and so would keep its boot id.
+    site.run(&format!("[ ! -e {IN_MEMORY} ] && umask 022 && cat {FRESH_ID} >{REBOOTED} && mount -n --bind {REBOOTED} {BOOT_ID}"))
         .await?;
     Ok("its disk took no more writes, and it began anew".into())
 }

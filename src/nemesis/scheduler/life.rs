@@ -60,6 +60,7 @@ impl<'a, B: Backend> Life<'a, B> {
             applied_at: at,
             reboots_before: 0,
             partition: None,
+            remarks: Vec::new(),
         };
         board.change(|state| state.faults.insert(id, live));
         Self {
@@ -367,6 +368,15 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     fn record(&self, step: Step, mut record: Record, error: Option<String>) {
+        if let Some(live) = self
+            .board
+            .state()
+            .faults
+            .get(&self.id)
+            .filter(|_| step == Step::Start)
+        {
+            record.details.extend(live.remarks.iter().cloned());
+        }
         record.fault_id = Some(self.id);
         record.planned_ms = Some(self.stamp(self.planned(step)));
         if step == Step::Start {

@@ -108,18 +108,6 @@ fn a_missing_sync_fails_a_run_only_if_power_loss_is_promised() {
 }
 
 #[test]
-fn a_power_loss_names_what_it_could_not_undo() {
-    has(
-        &run(
-            &store(""),
-            0,
-            "system.toml --only power-loss --options bug=uses-aio",
-        ),
-        &["HELD", "use AIO, so a power loss keeps"],
-    );
-}
-
-#[test]
 fn an_exit_after_an_io_error_is_correct_and_an_acknowledgement_is_not() {
     let place = store("");
     crashes(&place, "by = 'disk-error', during = ['load'], time = '5s'");

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """One node with a log and a snapshot. Its argument names a bug."""
 
-import ctypes
 import json
 import os
 import sys
@@ -36,8 +35,6 @@ def store(key, value):
     try:
         if value is not None or bug != "forgets-deletes":
             os.write(log, (json.dumps([key, value]) + "\n").encode())
-        if bug == "uses-aio":
-            ctypes.CDLL(None).syscall({"x86_64": 209, "aarch64": 2}[os.uname().machine], 0, 0, None)  # io_submit
         if bug != "does-not-sync":
             os.fsync(log)
         data[key] = value

@@ -16,6 +16,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -26,11 +27,13 @@ use std::time::Duration;
 use rustix::fs::{FlockOperation, flock};
 
 use self::job::{Running, Stage};
-use super::files::Order;
+use super::files::{BOOT_ID, FRESH_ID, Order};
 use super::{Job, PLACE, Request, Response};
 
 /// How long a job may take to start or to end.
 const LIMIT: Duration = Duration::from_secs(20);
+/// The boot id since the last power loss.
+const NEW_BOOT_ID: &str = "/run/schism-agent/boot-id";
 
 pub(super) fn main() -> u8 {
     let done = match std::env::args_os().nth(2).unwrap_or_default().to_str() {
@@ -72,8 +75,24 @@ fn run_traced(is_step: bool) -> io::Result<()> {
     serde_json::from_reader::<_, Response>(server)?.map_err(io::Error::other)?;
     let mut words = std::env::args_os().skip(3);
     let mut command = Command::new(words.next().unwrap_or_default());
+    // A host that is a container may forbid mounts.
+    if fs::exists(NEW_BOOT_ID)?
+        && let Err(error) = sys::cover(BOOT_ID, NEW_BOOT_ID)
+    {
+        writeln!(io::stderr(), "schism could not change the boot id: {error}")?;
+    }
+    // LeakSanitizer would trace its own process, which can have only one tracer.
+    command.env(
+        "LSAN_OPTIONS",
+        std::env::var("LSAN_OPTIONS").unwrap_or_default() + ":detect_leaks=0",
+    );
     sys::filter_calls(&mut command, files::filter()?);
     Err(command.args(words).exec())
+}
+
+fn renew_boot_id() -> io::Result<()> {
+    fs::write(NEW_BOOT_ID, fs::read(FRESH_ID)?)?;
+    fs::set_permissions(NEW_BOOT_ID, fs::Permissions::from_mode(0o644))
 }
 
 /// Starts the server unless it runs. It gets its socket as standard input.
@@ -139,6 +158,11 @@ impl Server {
                     job.end();
                     job.reach(Stage::Undone, LIMIT)
                 })
+            }
+            Request::Files(order @ Order::Cut(_)) => {
+                let forgotten = self.tracer.ask(order)?;
+                renew_boot_id().map_err(|error| format!("{NEW_BOOT_ID}: {error}"))?;
+                Ok(forgotten)
             }
             Request::Files(order) => self.tracer.ask(order),
             Request::Hello => Ok(None),

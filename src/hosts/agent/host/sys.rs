@@ -9,14 +9,16 @@ use std::os::unix::thread::JoinHandleExt;
 use std::process::Command;
 use std::thread::JoinHandle;
 
+use rustix::mount::{MountPropagationFlags, mount_bind, mount_change};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
 
-/// Where the third and the fourth argument of a system call are among the registers, and the fifth.
-const ARGUMENTS: [usize; 3] = if cfg!(target_arch = "x86_64") {
-    [12, 7, 9]
+/// Where the second to the fifth argument of a system call are among the registers.
+const ARGUMENTS: [usize; 4] = if cfg!(target_arch = "x86_64") {
+    [13, 12, 7, 9]
 } else {
-    [2, 3, 4]
+    [1, 2, 3, 4]
 };
+const RESULT: usize = if cfg!(target_arch = "x86_64") { 10 } else { 0 };
 
 /// How a stopped thread goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -165,20 +167,19 @@ impl Tracee {
         unsafe { self.request(libc::PTRACE_POKEDATA, address, word.cast_unsigned()) }
     }
 
-    /// Sets argument 2, 3 or 4 of the system call at which it is stopped, counted from 0.
+    /// Sets argument 1 to 4 of the system call at which it is stopped, counted from 0.
     pub(super) fn set_argument(self, argument: usize, value: u64) -> io::Result<()> {
-        self.set_register(ARGUMENTS[argument - 2], value)
+        self.set_register(ARGUMENTS[argument - 1], value)
     }
 
     /// Skips the call at which its filter has stopped it. The call returns this error.
     pub(super) fn fail_call(self, error: i32) -> io::Result<()> {
-        const RAX: usize = 10;
         const ORIG_RAX: usize = 15;
         const ARM_SYSTEM_CALL: u64 = 0x404;
         let result = i64::from(-error).cast_unsigned();
         if cfg!(target_arch = "x86_64") {
             self.set_register(ORIG_RAX, u64::MAX)?;
-            return self.set_register(RAX, result);
+            return self.set_result(result);
         }
         let mut none = -1_i32;
         let mut vector = libc::iovec {
@@ -193,7 +194,11 @@ impl Tracee {
                 &raw mut vector as u64,
             )?
         };
-        self.set_register(0, result)
+        self.set_result(result)
+    }
+
+    pub(super) fn set_result(self, value: u64) -> io::Result<()> {
+        self.set_register(RESULT, value)
     }
 
     fn set_register(self, index: usize, value: u64) -> io::Result<()> {
@@ -261,6 +266,39 @@ pub(super) fn filter_calls(command: &mut Command, filter: seccompiler::BpfProgra
     };
     // SAFETY: it makes only system calls, and does not allocate.
     unsafe { command.pre_exec(install) };
+}
+
+/// The kinds of objects of System V.
+#[derive(Clone, Copy)]
+pub(super) enum Ipc {
+    Memory,
+    Semaphores,
+    Queue,
+}
+
+impl Ipc {
+    /// Does nothing if the object is gone.
+    pub(super) fn remove(self, id: i32) {
+        // SAFETY: `IPC_RMID` uses no buffer.
+        unsafe {
+            match self {
+                Self::Memory => libc::shmctl(id, libc::IPC_RMID, std::ptr::null_mut()),
+                Self::Semaphores => libc::semctl(id, 0, libc::IPC_RMID),
+                Self::Queue => libc::msgctl(id, libc::IPC_RMID, std::ptr::null_mut()),
+            }
+        };
+    }
+}
+
+/// Mounts one file over another, for this process and its descendants only.
+pub(super) fn cover(target: &str, source: &str) -> io::Result<()> {
+    // SAFETY: it takes no pointer, and leaves descriptors alone.
+    check(unsafe { libc::unshare(libc::CLONE_NEWNS) })?;
+    mount_change(
+        "/proc",
+        MountPropagationFlags::PRIVATE | MountPropagationFlags::REC,
+    )?;
+    Ok(mount_bind(source, target)?)
 }
 
 /// Interrupts the system call in which a thread of this process waits.

@@ -1,170 +1,182 @@
-//! The system calls that change or sync files: a filter for them, and what each is about to do.
+//! The table of the system calls that can change or sync a file. `docs/faults.md` has the rule and the source of each.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
-use std::fs::{self, File, Metadata};
-use std::io::{self, Read};
-use std::ops::Range;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+use std::{fs, io};
 
+use libc::*;
 use seccompiler::{
     BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition,
     SeccompFilter, SeccompRule,
 };
 
-use super::content::{BLOCK, WHOLE};
-use super::names::Names;
-use crate::hosts::agent::files::{Call, Point};
-use crate::hosts::agent::host::sys::{Position, Tracee};
+use self::When::{Always, Among, Flag};
+use super::decoder::{Decoded, Decoder, Intent};
+use super::memory::Volatile;
+use super::op::{CWD, Op, bits, descriptor};
+use crate::hosts::agent::host::sys::{Ipc, Position, Tracee};
 use crate::hosts::agent::host::syscalls::SYS_SYNC_FILE_RANGE;
 
-const SYS_SENDFILE: i64 = if cfg!(target_arch = "x86_64") { 40 } else { 71 };
-const SYS_RENAMEAT: i64 = if cfg!(target_arch = "x86_64") {
-    264
-} else {
-    38
-};
-const CWD: u64 = bits(libc::AT_FDCWD);
+const IS_X86: bool = cfg!(target_arch = "x86_64");
+const SYS_SENDFILE: i64 = if IS_X86 { 40 } else { 71 };
+const SYS_RENAMEAT: i64 = if IS_X86 { 264 } else { 38 };
+const OPENS: &[i32] = &[O_CREAT, O_TRUNC, O_DIRECT];
+/// `FICLONE` and `FICLONERANGE`
+const CLONES: &[i32] = &[0x4004_9409, 0x4020_940d];
+/// `SYNC_FILE_RANGE_WRITE`
+const STARTS_WRITEBACK: i32 = 2;
+const NOFOLLOW: u64 = bits(AT_SYMLINK_NOFOLLOW);
 
-/// A file or directory that exists.
-pub(super) struct Target {
-    /// Leads to it even if it has no name.
-    pub link: PathBuf,
-    pub path: PathBuf,
-    pub metadata: Metadata,
+/// When a call stops for the tracer.
+pub(super) enum When {
+    Always,
+    /// That argument has one of these flags.
+    Flag(u8, &'static [i32]),
+    /// It has one of these values.
+    Among(u8, &'static [i32]),
+    /// `F_SETFL` with `O_DIRECT`
+    SetsDirect,
 }
 
-/// When a write reaches the disk.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mode {
-    Buffered,
-    /// At once, but only the disk's cache.
-    Direct,
-    Synced {
-        is_data_only: bool,
-    },
-}
+type Row = (
+    &'static str,
+    i64,
+    When,
+    fn(&Decoder<'_>, [u64; 6]) -> Decoded,
+);
 
-/// What a call is about to do.
-pub(super) enum Op {
-    Write {
-        file: Target,
-        range: Range<u64>,
-        mode: Mode,
-    },
-    /// `opener` is the thread that does it by opening the file.
-    Resize {
-        file: Target,
-        size: u64,
-        opener: Option<i32>,
-    },
-    Sync {
-        file: Target,
-        range: Range<u64>,
-        is_data_only: bool,
-    },
-    SyncAll,
-    /// Starts writeback, and promises nothing.
-    Flush(Target),
-    Map(Target),
-    Create {
-        path: PathBuf,
-        is_directory: bool,
-    },
-    Remove(Target),
-    Rename {
-        from: Target,
-        to: PathBuf,
-    },
-    /// Something that the model cannot undo.
-    Other(Target),
-}
+#[rustfmt::skip]
+const CALLS: &[Row] = &[
+    ("write", SYS_write, Always, |c, [fd, _, n, ..]| c.write(fd, None, || Some(n), 0)),
+    ("pwrite64", SYS_pwrite64, Always, |c, [fd, _, n, at, ..]| c.write(fd, Some(at), || Some(n), 0)),
+    ("writev", SYS_writev, Always, |c, [fd, v, n, ..]| c.write(fd, None, || c.total(v, n), 0)),
+    ("pwritev", SYS_pwritev, Always, |c, [fd, v, n, at, ..]| c.write(fd, Some(at), || c.total(v, n), 0)),
+    ("pwritev2", SYS_pwritev2, Always, |c, [fd, v, n, at, _, flags]| {
+        c.write(fd, (at != u64::MAX).then_some(at), || c.total(v, n), flags)
+    }),
+    ("sendfile", SYS_SENDFILE, Always, |c, [fd, _, _, n, ..]| c.write(fd, None, || Some(n), 0)),
+    ("splice", SYS_splice, Always, |c, [_, _, fd, at, n, _]| c.write(fd, c.word(at), || Some(n), 0)),
+    ("copy_file_range", SYS_copy_file_range, Always, |c, [_, _, fd, at, n, _]| c.write(fd, c.word(at), || Some(n), 0)),
+    ("io_submit", SYS_io_submit, Always, |c, [_, n, all, ..]| c.submit(n, all)),
+    ("mmap", SYS_mmap, Flag(3, &[MAP_SHARED]), |c, [_, _, how, flags, fd, _]| c.map(how, flags, fd)),
+    ("mprotect", SYS_mprotect, Flag(2, &[PROT_WRITE]), |c, [at, n, ..]| c.protect(at, n)),
+    ("pkey_mprotect", SYS_pkey_mprotect, Flag(2, &[PROT_WRITE]), |c, [at, n, ..]| c.protect(at, n)),
 
-impl Op {
-    pub(super) fn point(&self, names: &mut Names) -> Option<Point> {
-        let (call, file) = match self {
-            Self::Write { file, .. } => (Call::Write, file),
-            Self::Resize { file, .. } => (Call::Truncate, file),
-            Self::Sync { file, .. } => (Call::Fsync, file),
-            Self::Remove(file) => (Call::Remove, file),
-            Self::Rename { from, .. } => (Call::Rename, from),
-            Self::Create { path, is_directory } => {
-                return Some(Point {
-                    call: Call::Create,
-                    file: names.of(path, *is_directory),
-                });
-            }
-            Self::SyncAll | Self::Flush(_) | Self::Map(_) | Self::Other(_) => return None,
+    ("fsync", SYS_fsync, Always, |c, [fd, ..]| c.sync(fd, false)),
+    ("fdatasync", SYS_fdatasync, Always, |c, [fd, ..]| c.sync(fd, true)),
+    ("msync", SYS_msync, Flag(2, &[MS_SYNC]), |c, [at, n, ..]| c.sync_map(at, n)),
+    ("sync", SYS_sync, Always, |_, _| Op::SyncAll(None).into()),
+    ("syncfs", SYS_syncfs, Always, |c, [fd, ..]| c.sync_file_system(fd)),
+    ("sync_file_range", SYS_SYNC_FILE_RANGE, Flag(3, &[STARTS_WRITEBACK]), |c, [fd, at, n, ..]| c.flush(fd, at, n)),
+
+    ("truncate", SYS_truncate, Always, |c, [name, n, ..]| c.resize(c.followed(CWD, name)?, n)),
+    ("ftruncate", SYS_ftruncate, Always, |c, [fd, n, ..]| c.resize(c.opened(fd)?, n)),
+    ("fallocate", SYS_fallocate, Always, |c, [fd, mode, at, n, ..]| c.allocate(fd, mode, at, n)),
+
+    ("openat", SYS_openat, Flag(2, OPENS), |c, [fd, name, flags, ..]| c.open(fd, name, flags)),
+    ("openat2", SYS_openat2, Always, |c, [fd, name, how, ..]| c.open(fd, name, c.word(how)?)),
+    ("mkdirat", SYS_mkdirat, Always, |c, [fd, name, ..]| c.create(c.path(fd, name)?, true)),
+    ("mknodat", SYS_mknodat, Always, |c, [fd, name, ..]| c.create(c.path(fd, name)?, false)),
+    ("linkat", SYS_linkat, Always, |c, [_, _, fd, name, ..]| c.create(c.path(fd, name)?, false)),
+    ("symlinkat", SYS_symlinkat, Always, |c, [_, fd, name, ..]| c.create(c.path(fd, name)?, false)),
+    ("unlinkat", SYS_unlinkat, Always, |c, [fd, name, ..]| c.remove(c.path(fd, name)?)),
+    ("renameat", SYS_RENAMEAT, Always, |c, [fd, old, to, new, ..]| c.rename(c.path(fd, old)?, c.path(to, new)?, 0)),
+    ("renameat2", SYS_renameat2, Always, |c, [fd, old, to, new, how, _]| c.rename(c.path(fd, old)?, c.path(to, new)?, how)),
+
+    ("fchmod", SYS_fchmod, Always, |c, [fd, ..]| c.attributes(fd, 0, 0)),
+    ("fchmodat", SYS_fchmodat, Always, |c, [fd, name, ..]| c.attributes(fd, name, 0)),
+    ("fchmodat2", 452, Always, |c, [fd, name, _, flags, ..]| c.attributes(fd, name, flags)),
+    ("fchown", SYS_fchown, Always, |c, [fd, ..]| c.attributes(fd, 0, 0)),
+    ("fchownat", SYS_fchownat, Always, |c, [fd, name, _, _, flags, _]| c.attributes(fd, name, flags)),
+    ("utimensat", SYS_utimensat, Always, |c, [fd, name, _, flags, ..]| c.attributes(fd, name, flags)),
+    ("setxattr", SYS_setxattr, Always, |c, [name, ..]| c.attributes(CWD, name, 0)),
+    ("lsetxattr", SYS_lsetxattr, Always, |c, [name, ..]| c.attributes(CWD, name, NOFOLLOW)),
+    ("fsetxattr", SYS_fsetxattr, Always, |c, [fd, ..]| c.attributes(fd, 0, 0)),
+    ("setxattrat", 463, Always, |c, [fd, name, flags, ..]| c.attributes(fd, name, flags)),
+    ("removexattr", SYS_removexattr, Always, |c, [name, ..]| c.attributes(CWD, name, 0)),
+    ("lremovexattr", SYS_lremovexattr, Always, |c, [name, ..]| c.attributes(CWD, name, NOFOLLOW)),
+    ("fremovexattr", SYS_fremovexattr, Always, |c, [fd, ..]| c.attributes(fd, 0, 0)),
+    ("removexattrat", 466, Always, |c, [fd, name, flags, ..]| c.attributes(fd, name, flags)),
+
+    ("bind", SYS_bind, Always, |c, [_, address, n, ..]| c.bind(address, n)),
+    ("shmget", SYS_shmget, Always, |_, _| Volatile::ipc(Ipc::Memory).map(Intent::Volatile)),
+    ("semget", SYS_semget, Always, |_, _| Volatile::ipc(Ipc::Semaphores).map(Intent::Volatile)),
+    ("msgget", SYS_msgget, Always, |_, _| Volatile::ipc(Ipc::Queue).map(Intent::Volatile)),
+
+    ("ioctl", SYS_ioctl, Among(1, CLONES), |c, [fd, ..]| Op::Unfollowed(c.opened(fd)?).into()),
+    // See `rings` and `tmpfs`.
+    ("io_uring_setup", SYS_io_uring_setup, Always, |_, _| None),
+    ("io_uring_enter", SYS_io_uring_enter, Always, |_, _| None),
+    ("fcntl", SYS_fcntl, When::SetsDirect, |_, _| None),
+];
+
+#[cfg(not(target_arch = "x86_64"))]
+const OLDER_CALLS: &[Row] = &[];
+
+#[cfg(target_arch = "x86_64")]
+#[rustfmt::skip]
+const OLDER_CALLS: &[Row] = &[
+    ("open", SYS_open, Flag(1, OPENS), |c, [name, flags, ..]| c.open(CWD, name, flags)),
+    ("creat", SYS_creat, Always, |c, [name, ..]| c.open(CWD, name, bits(O_CREAT | O_TRUNC))),
+    ("mkdir", SYS_mkdir, Always, |c, [name, ..]| c.create(c.path(CWD, name)?, true)),
+    ("mknod", SYS_mknod, Always, |c, [name, ..]| c.create(c.path(CWD, name)?, false)),
+    ("link", SYS_link, Always, |c, [_, name, ..]| c.create(c.path(CWD, name)?, false)),
+    ("symlink", SYS_symlink, Always, |c, [_, name, ..]| c.create(c.path(CWD, name)?, false)),
+    ("unlink", SYS_unlink, Always, |c, [name, ..]| c.remove(c.path(CWD, name)?)),
+    ("rmdir", SYS_rmdir, Always, |c, [name, ..]| c.remove(c.path(CWD, name)?)),
+    ("rename", SYS_rename, Always, |c, [old, new, ..]| c.rename(c.path(CWD, old)?, c.path(CWD, new)?, 0)),
+    ("chmod", SYS_chmod, Always, |c, [name, ..]| c.attributes(CWD, name, 0)),
+    ("chown", SYS_chown, Always, |c, [name, ..]| c.attributes(CWD, name, 0)),
+    ("lchown", SYS_lchown, Always, |c, [name, ..]| c.attributes(CWD, name, NOFOLLOW)),
+    ("utime", SYS_utime, Always, |c, [name, ..]| c.attributes(CWD, name, 0)),
+    ("utimes", SYS_utimes, Always, |c, [name, ..]| c.attributes(CWD, name, 0)),
+    ("futimesat", SYS_futimesat, Always, |c, [fd, name, ..]| c.attributes(fd, name, 0)),
+];
+
+/// By number.
+pub(super) static TABLE: LazyLock<BTreeMap<i64, &Row>> = LazyLock::new(|| {
+    CALLS
+        .iter()
+        .chain(OLDER_CALLS)
+        .map(|row| (row.1, row))
+        .collect()
+});
+
+impl When {
+    fn rules(&self) -> Result<Vec<SeccompRule>, BackendError> {
+        let compare = |argument, how, value| {
+            SeccompCondition::new(argument, SeccompCmpArgLen::Dword, how, bits(value))
         };
-        let ends = |path: &Path, end: &[u8]| path.as_os_str().as_bytes().ends_with(end);
-        let is_output = ends(&file.link, b"/fd/1") || ends(&file.link, b"/fd/2");
-        (!is_output && !ends(&file.path, b" (deleted)") && names.is_data(&file.path)).then(|| {
-            Point {
-                call,
-                file: names.of(&file.path, file.metadata.is_dir()),
-            }
-        })
+        let has = |argument, flag| compare(argument, SeccompCmpOp::MaskedEq(bits(flag)), flag);
+        let is = |argument, value| compare(argument, SeccompCmpOp::Eq, value);
+        match *self {
+            Always => Ok(Vec::new()),
+            Flag(argument, flags) => flags
+                .iter()
+                .map(|flag| SeccompRule::new(vec![has(argument, *flag)?]))
+                .collect(),
+            Among(argument, values) => values
+                .iter()
+                .map(|value| SeccompRule::new(vec![is(argument, *value)?]))
+                .collect(),
+            Self::SetsDirect => Ok(vec![SeccompRule::new(vec![
+                is(1, F_SETFL)?,
+                has(2, O_DIRECT)?,
+            ])?]),
+        }
     }
 }
 
-const fn bits(flags: i32) -> u64 {
-    flags.cast_unsigned() as u64
-}
-
-fn has(value: u64, flags: i32) -> bool {
-    value & bits(flags) == bits(flags)
-}
-
-/// Stops a thread at each call that [`decode`] knows, except for writes to standard output and error.
+/// Stops a thread at each call of the table.
 pub(in super::super) fn filter() -> io::Result<BpfProgram> {
-    use libc::*;
     let compile = || -> Result<BpfProgram, BackendError> {
-        let compare = |argument, how, value| {
-            SeccompCondition::new(argument, SeccompCmpArgLen::Dword, how, value)
-        };
-        let set =
-            |argument, flag| compare(argument, SeccompCmpOp::MaskedEq(bits(flag)), bits(flag));
-        let opens = |argument| -> Result<Vec<SeccompRule>, BackendError> {
-            [O_CREAT, O_TRUNC]
-                .into_iter()
-                .map(|flag| SeccompRule::new(vec![set(argument, flag)?]))
-                .collect()
-        };
-        let no_output = SeccompRule::new(vec![
-            compare(0, SeccompCmpOp::Ne, 1)?,
-            compare(0, SeccompCmpOp::Ne, 2)?,
-        ])?;
-        let mut rules = BTreeMap::from([
-            (SYS_write, vec![no_output.clone()]),
-            (SYS_writev, vec![no_output]),
-            (SYS_openat, opens(2)?),
-            #[cfg(target_arch = "x86_64")]
-            (SYS_open, opens(1)?),
-            (
-                SYS_mmap,
-                vec![SeccompRule::new(vec![
-                    set(2, PROT_WRITE)?,
-                    set(3, MAP_SHARED)?,
-                ])?],
-            ),
-        ]);
-        let always: &[&[i64]] = &[
-            &[SYS_io_uring_setup, SYS_io_submit],
-            &[SYS_pwrite64, SYS_pwritev, SYS_pwritev2],
-            &[SYS_SENDFILE, SYS_splice, SYS_copy_file_range],
-            &[SYS_fsync, SYS_fdatasync, SYS_msync],
-            &[SYS_sync, SYS_syncfs, SYS_SYNC_FILE_RANGE],
-            &[SYS_truncate, SYS_ftruncate, SYS_fallocate],
-            &[SYS_openat2, SYS_mkdirat, SYS_linkat, SYS_symlinkat],
-            &[SYS_unlinkat, SYS_RENAMEAT, SYS_renameat2],
-            #[cfg(target_arch = "x86_64")]
-            &[SYS_creat, SYS_mkdir, SYS_link, SYS_symlink],
-            #[cfg(target_arch = "x86_64")]
-            &[SYS_unlink, SYS_rmdir, SYS_rename],
-        ];
-        rules.extend(always.concat().into_iter().map(|call| (call, Vec::new())));
-        let machine = std::env::consts::ARCH.try_into()?;
+        let rules = TABLE
+            .values()
+            .map(|(_, number, when, _)| Ok((*number, when.rules()?)));
+        let (rules, machine) = (
+            rules.collect::<Result<_, _>>()?,
+            std::env::consts::ARCH.try_into()?,
+        );
         SeccompFilter::new(
             rules,
             SeccompAction::Allow,
@@ -173,271 +185,24 @@ pub(in super::super) fn filter() -> io::Result<BpfProgram> {
         )?
         .try_into()
     };
-    compile().map_err(io::Error::other)
+    let mut program = compile().map_err(io::Error::other)?;
+    // seccompiler would kill a 32-bit program.
+    for step in &mut program {
+        if u32::from(step.code) == BPF_RET && step.k == SECCOMP_RET_KILL_PROCESS {
+            step.k = SECCOMP_RET_ALLOW;
+        }
+    }
+    Ok(program)
 }
 
 /// Whether a call must wait while another changes a file. Writes to sockets and pipes need not.
 pub(super) fn takes_turns(thread: Tracee, at: &Position) -> bool {
-    !matches!(at.call, libc::SYS_write | libc::SYS_writev)
+    ![SYS_write, SYS_writev].contains(&at.call)
         || fs::read_link(descriptor(thread.0, at.arguments[0])).is_ok_and(|path| path.is_absolute())
 }
 
-pub(super) fn descriptor(thread: i32, number: u64) -> PathBuf {
-    match number & bits(-1) {
-        CWD => format!("/proc/{thread}/cwd").into(),
-        number => format!("/proc/{thread}/fd/{number}").into(),
-    }
-}
-
-/// None if the call concerns no data, or is bound to fail.
-pub(super) fn decode(thread: Tracee, at: &Position, names: &Names) -> Option<Op> {
-    let ([a, b, c, d, e, f], call) = (at.arguments, Decoder { thread, names });
-    match at.call {
-        libc::SYS_write => call.write(a, None, || Some(c), 0),
-        libc::SYS_pwrite64 => call.write(a, Some(d), || Some(c), 0),
-        libc::SYS_writev => call.write(a, None, || call.total(b, c), 0),
-        libc::SYS_pwritev => call.write(a, Some(d), || call.total(b, c), 0),
-        libc::SYS_pwritev2 => call.write(a, (d != u64::MAX).then_some(d), || call.total(b, c), f),
-        SYS_SENDFILE => call.write(a, None, || Some(d), 0),
-        libc::SYS_splice | libc::SYS_copy_file_range => call.write(c, call.word(d), || Some(e), 0),
-        libc::SYS_fsync | libc::SYS_fdatasync => call.sync(a, at.call == libc::SYS_fdatasync),
-        libc::SYS_msync if has(c, libc::MS_SYNC) => call.sync_map(a, b),
-        // Some servers cannot do without AIO. What it writes and syncs cannot be seen.
-        libc::SYS_sync | libc::SYS_syncfs | libc::SYS_io_submit => Some(Op::SyncAll),
-        SYS_SYNC_FILE_RANGE => call.opened(a).map(Op::Flush),
-        libc::SYS_mmap if !has(d, libc::MAP_ANONYMOUS) => call.opened(e).map(Op::Map),
-        libc::SYS_ftruncate => Some(Op::Resize {
-            file: call.opened(a)?,
-            size: b,
-            opener: None,
-        }),
-        libc::SYS_truncate => Some(Op::Resize {
-            file: call.followed(&call.path(CWD, a)?)?,
-            size: b,
-            opener: None,
-        }),
-        libc::SYS_fallocate => call.allocate(a, b, c.saturating_add(d)),
-        libc::SYS_openat => call.open(a, b, c),
-        libc::SYS_openat2 => call.open(a, b, call.word(c)?),
-        libc::SYS_mkdirat => call.create(call.path(a, b)?, true),
-        libc::SYS_linkat => call.create(call.path(c, d)?, false),
-        libc::SYS_symlinkat => call.create(call.path(b, c)?, false),
-        libc::SYS_unlinkat => call.remove(call.path(a, b)?),
-        SYS_RENAMEAT => call.rename(call.path(a, b)?, call.path(c, d)?),
-        libc::SYS_renameat2 if e & u64::from(libc::RENAME_EXCHANGE) != 0 => Some(Op::SyncAll),
-        libc::SYS_renameat2 => call.rename(call.path(a, b)?, call.path(c, d)?),
-        #[cfg(target_arch = "x86_64")]
-        old => match old {
-            libc::SYS_open => call.open(CWD, a, b),
-            libc::SYS_creat => call.open(CWD, a, bits(libc::O_CREAT | libc::O_TRUNC)),
-            libc::SYS_mkdir => call.create(call.path(CWD, a)?, true),
-            libc::SYS_link | libc::SYS_symlink => call.create(call.path(CWD, b)?, false),
-            libc::SYS_unlink | libc::SYS_rmdir => call.remove(call.path(CWD, a)?),
-            libc::SYS_rename => call.rename(call.path(CWD, a)?, call.path(CWD, b)?),
-            _ => None,
-        },
-        #[cfg(not(target_arch = "x86_64"))]
-        _ => None,
-    }
-}
-
-impl Target {
-    pub(super) fn at(path: PathBuf) -> Option<Self> {
-        Some(Self {
-            metadata: path.symlink_metadata().ok()?,
-            link: path.clone(),
-            path,
-        })
-    }
-}
-
-struct Decoder<'a> {
-    thread: Tracee,
-    names: &'a Names,
-}
-
-impl Decoder<'_> {
-    fn write(
-        &self,
-        number: u64,
-        offset: Option<u64>,
-        length: impl Fn() -> Option<u64>,
-        own_flags: u64,
-    ) -> Option<Op> {
-        let file = self.opened(number)?;
-        let Some((position, flags)) = self.state(number) else {
-            return Some(Op::Other(file));
-        };
-        let either = |of_file, of_call| has(flags, of_file) || has(own_flags, of_call);
-        let start = match either(libc::O_APPEND, libc::RWF_APPEND) {
-            true => file.metadata.len(),
-            false => offset.unwrap_or(position),
-        };
-        let is_data_only = !either(libc::O_SYNC, libc::RWF_SYNC);
-        let mode = if !is_data_only || either(libc::O_DSYNC, libc::RWF_DSYNC) {
-            Mode::Synced { is_data_only }
-        } else if has(flags, libc::O_DIRECT) {
-            Mode::Direct
-        } else {
-            Mode::Buffered
-        };
-        let range = start..start.saturating_add(length()?);
-        (!range.is_empty()).then_some(Op::Write { file, range, mode })
-    }
-
-    /// The position and the flags of a descriptor.
-    fn state(&self, number: u64) -> Option<(u64, u64)> {
-        let mut text = [0; 64];
-        let mut file = File::open(format!("/proc/{}/fdinfo/{number}", self.thread.0)).ok()?;
-        let length = file.read(&mut text).ok()?;
-        let mut words = str::from_utf8(&text[..length])
-            .ok()?
-            .split_ascii_whitespace();
-        Some((
-            words.nth(1)?.parse().ok()?,
-            u64::from_str_radix(words.nth(1)?, 8).ok()?,
-        ))
-    }
-
-    /// Even the sync of a log commits the journal. A sync that cannot be placed secures everything.
-    fn sync(&self, number: u64, is_data_only: bool) -> Option<Op> {
-        let link = descriptor(self.thread.0, number);
-        match (fs::read_link(&link), fs::metadata(&link)) {
-            (Ok(path), Ok(metadata)) => Some(Op::Sync {
-                file: Target {
-                    link,
-                    path,
-                    metadata,
-                },
-                range: WHOLE,
-                is_data_only,
-            }),
-            _ => Some(Op::SyncAll),
-        }
-    }
-
-    fn sync_map(&self, address: u64, length: u64) -> Option<Op> {
-        let maps = fs::read_to_string(format!("/proc/{}/maps", self.thread.0)).unwrap_or_default();
-        let hex = |text: &str| u64::from_str_radix(text, 16).ok();
-        let length = length.checked_next_multiple_of(BLOCK)?;
-        let found = maps.lines().find_map(|line| {
-            let mut fields = line.splitn(6, ' ');
-            let (start, end) = fields.next()?.split_once('-')?;
-            hex(end)?.checked_sub(address)?.checked_sub(length)?;
-            let offset = address.checked_sub(hex(start)?)? + hex(fields.nth(1)?)?;
-            let file = Target::at(fields.nth(2)?.trim_start().into())?;
-            Some(Op::Sync {
-                file,
-                range: offset..offset + length,
-                is_data_only: true,
-            })
-        });
-        found.or(Some(Op::SyncAll))
-    }
-
-    fn allocate(&self, number: u64, mode: u64, size: u64) -> Option<Op> {
-        let file = self.opened(number)?;
-        match i32::try_from(mode) {
-            Ok(0) if size > file.metadata.len() => Some(Op::Resize {
-                file,
-                size,
-                opener: None,
-            }),
-            Ok(0 | libc::FALLOC_FL_KEEP_SIZE) => Some(Op::Flush(file)),
-            _ => Some(Op::Other(file)),
-        }
-    }
-
-    fn open(&self, directory: u64, name: u64, flags: u64) -> Option<Op> {
-        let path = self.path(directory, name)?;
-        if !path.exists() {
-            return self
-                .create(path, false)
-                .filter(|_| has(flags, libc::O_CREAT));
-        }
-        let file = self.followed(&path)?;
-        match has(flags, libc::O_TRUNC) && !has(flags, libc::O_EXCL) {
-            true => Some(Op::Resize {
-                file,
-                size: 0,
-                opener: Some(self.thread.0),
-            }),
-            false => None,
-        }
-    }
-
-    fn create(&self, path: PathBuf, is_directory: bool) -> Option<Op> {
-        (self.names.is_data(&path) && path.symlink_metadata().is_err())
-            .then_some(Op::Create { path, is_directory })
-    }
-
-    fn remove(&self, path: PathBuf) -> Option<Op> {
-        let file = Target::at(path).filter(|file| self.names.is_data(&file.path))?;
-        let kind = file.metadata.file_type();
-        (kind.is_file() || kind.is_dir() || kind.is_symlink()).then_some(Op::Remove(file))
-    }
-
-    fn rename(&self, from: PathBuf, to: PathBuf) -> Option<Op> {
-        let from = Target::at(from)?;
-        match (self.names.is_data(&from.path), self.names.is_data(&to)) {
-            (true, true) => Some(Op::Rename { from, to }),
-            (false, false) => None,
-            _ => Some(Op::Other(from)),
-        }
-    }
-
-    /// The data file behind a descriptor.
-    fn opened(&self, number: u64) -> Option<Target> {
-        let link = descriptor(self.thread.0, number);
-        let path = fs::read_link(&link)
-            .ok()
-            .filter(|path| self.names.is_data(path))?;
-        let metadata = fs::metadata(&link).ok().filter(Metadata::is_file)?;
-        Some(Target {
-            link,
-            path,
-            metadata,
-        })
-    }
-
-    /// The data file that a path leads to.
-    fn followed(&self, path: &Path) -> Option<Target> {
-        Target::at(path.canonicalize().ok()?)
-            .filter(|file| file.metadata.is_file() && self.names.is_data(&file.path))
-    }
-
-    /// Resolves all but the last part of the path at an address.
-    fn path(&self, directory: u64, address: u64) -> Option<PathBuf> {
-        // Aligned words never reach into the next page.
-        let words = (address & !7..address.saturating_add(bits(libc::PATH_MAX))).step_by(8);
-        let bytes = words
-            .map_while(|at| self.word(at))
-            .flat_map(u64::to_ne_bytes);
-        let bytes = bytes
-            .skip((address & 7) as usize)
-            .take_while(|byte| *byte != 0);
-        let path = PathBuf::from(OsString::from_vec(bytes.collect()));
-        let whole = match path.strip_prefix("/") {
-            Ok(below) => Path::new(&format!("/proc/{}/root", self.thread.0)).join(below),
-            Err(_) => descriptor(self.thread.0, directory).join(path),
-        };
-        Some(
-            whole
-                .parent()?
-                .canonicalize()
-                .ok()?
-                .join(whole.file_name()?),
-        )
-    }
-
-    /// The length of an array of `iovec`.
-    fn total(&self, address: u64, count: u64) -> Option<u64> {
-        (0..count.min(bits(libc::UIO_MAXIOV))).try_fold(0_u64, |sum, at| {
-            sum.checked_add(self.word(address.checked_add(16 * at + 8)?)?)
-        })
-    }
-
-    fn word(&self, address: u64) -> Option<u64> {
-        self.thread.peek(address).ok().map(i64::cast_unsigned)
-    }
+/// The name of a call, and what it is about to do.
+pub(super) fn decode(decoder: &Decoder<'_>, at: &Position) -> Option<(&'static str, Intent)> {
+    let (name, _, _, decode) = TABLE.get(&at.call)?;
+    Some((name, decode(decoder, at.arguments)?))
 }

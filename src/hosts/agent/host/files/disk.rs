@@ -1,59 +1,70 @@
 //! A model of ext4 with `data=ordered`: what is not yet durable, and how to undo it.
 //!
-//! The kernel may write anything back at any time. So wherever the model is unsure, it takes a change for durable.
+//! Only a successful sync, or time, makes data durable. A file that the model cannot follow keeps its content, and is named.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque, btree_map};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
-
-use super::calls::{Mode, Op, Target, descriptor};
-use super::content::{Change, Content, Stamp, Time, WHOLE, stamp};
-use super::journal::{Entry, Inode, Named, inode, inode_at};
+use super::attributes;
+use super::blocks::{BLOCK, WHOLE, touched};
+use super::content::{Content, Kind, Renamed, Saved, Time};
+use super::fate::Fate;
+use super::journal::{Entry, Inode, Logged, Named, Parents, inode, inode_at};
 use super::losses::Losses;
-use crate::hosts::agent::files::Survival;
+use super::op::{Mode, Op, Target, descriptor};
 
 /// Linux writes back what has been dirty for so long.
 const EXPIRY: Duration = Duration::from_secs(30);
 const WRITEBACK_EVERY: Duration = Duration::from_secs(1);
-/// With more saved bytes or open files than these, all is written back early.
+/// With more saved bytes or open files than these, the oldest changes expire early.
 const MOST_SAVED: usize = 256 << 20;
 const MOST_FILES: usize = 2000;
-const UNSEEN: &str = "it was changed by calls that are not traced";
-const HUGE: &str = "it is mapped, and too large to copy";
+const UNTRACED: &str = "a process that is not traced";
 
-/// A call that has begun, with what is needed to undo it.
-pub(super) enum Begun {
-    Write(Inode, Change, Mode),
-    Resize {
-        file: Target,
-        change: Change,
-        opener: Option<i32>,
-    },
-    Sync {
-        file: Inode,
-        range: Range<u64>,
-        is_data_only: bool,
-    },
-    Flush(Inode),
-    Map(Inode),
-    Create(PathBuf),
-    Unlink(Entry),
-    Other(Inode),
-    /// All is durable after it.
-    Unknown,
+/// A call that has begun.
+pub(super) struct Begun {
+    call: &'static str,
+    time: Time,
+    op: Op,
+    undo: io::Result<Undo>,
+}
+
+/// What is needed to undo a call.
+enum Undo {
+    Nothing,
+    Content(Saved),
+    Creation(Parents),
+    Entry(Box<Entry>, Parents),
 }
 
 impl Begun {
-    pub(super) fn can_tear(&self) -> bool {
-        matches!(self, Self::Write(_, change, Mode::Buffered) if change.torn_block().is_some())
+    pub(super) fn op(&self) -> &Op {
+        &self.op
     }
+
+    /// A sync in a batch covers the requests before it.
+    pub(super) fn after(self, disk: &Disk) -> Self {
+        Self {
+            time: disk.now,
+            ..self
+        }
+    }
+
+    pub(super) fn can_tear(&self) -> bool {
+        matches!(&self.op, Op::Write { range, mode: Mode::Buffered, .. } if touched(range).nth(1).is_some())
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    Returned(u64),
+    Failed,
+    /// The files show what it did.
+    Killed,
 }
 
 #[derive(Default)]
@@ -61,210 +72,287 @@ pub(super) struct Disk {
     now: Time,
     files: BTreeMap<Inode, Content>,
     /// What has not been committed, oldest first.
-    journal: Vec<(Time, Entry)>,
+    journal: Vec<Logged>,
     committed: Time,
-    /// The directories that the journal changes.
-    directories: BTreeMap<Inode, (File, Stamp)>,
+    /// `fsync` of an overwrite commits the journal only if the file's time has changed, which takes a tick of the clock.
+    usually_committed: Time,
     /// Files that were truncated to nothing, each with that descriptor. ext4 flushes them when it is closed.
     rewritten: BTreeMap<Inode, PathBuf>,
+    /// Files that replaced others in the last commit, and when. ext4 has their data by the next one.
+    landing: Vec<(Inode, Time)>,
+    mapped_by_steps: BTreeSet<Inode>,
     ages: VecDeque<(Instant, Time)>,
-    maps_copied: Option<Instant>,
+    maps_secured: Option<Instant>,
+    /// The files that it could not follow, each with what changed it.
     unseen: BTreeMap<PathBuf, String>,
 }
 
 impl Disk {
-    pub(super) fn unseen(&self) -> impl Iterator<Item = (&Path, &str)> {
-        self.unseen.iter().map(|(path, why)| (&**path, &**why))
+    pub(super) fn unseen(&self) -> &BTreeMap<PathBuf, String> {
+        &self.unseen
     }
 
-    pub(super) fn begin(&mut self, op: Op) -> Begun {
+    pub(super) fn begin(&mut self, call: &'static str, op: Op) -> Begun {
         self.flush_closed();
-        self.prepare(op).unwrap_or(Begun::Unknown)
+        let undo = self.prepare(&op);
+        Begun {
+            call,
+            time: self.now,
+            op,
+            undo,
+        }
     }
 
-    fn prepare(&mut self, op: Op) -> io::Result<Begun> {
-        Ok(match op {
-            Op::Write { file, range, mode } => {
-                Begun::Write(inode(&file.metadata), self.track(&file)?.save(range)?, mode)
-            }
-            Op::Resize { file, size, opener } => {
-                let change = self
-                    .track(&file)?
-                    .save(size.min(file.metadata.len())..WHOLE.end)?;
-                Begun::Resize {
+    fn prepare(&mut self, op: &Op) -> io::Result<Undo> {
+        let parents = |paths: &[&Path]| {
+            let all = paths.iter().filter_map(|path| path.parent());
+            Vec::from_iter(
+                all.filter_map(|parent| Some((parent.to_owned(), parent.metadata().ok()?))),
+            )
+        };
+        let logged = |entry, paths: &[&Path]| Ok(Undo::Entry(Box::new(entry), parents(paths)));
+        match op {
+            Op::Write { file, range, .. } => return self.save(file, Kind::Write, range.clone()),
+            Op::Clear { file, range, .. } => return self.save(file, Kind::Clear, range.clone()),
+            Op::Resize { file, size, .. } => {
+                return self.save(
                     file,
-                    change,
-                    opener,
+                    Kind::Resize,
+                    file.metadata.len().min(*size)..WHOLE.end,
+                );
+            }
+            Op::Create { path, .. } => return Ok(Undo::Creation(parents(&[path]))),
+            Op::Remove(file) => return logged(Entry::Remove(self.named(file)?), &[&file.path]),
+            Op::Attributes(file) => return logged(Entry::Attributes(self.named(file)?), &[]),
+            Op::Exchange(one, other) => {
+                let entry = Entry::Exchange(self.named(one)?, Box::new(self.named(other)?));
+                return logged(entry, &[&one.path, &other.path]);
+            }
+            Op::Rename { from, to } => {
+                let replaced = Target::at(to.clone()).filter(Target::is_stored);
+                let replaced = replaced
+                    .map(|old| self.named(&old))
+                    .transpose()?
+                    .map(Box::new);
+                self.collect(from.inode(), &WHOLE);
+                let entry = Entry::Rename {
+                    from: self.named(from)?,
+                    to: to.clone(),
+                    replaced,
+                };
+                return logged(entry, &[&from.path, to]);
+            }
+            Op::Sync { file, range, .. } | Op::Flush(file, range) => {
+                drop(self.collect(file.inode(), range))
+            }
+            Op::SyncAll(_) => self.collect_all(),
+            // Another thread may store as soon as the call has taken effect.
+            Op::Map(file) => self.track(file)?.map()?,
+            Op::Reserve(file, end) => self.track(file)?.allocated.push(*end),
+            Op::Leave(_) | Op::Unfollowed(_) => {}
+        }
+        Ok(Undo::Nothing)
+    }
+
+    fn save(&mut self, file: &Target, kind: Kind, range: Range<u64>) -> io::Result<Undo> {
+        self.track(file)?;
+        self.collect(file.inode(), &range);
+        self.content(file.inode())?
+            .save(kind, range)
+            .map(Undo::Content)
+    }
+
+    /// What a step does is durable.
+    pub(super) fn end(&mut self, begun: Begun, ending: Ending, is_of_step: bool) {
+        let Begun {
+            call,
+            time,
+            op,
+            undo,
+        } = begun;
+        self.now += 1;
+        let recorded = undo.and_then(|undo| match (undo, op.target()) {
+            (Undo::Content(saved), Some(file)) => self.record_content(&op, file, saved, ending),
+            _ if ending == Ending::Failed => Ok(None),
+            (Undo::Creation(parents), _) => self.record_creation(op.path(), parents),
+            (Undo::Entry(entry, parents), _) => self.record_entry(*entry, parents),
+            _ => self.record_other(&op, time, ending).map(|()| None),
+        });
+        match (recorded, &op) {
+            (Ok(Some(file)), _) if is_of_step => {
+                if self.needs_commit(file, &WHOLE, false)
+                    && self.journals(|device| device == file.0)
+                {
+                    self.commit(self.now);
+                }
+                // A start script that runs chown does not sync what a killed server wrote.
+                if !matches!(op, Op::Attributes(_)) {
+                    self.secure(file, &WHOLE, self.now);
                 }
             }
+            (Ok(_), Op::Map(file)) if is_of_step => drop(self.mapped_by_steps.insert(file.inode())),
+            (_, Op::Unfollowed(file)) if is_of_step && ending != Ending::Failed => {
+                self.leave_alone(file.inode())
+            }
+            (_, Op::Unfollowed(_)) if ending != Ending::Failed => {
+                self.abandon(&op, call.to_owned())
+            }
+            (Err(error), _) if matches!(ending, Ending::Returned(_)) => {
+                self.abandon(&op, format!("{call} ({error})"))
+            }
+            _ => {}
+        }
+    }
+
+    /// Each of these returns the file that has changed.
+    fn record_content(
+        &mut self,
+        op: &Op,
+        target: &Target,
+        mut saved: Saved,
+        ending: Ending,
+    ) -> io::Result<Option<Inode>> {
+        let (file, now, kind) = (target.inode(), self.now, saved.kind);
+        let content = self.content(file)?;
+        match (kind, ending) {
+            (Kind::Write, Ending::Returned(length)) => {
+                saved.range.end = saved
+                    .range
+                    .end
+                    .min(saved.range.start.saturating_add(length))
+            }
+            (Kind::Write | Kind::Clear, Ending::Failed) => saved.range = 0..0,
+            _ => {}
+        }
+        let range = saved.range.clone();
+        if !content.record(saved, now)? {
+            return Ok(None);
+        }
+        match (op, ending) {
+            (
+                Op::Write {
+                    mode: Mode::Synced { is_data_only },
+                    ..
+                },
+                Ending::Returned(_),
+            ) => self.sync(target, &range, *is_data_only, now),
+            (
+                Op::Write {
+                    mode: Mode::Direct, ..
+                },
+                _,
+            ) => self.flush(file, &range),
+            (
+                Op::Resize {
+                    size: 0, opener, ..
+                },
+                Ending::Returned(number),
+            ) => {
+                let link = opener.map_or(target.link.clone(), |thread| descriptor(thread, number));
+                self.rewritten.insert(file, link);
+            }
+            _ => {}
+        }
+        if kind != Kind::Write {
+            self.log(Entry::Extents(file), Vec::new());
+        }
+        Ok(Some(file))
+    }
+
+    fn record_creation(&mut self, path: &Path, parents: Parents) -> io::Result<Option<Inode>> {
+        let Some(new) = Target::at(path.to_owned()).filter(Target::is_stored) else {
+            return Ok(None);
+        };
+        let named = self.named(&new)?;
+        self.move_to(new.inode(), path);
+        self.log(Entry::Create(named), parents);
+        Ok(Some(new.inode()))
+    }
+
+    fn record_entry(&mut self, entry: Entry, parents: Parents) -> io::Result<Option<Inode>> {
+        let Some((_, old)) = entry.subject() else {
+            return Ok(None);
+        };
+        let (file, is_there) = (old.inode(), inode_at(&old.path) == Some(old.inode()));
+        match &entry {
+            Entry::Attributes(_) => {
+                self.files
+                    .get_mut(&file)
+                    .map(Content::restamp)
+                    .transpose()?;
+                if !is_there {
+                    return Ok(None);
+                }
+            }
+            _ if is_there => return Ok(None),
+            Entry::Rename { to, replaced, .. } => {
+                self.move_to(file, to);
+                self.files.entry(file).and_modify(|content| {
+                    content.is_flushed |= replaced.is_some() && !content.is_clean()
+                });
+            }
+            Entry::Exchange(one, other) => {
+                self.move_to(file, &other.path);
+                self.move_to(other.inode(), &one.path);
+            }
+            _ => {}
+        }
+        self.log(entry, parents);
+        Ok(Some(file))
+    }
+
+    /// A sync covers what was written before it `began`.
+    fn record_other(&mut self, op: &Op, began: Time, ending: Ending) -> io::Result<()> {
+        match op {
+            Op::Reserve(file, _) => self.content(file.inode())?.restamp()?,
+            Op::Leave(file) => self.leave_alone(file.inode()),
+            _ if ending == Ending::Killed => {}
             Op::Sync {
                 file,
                 range,
                 is_data_only,
-            } => Begun::Sync {
-                file: inode(&file.metadata),
-                range,
-                is_data_only,
-            },
-            Op::SyncAll => Begun::Unknown,
-            Op::Flush(file) => self
-                .track(&file)
-                .map(|_| Begun::Flush(inode(&file.metadata)))?,
-            Op::Map(file) => self
-                .track(&file)
-                .map(|_| Begun::Map(inode(&file.metadata)))?,
-            Op::Other(file) => Begun::Other(inode(&file.metadata)),
-            Op::Create { path, .. } => {
-                self.check_parent(&path)?;
-                Begun::Create(path)
-            }
-            Op::Remove(file) => {
-                self.check_parent(&file.path)?;
-                Begun::Unlink(Entry::Remove(self.named(file)?))
-            }
-            Op::Rename { from, to } => {
-                self.check_parent(&from.path)?;
-                self.check_parent(&to)?;
-                let replaced = Target::at(to.clone())
-                    .map(|old| self.named(old))
-                    .transpose()?
-                    .map(Box::new);
-                Begun::Unlink(Entry::Rename {
-                    from: self.named(from)?,
-                    to,
-                    replaced,
-                })
-            }
-        })
-    }
-
-    /// Without a result the call has failed or was killed, and the files show what it did.
-    pub(super) fn end(&mut self, begun: Begun, result: Option<u64>, is_durable: bool) {
-        self.now += 1;
-        match self.record(begun, result) {
-            Ok(Some(file)) if is_durable => self.sync(file, &WHOLE, false),
-            Ok(_) => {}
-            Err(_) => self.settle(),
-        }
-    }
-
-    /// Returns the file that has changed.
-    fn record(&mut self, begun: Begun, result: Option<u64>) -> io::Result<Option<Inode>> {
-        match begun {
-            Begun::Write(file, mut change, mode) => {
-                let size = self.restamp(file)?;
-                change.range.end = result
-                    .map_or(change.range.end, |length| change.range.start + length)
-                    .min(size);
-                let range = change.range.clone();
-                if range.is_empty() {
-                    return Ok(None);
+            } => self.sync(file, range, *is_data_only, began),
+            Op::SyncAll(within) => {
+                let has = |device| within.as_ref().is_none_or(|file| file.is_on(device));
+                if self.journals(has) {
+                    self.commit(began);
                 }
-                self.change(file, change)?;
-                match mode {
-                    Mode::Synced { is_data_only } if result.is_some() => {
-                        self.sync(file, &range, is_data_only)
-                    }
-                    Mode::Direct => self.log(Entry::Flush(file)),
-                    Mode::Synced { .. } | Mode::Buffered => {}
-                }
-                return Ok(Some(file));
-            }
-            Begun::Resize {
-                file: target,
-                change,
-                opener,
-            } => {
-                let file = inode(&target.metadata);
-                let size = self.restamp(file)?;
-                if size == 0 {
-                    let opened = opener
-                        .zip(result)
-                        .map(|(thread, number)| descriptor(thread, number));
-                    self.rewritten.insert(file, opened.unwrap_or(target.link));
-                }
-                if size != target.metadata.len() {
-                    self.journal.push((self.now, Entry::Resize(file)));
-                    self.change(file, change)?;
-                }
-                return Ok(Some(file));
-            }
-            Begun::Create(path) => {
-                let Some(new) = Target::at(path) else {
-                    return Ok(None);
-                };
-                self.stamp_parent(&new.path)?;
-                let (file, named) = (inode(&new.metadata), self.named(new)?);
-                self.log(Entry::Create(named));
-                return Ok(Some(file));
-            }
-            Begun::Unlink(entry) => return self.unlink(entry),
-            Begun::Sync { .. } | Begun::Map(_) if result.is_none() => {}
-            Begun::Sync {
-                file,
-                range,
-                is_data_only,
-            } => self.sync(file, &range, is_data_only),
-            Begun::Flush(file) => {
-                self.restamp(file)?;
-                self.log(Entry::Flush(file));
-            }
-            Begun::Map(file) => {
-                self.commit(self.now);
-                if self.content(file)?.map().is_err() {
-                    self.give_up(file, HUGE);
+                for (_, content) in self.files.iter_mut().filter(|(file, _)| has(file.0)) {
+                    content.secure(&WHOLE, began);
                 }
             }
-            Begun::Other(file) => {
-                self.sync(file, &WHOLE, false);
-                drop(self.restamp(file));
-            }
-            Begun::Unknown => self.settle(),
-        }
-        Ok(None)
-    }
-
-    fn unlink(&mut self, entry: Entry) -> io::Result<Option<Inode>> {
-        let (Entry::Remove(old) | Entry::Rename { from: old, .. }) = &entry else {
-            return Ok(None);
-        };
-        let file = inode(&old.metadata);
-        if inode_at(&old.path) == Some(file) {
-            return Ok(None);
-        }
-        self.stamp_parent(&old.path)?;
-        // A directory that is removed changes its size.
-        self.directories.retain(|other, (directory, _)| {
-            entry.inodes().all(|file| file != *other)
-                || directory.metadata().is_ok_and(|now| now.nlink() > 0)
-        });
-        if let Entry::Rename { to, .. } = &entry {
-            self.stamp_parent(to)?;
-            self.files
-                .entry(file)
-                .and_modify(|content| content.path.clone_from(to));
-        }
-        self.log(entry);
-        Ok(Some(file))
-    }
-
-    fn change(&mut self, file: Inode, mut change: Change) -> io::Result<()> {
-        change.time = self.now;
-        if self.content(file)?.record(change)? {
-            self.commit(self.now);
+            Op::Flush(file, range) => self.flush(file.inode(), range),
+            _ => {}
         }
         Ok(())
     }
 
-    fn log(&mut self, entry: Entry) {
-        // Writes to a map have no times, so they cannot wait for the commit.
-        if let Some(file) = entry.secures()
-            && self.files.get(&file).is_some_and(Content::is_mapped)
-        {
-            self.sync(file, &WHOLE, false);
-            self.now += 1;
+    fn move_to(&mut self, file: Inode, path: &Path) {
+        if let Some(content) = self.files.get_mut(&file) {
+            (content.path, content.awaits_name) = (path.to_owned(), false);
         }
-        self.journal.push((self.now, entry));
+    }
+
+    fn log(&mut self, entry: Entry, parents: Parents) {
+        self.journal.push(Logged {
+            time: self.now,
+            entry,
+            parents,
+        });
+    }
+
+    fn flush(&mut self, file: Inode, range: &Range<u64>) {
+        if let Some(content) = self
+            .files
+            .get_mut(&file)
+            .filter(|content| !content.is_clean())
+        {
+            content.is_flushed = true;
+            match content.allocates(range) {
+                true => self.log(Entry::Flush(file), Vec::new()),
+                false => content.landed = self.now,
+            }
+        }
     }
 
     fn flush_closed(&mut self) {
@@ -275,71 +363,151 @@ impl Disk {
                 self.rewritten.insert(file, link);
             } else {
                 self.now += 1;
-                self.log(Entry::Flush(file));
+                self.flush(file, &WHOLE);
             }
         }
     }
 
-    fn sync(&mut self, file: Inode, range: &Range<u64>, is_data_only: bool) {
-        let is_needed = |entry: &Entry| {
-            matches!(entry, Entry::Flush(_)) || entry.inodes().any(|other| other == file)
-        };
-        if !is_data_only
-            || !self
+    fn sync(&mut self, target: &Target, range: &Range<u64>, is_data_only: bool, until: Time) {
+        let file = target.inode();
+        if (target.metadata.is_dir() || self.needs_commit(file, range, is_data_only))
+            && self.journals(|device| target.is_on(device))
+        {
+            self.commit(until);
+        } else if !is_data_only
+            && self
                 .files
                 .get(&file)
-                .is_some_and(Content::has_only_overwrites)
-            || self.journal.iter().any(|(_, entry)| is_needed(entry))
+                .is_some_and(|content| content.has_changed_since(self.committed))
+            && self.journals(|device| target.is_on(device))
         {
-            self.commit(self.now);
+            self.usually_committed = until;
         }
-        if self
-            .files
-            .get_mut(&file)
-            .is_some_and(|content| content.secure(range).is_err())
-        {
-            self.give_up(file, HUGE);
-        }
+        self.secure(file, range, until);
+    }
+
+    fn needs_commit(&self, file: Inode, range: &Range<u64>, is_data_only: bool) -> bool {
+        self.files
+            .get(&file)
+            .is_some_and(|content| content.allocates(range))
+            || self
+                .journal
+                .iter()
+                .any(|logged| logged.entry.is_needed_by(file, is_data_only))
+    }
+
+    /// False if the journal has only changes of other devices.
+    fn journals(&self, has: impl Fn(u64) -> bool) -> bool {
+        let mut files = self.journal.iter().flat_map(|logged| logged.entry.inodes());
+        self.journal.is_empty() || files.any(|file| has(file.0))
+    }
+
+    fn secure(&mut self, file: Inode, range: &Range<u64>, until: Time) {
+        self.files
+            .entry(file)
+            .and_modify(|content| content.secure(range, until));
     }
 
     fn commit(&mut self, until: Time) {
-        let count = self.journal.partition_point(|(time, _)| *time <= until);
-        for (time, entry) in self.journal.drain(..count) {
-            if let Some(content) = entry.secures().and_then(|file| self.files.get_mut(&file)) {
-                content.secure_until(time);
+        if until <= self.committed {
+            return;
+        }
+        self.committed = until;
+        for (file, time) in self.landing.drain(..) {
+            self.files
+                .entry(file)
+                .and_modify(|content| content.landed = content.landed.max(time));
+        }
+        let count = self.journal.partition_point(|logged| logged.time <= until);
+        for Logged { time, entry, .. } in self.journal.drain(..count) {
+            let Some(content) = entry
+                .inodes()
+                .next()
+                .and_then(|file| self.files.get_mut(&file))
+            else {
+                continue;
+            };
+            match entry {
+                Entry::Extents(_) => content.commit(time),
+                Entry::Flush(_) => content.landed = content.landed.max(time),
+                Entry::Rename {
+                    from,
+                    replaced: Some(_),
+                    ..
+                } => {
+                    self.landing.push((from.inode(), time));
+                    content.renamed = Some(Renamed {
+                        time,
+                        size: Some(from.metadata.len()),
+                        from: from.path,
+                    });
+                }
+                Entry::Rename { from, .. } | Entry::Exchange(from, _) => {
+                    content.renamed = Some(Renamed {
+                        time,
+                        size: None,
+                        from: from.path,
+                    });
+                }
+                Entry::Create(_) | Entry::Remove(_) | Entry::Attributes(_) => {}
             }
         }
-        self.committed = self.committed.max(until);
     }
 
     /// Makes everything durable.
     pub(super) fn settle(&mut self) {
-        self.secure_until(self.now);
-        self.secure_maps();
-        self.forgive();
+        self.unseen.retain(|_, by| by != UNTRACED);
+        self.commit(self.now);
+        self.files.values_mut().for_each(Content::leave_alone);
     }
 
-    fn secure_until(&mut self, time: Time) {
-        self.commit(time);
-        self.files
-            .values_mut()
-            .for_each(|content| content.secure_until(time));
+    /// Returns the blocks that were changed through maps.
+    fn collect(&mut self, file: Inode, range: &Range<u64>) -> Vec<u64> {
+        let Some(content) = self
+            .files
+            .get_mut(&file)
+            .filter(|content| content.is_mapped())
+        else {
+            return Vec::new();
+        };
+        self.now += 1;
+        content.collect(range, self.now).unwrap_or_else(|error| {
+            self.give_up(file, format!("mmap ({error})"));
+            Vec::new()
+        })
     }
 
-    pub(super) fn secure_maps(&mut self) {
-        let mapped = self.files.iter().filter(|(_, content)| content.is_mapped());
-        for file in Vec::from_iter(mapped.map(|(file, _)| *file)) {
-            self.sync(file, &WHOLE, false);
+    fn collect_all(&mut self) {
+        for file in Vec::from_iter(self.files.keys().copied()) {
+            self.collect(file, &WHOLE);
         }
-        self.maps_copied = None;
+    }
+
+    pub(super) fn end_step(&mut self) {
+        std::mem::take(&mut self.mapped_by_steps)
+            .into_iter()
+            .for_each(|file| self.secure_map(file));
+    }
+
+    fn secure_map(&mut self, file: Inode) {
+        for block in self.collect(file, &WHOLE) {
+            let range = block * BLOCK..(block + 1) * BLOCK;
+            if self.needs_commit(file, &range, true) {
+                self.commit(self.now);
+            }
+            self.secure(file, &range, self.now);
+        }
     }
 
     /// A later sync does not write the blocks that this one should have.
-    pub(super) fn fail_sync(&mut self, file: &Target) {
-        let file = inode(&file.metadata);
+    pub(super) fn fail_sync(&mut self, file: Inode, range: &Range<u64>) {
         if self.files.contains_key(&file) {
+            self.collect(file, range);
             self.commit(self.now);
-            drop(self.content(file).and_then(Content::fail_sync));
+            drop(
+                self.content(file)
+                    .and_then(|content| content.fail_sync(range)),
+            );
         }
     }
 
@@ -358,145 +526,150 @@ impl Disk {
             return;
         }
         self.flush_closed();
-        self.ages.push_back((now, self.now));
+        self.close_clean();
         while let Some((_, time)) = self
             .ages
             .front()
             .copied()
-            .filter(|(at, _)| *at + EXPIRY <= now)
+            .filter(|(at, _)| *at + EXPIRY <= now || self.is_full())
         {
             self.ages.pop_front();
-            self.secure_until(time);
+            self.commit(time);
+            self.files
+                .values_mut()
+                .for_each(|content| content.secure(&WHOLE, time));
+            self.close_clean();
         }
-        if *self.maps_copied.get_or_insert(now) + EXPIRY <= now {
-            self.secure_maps();
+        self.ages.push_back((now, self.now));
+        // Stores to maps have no times, so they expire together.
+        if *self.maps_secured.get_or_insert(now) + EXPIRY <= now {
+            self.maps_secured = None;
+            Vec::from_iter(self.files.keys().copied())
+                .into_iter()
+                .for_each(|file| self.secure_map(file));
         }
-        self.close_clean();
-        if self.files.len() > MOST_FILES
+    }
+
+    fn is_full(&self) -> bool {
+        self.files.len() > MOST_FILES
             || self.files.values().map(Content::saved_bytes).sum::<usize>() > MOST_SAVED
-        {
-            self.secure_until(self.now);
-        }
     }
 
     fn close_clean(&mut self) {
-        let needed = BTreeSet::from_iter(self.journal.iter().flat_map(|(_, entry)| entry.inodes()));
+        let needed =
+            BTreeSet::from_iter(self.journal.iter().flat_map(|logged| logged.entry.inodes()));
         self.files.retain(|file, content| {
             needed.contains(file)
-                || !content.is_clean() && content.file.metadata().is_ok_and(|now| now.nlink() > 0)
+                || !content.is_clean() && (content.awaits_name || content.has_name())
         });
-        if self.journal.is_empty() {
-            self.directories.clear();
-        }
     }
 
-    /// Leaves the files as a power loss could. Their writers must have ended.
-    pub(super) fn cut(&mut self, survival: Survival) -> io::Result<Losses> {
+    /// Leaves the files as a power loss could. Their writers must have ended. Without a fate it only tears last writes.
+    pub(super) fn cut(mut self, mut fate: Option<&mut dyn Fate>) -> io::Result<Losses> {
         self.close_clean();
-        self.check_all()?;
-        let mut losses = Losses::default();
-        let (mut commit, mut rng) = match survival {
-            Survival::Nothing => (self.committed, None),
-            Survival::Torn => (Time::MAX, None),
-            Survival::Names => {
-                let last = self
-                    .journal
-                    .iter()
-                    .rfind(|(_, entry)| !matches!(entry, Entry::Flush(_)));
-                (last.map_or(self.committed, |(time, _)| *time), None)
-            }
-            Survival::Random(seed) => {
-                let mut rng = ChaCha8Rng::seed_from_u64(seed);
-                let time = if rng.random() {
-                    Time::MAX
-                } else {
-                    rng.random_range(self.committed..=self.now)
-                };
-                (time, Some(rng))
-            }
-        };
-        while let Some((time, entry)) = self.journal.pop_if(|(time, _)| *time > commit) {
-            if let Entry::Resize(file) = entry {
-                let content = self.content(file)?;
-                let writes = content.rewind(time)?;
-                losses.add_truncation(&content.path, writes);
-            } else if entry.undo(&mut self.files)? {
-                losses.add_entry(entry);
-            } else {
-                commit = time;
-                self.journal.push((time, entry));
+        for file in Vec::from_iter(self.files.keys().copied()) {
+            let content = self.content(file)?;
+            if content.differs(&content.file.metadata()?) {
+                self.give_up(file, UNTRACED.to_owned());
             }
         }
-        self.commit(commit);
-        let mut files = Vec::from_iter(self.files.values().filter(|content| !content.is_clean()));
+        let mut losses = Losses::default();
+        if let Some(fate) = &mut fate {
+            self.collect_all();
+            let named = self
+                .journal
+                .iter()
+                .rfind(|logged| !matches!(logged.entry, Entry::Flush(_)));
+            let usual = self.committed.max(self.usually_committed);
+            let named = named.map_or(usual, |logged| usual.max(logged.time));
+            self.roll_back(
+                fate.commit(self.committed..=self.now, usual, named),
+                &mut losses,
+            )?;
+        }
+        let mut files = Vec::from_iter(self.files.values().filter(|content| content.has_name()));
         // Inode numbers differ between runs of one seed.
         files.sort_by_key(|content| &content.path);
         for content in files {
-            if content.file.metadata()?.nlink() > 0 {
-                let loss = match survival {
-                    Survival::Torn => content.tear()?,
-                    _ => content.lose(commit, rng.as_mut())?,
-                };
-                losses.add_writes(&content.path, &loss);
-            }
+            let loss = match &mut fate {
+                Some(fate) => content.lose(self.committed, *fate)?,
+                None => content.tear()?,
+            };
+            losses.add_writes(&content.path, loss);
         }
-        *self = Self {
-            unseen: std::mem::take(&mut self.unseen),
-            ..Self::default()
-        };
+        losses.unseen = self.unseen;
         Ok(losses)
     }
 
-    /// Looks for changes that were not seen.
-    fn check_all(&mut self) -> io::Result<()> {
-        for file in Vec::from_iter(self.files.keys().copied()) {
-            let content = self.content(file)?;
-            let now = content.file.metadata()?;
-            if content.differs(&now) {
-                self.give_up(file, UNSEEN);
-            } else if content.is_mapped() && Content::is_huge(&now) {
-                self.give_up(file, HUGE);
+    /// Undoes the entries after a time, and commits the others.
+    fn roll_back(&mut self, mut commit: Time, losses: &mut Losses) -> io::Result<()> {
+        while let Some(logged) = self.journal.pop_if(|logged| logged.time > commit) {
+            if !logged.entry.undo(&mut self.files)? {
+                // A new directory may hold a log or a socket.
+                if let Some((_, named)) = logged
+                    .entry
+                    .subject()
+                    .filter(|(_, named)| !named.metadata.is_dir())
+                {
+                    self.unseen.insert(named.path.clone(), UNTRACED.to_owned());
+                }
+                commit = logged.time;
+                self.journal.push(logged);
+                break;
+            }
+            for (path, metadata) in &logged.parents {
+                drop(attributes::restore_times(path, metadata));
+            }
+            match (&logged.entry, logged.entry.subject()) {
+                (Entry::Extents(file), _) => {
+                    losses.add_entry("truncation", &self.content(*file)?.path, false)
+                }
+                (_, Some((what, named))) => {
+                    losses.add_entry(what, &named.path, named.metadata.is_dir())
+                }
+                _ => {}
             }
         }
-        let is_known = |(directory, known): &(File, Stamp)| {
-            directory.metadata().is_ok_and(|now| stamp(&now) == *known)
-        };
-        if !self.directories.values().all(is_known) {
-            self.commit(self.now);
-        }
+        self.commit(commit);
         Ok(())
     }
 
-    /// The file keeps its content.
-    fn give_up(&mut self, file: Inode, why: &str) {
+    /// The file keeps its content, and so all earlier names must stay.
+    fn leave_alone(&mut self, file: Inode) {
         self.commit(self.now);
-        if let Some(content) = self.files.get_mut(&file) {
-            content.leave_alone();
-            self.unseen.insert(content.path.clone(), why.to_owned());
+        self.files.entry(file).and_modify(Content::leave_alone);
+    }
+
+    fn give_up(&mut self, file: Inode, by: String) {
+        self.leave_alone(file);
+        if let Some(content) = self.files.get(&file).filter(|content| content.has_name()) {
+            self.unseen.entry(content.path.clone()).or_insert(by);
         }
     }
 
+    fn abandon(&mut self, op: &Op, by: String) {
+        self.leave_alone(op.target().map(Target::inode).unwrap_or_default());
+        self.unseen.insert(op.path().to_owned(), by);
+    }
+
     fn track(&mut self, target: &Target) -> io::Result<&mut Content> {
-        let file = inode(&target.metadata);
-        match self.files.entry(file) {
-            btree_map::Entry::Vacant(place) => {
-                let opened = File::open(&target.link).inspect_err(|error| {
-                    // A descriptor is gone when its process has just been killed.
-                    if error.kind() != io::ErrorKind::NotFound {
-                        self.unseen
-                            .insert(target.path.clone(), format!("it cannot be read: {error}"));
-                    }
-                });
-                place.insert(Content::new(opened?, target.path.clone())?);
+        let file = target.inode();
+        match self.files.get(&file) {
+            None => {
+                // The server may have other mounts than the agent, and no link can be made across mounts.
+                let path = if inode_at(&target.path) == Some(file) {
+                    &target.path
+                } else {
+                    &target.link
+                };
+                self.files
+                    .insert(file, Content::new(File::open(path)?, target.path.clone())?);
             }
-            btree_map::Entry::Occupied(known) if known.get().differs(&target.metadata) => {
-                match known.get().is_clean() && self.journal.is_empty() {
-                    true => self.commit(self.now),
-                    false => self.give_up(file, UNSEEN),
-                }
-                self.restamp(file)?;
+            Some(known) if !known.differs(&target.metadata) => {}
+            Some(known) if known.is_clean() && !self.needs_commit(file, &WHOLE, false) => {
+                self.content(file)?.leave_alone()
             }
-            btree_map::Entry::Occupied(_) => {}
+            Some(_) => self.give_up(file, UNTRACED.to_owned()),
         }
         self.content(file)
     }
@@ -505,48 +678,19 @@ impl Disk {
         Ok(self.files.get_mut(&file).ok_or(io::ErrorKind::NotFound)?)
     }
 
-    /// Returns the file's size.
-    fn restamp(&mut self, file: Inode) -> io::Result<u64> {
-        let content = self.content(file)?;
-        content.stamp = stamp(&content.file.metadata()?);
-        Ok(content.stamp.0)
-    }
-
-    fn named(&mut self, target: Target) -> io::Result<Named> {
-        let mut leads_to = None;
+    fn named(&mut self, target: &Target) -> io::Result<Named> {
         if target.metadata.is_file() {
-            self.track(&target)?;
-        } else if !target.metadata.is_dir() {
-            leads_to = Some(fs::read_link(&target.path)?);
+            self.track(target)?;
         }
         Ok(Named {
-            path: target.path,
-            metadata: target.metadata,
-            leads_to,
+            path: target.path.clone(),
+            metadata: target.metadata.clone(),
+            extended: attributes::extended(&target.path),
+            leads_to: target
+                .metadata
+                .is_symlink()
+                .then(|| fs::read_link(&target.path))
+                .transpose()?,
         })
-    }
-
-    /// An unseen change of a directory stays, and so must all that came before it.
-    fn check_parent(&mut self, path: &Path) -> io::Result<()> {
-        let now = path.parent().unwrap_or(path).metadata()?;
-        if self
-            .directories
-            .get(&inode(&now))
-            .is_some_and(|(_, known)| *known != stamp(&now))
-        {
-            self.commit(self.now);
-        }
-        if self.journal.is_empty() {
-            self.directories.clear();
-        }
-        Ok(())
-    }
-
-    fn stamp_parent(&mut self, path: &Path) -> io::Result<()> {
-        let directory = File::open(path.parent().unwrap_or(path))?;
-        let now = directory.metadata()?;
-        self.directories
-            .insert(inode(&now), (directory, stamp(&now)));
-        Ok(())
     }
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::content::Loss;
-use super::journal::Entry;
 use super::names::Names;
 use crate::hosts::agent::files::Forgotten;
 
@@ -12,38 +11,26 @@ const MOST_SHOWN: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Losses {
-    writes: Vec<(PathBuf, usize)>,
+    writes: Vec<(PathBuf, Loss)>,
     /// What was done to which file, and whether that is a directory; the latest first.
     entries: Vec<(&'static str, PathBuf, bool)>,
-    is_torn: bool,
+    /// The files that were left alone, each with what changed it.
+    pub unseen: BTreeMap<PathBuf, String>,
 }
 
 impl Losses {
-    pub(super) fn add_writes(&mut self, path: &Path, loss: &Loss) {
-        self.writes.push((path.into(), loss.writes));
-        self.is_torn |= loss.is_torn;
+    pub(super) fn add_writes(&mut self, path: &Path, loss: Loss) {
+        self.writes.push((path.into(), loss));
     }
 
-    pub(super) fn add_truncation(&mut self, path: &Path, later_writes: usize) {
-        self.writes.push((path.into(), later_writes));
-        self.entries.push(("truncation", path.into(), false));
-    }
-
-    pub(super) fn add_entry(&mut self, entry: Entry) {
-        let (what, named) = match entry {
-            Entry::Create(named) => ("creation", named),
-            Entry::Remove(named) => ("removal", named),
-            Entry::Rename { from, .. } => ("rename", from),
-            Entry::Resize(_) | Entry::Flush(_) => return,
-        };
-        self.entries
-            .push((what, named.path, named.metadata.is_dir()));
+    pub(super) fn add_entry(&mut self, what: &'static str, path: &Path, is_directory: bool) {
+        self.entries.push((what, path.into(), is_directory));
     }
 
     pub(super) fn describe(&self, names: &mut Names) -> Forgotten {
         let mut writes = BTreeMap::<String, usize>::new();
-        for (path, count) in self.writes.iter().filter(|(_, count)| *count > 0) {
-            *writes.entry(names.of(path, false)).or_default() += count;
+        for (path, loss) in self.writes.iter().filter(|(_, loss)| loss.writes > 0) {
+            *writes.entry(names.of(path, false)).or_default() += loss.writes;
         }
         let mut parts = Vec::from_iter(writes.iter().map(|(name, count)| match count {
             1 => format!("1 write to {name}"),
@@ -65,12 +52,38 @@ impl Losses {
             [only] => format!("{only} were undone"),
             [most @ .., last] => format!("{} and {last} were undone", most.join(", ")),
         };
-        if self.is_torn {
+        let all = || self.writes.iter();
+        let is_torn = all().any(|(_, loss)| loss.is_torn);
+        if is_torn {
             words += ", leaving a torn write";
         }
         Forgotten {
             words,
-            is_torn: self.is_torn,
+            is_torn,
+            renamed_unsynced: all().find_map(|(path, loss)| {
+                Some(format!(
+                    "{} to {}",
+                    names.of(loss.renamed_from.as_ref()?, false),
+                    names.of(path, false)
+                ))
+            }),
+            beyond_ext4: all()
+                .find(|(_, loss)| loss.is_beyond_ext4)
+                .map(|(path, _)| names.of(path, false)),
+            untested: unseen(&self.unseen, names).next(),
         }
     }
+}
+
+/// A sentence for each file that the model could not follow.
+pub(super) fn unseen(
+    files: &BTreeMap<PathBuf, String>,
+    names: &mut Names,
+) -> impl Iterator<Item = String> {
+    files.iter().map(|(path, by)| {
+        format!(
+            "schism cannot undo what {by} did to {}",
+            names.of(path, false)
+        )
+    })
 }

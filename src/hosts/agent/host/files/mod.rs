@@ -2,33 +2,48 @@
 //!
 //! Calls that change files run one at a time, so that the model sees the state before and after each.
 
+mod attributes;
+mod blocks;
 mod calls;
 mod content;
+mod decoder;
 mod disk;
+mod fate;
 mod journal;
 mod losses;
+mod maps;
+mod memory;
 mod names;
+mod op;
+mod rings;
 mod servers;
 #[cfg(test)]
 mod tests;
+mod tmpfs;
 mod trap;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use rand::SeedableRng;
+use rand::rngs::ChaCha8Rng;
 use rustix::process::{Resource, getrlimit, setrlimit};
 use serde::Serialize;
 
-use self::calls::Op;
 pub(super) use self::calls::filter;
-use self::disk::{Begun, Disk};
+use self::decoder::{Decoder, Intent};
+use self::disk::{Begun, Disk, Ending};
+use self::fate::{Fate, Least};
+use self::memory::{Memory, Volatile};
 use self::names::Names;
+use self::op::Op;
+use self::rings::{Awaited, Rings, Touched};
 use self::servers::Servers;
 use self::trap::Trapper;
 use super::sys::Tracee;
 use crate::hosts::agent::Response;
-use crate::hosts::agent::files::{Order, Point, Side, Survival, Watched};
+use crate::hosts::agent::files::{Forgotten, Order, Point, Side, Survival, Uring, Watched};
 
 /// After this time a call no longer keeps others waiting: it may wait for one of them, as `splice` can.
 const LONGEST_TURN: Duration = Duration::from_secs(2);
@@ -58,7 +73,22 @@ struct Caller {
 struct InFlight {
     caller: Caller,
     point: Option<Point>,
-    begun: Begun,
+    work: Work,
+}
+
+enum Work {
+    /// Each request of a batch has its position.
+    Disk(Vec<(Option<u64>, Begun)>),
+    Memory(Volatile),
+    Ring(Awaited),
+    /// A sync of something that cannot be found.
+    Hidden(&'static str),
+}
+
+impl Work {
+    fn changes_files(&self) -> bool {
+        matches!(self, Self::Disk(all) if all.iter().any(|(_, begun)| !matches!(begun.op(), Op::Sync { .. } | Op::SyncAll(_))))
+    }
 }
 
 #[derive(Default)]
@@ -67,15 +97,21 @@ pub(super) struct Files {
     servers: Servers,
     trap: Trapper,
     disk: Disk,
+    memory: Memory,
+    rings: Rings,
     in_flight: BTreeMap<Tracee, InFlight>,
     /// The thread that is changing a file, and since when.
     turn: Option<(Tracee, Instant)>,
     waiting: VecDeque<Caller>,
     /// Power losses that wait for the processes to end.
-    cuts: Vec<(Survival, Reply)>,
+    cuts: Vec<(Option<Box<dyn Fate>>, Reply)>,
     /// The process that got the last injected error.
     failed: Option<i32>,
-    limits: BTreeSet<&'static str>,
+    uring: Uring,
+    /// Why syncs may have gone unseen. A power loss must then undo nothing.
+    blindness: Option<String>,
+    has_dormant_maps: bool,
+    has_emulated: bool,
     has_changed: bool,
 }
 
@@ -90,9 +126,15 @@ impl Files {
                 self.release(false);
                 self.in_flight
                     .values_mut()
-                    .for_each(|call| call.begun = Begun::Unknown);
+                    .for_each(|call| call.work = Work::Disk(Vec::new()));
                 self.names = Names::new(scope);
-                (self.trap, self.disk, self.limits) = Default::default();
+                (
+                    self.trap,
+                    self.disk,
+                    self.uring,
+                    self.blindness,
+                    self.has_emulated,
+                ) = Default::default();
             }
             Order::Follow { process, is_step } => {
                 if self.trap.has_victims() {
@@ -101,19 +143,14 @@ impl Files {
                 self.servers.follow(process, is_step);
             }
             Order::Settle => self.disk.settle(),
+            Order::AllowUring => self.uring = Uring::Allowed,
             Order::Report => {
-                let unseen = self
-                    .disk
-                    .unseen()
-                    .map(|(path, why)| (self.names.of(path, false), why.to_owned()));
+                let unseen = losses::unseen(self.disk.unseen(), &mut self.names);
                 return reply.send(Watched {
                     points: self.trap.points(),
-                    unseen: unseen.collect(),
-                    limits: self
-                        .limits
-                        .iter()
-                        .map(|limit| (*limit).to_owned())
-                        .collect(),
+                    unseen: self.blindness.iter().cloned().chain(unseen).collect(),
+                    uring: self.uring,
+                    has_emulated: self.has_emulated,
                 });
             }
             Order::Arm(trap) => self.trap.arm(trap),
@@ -121,7 +158,17 @@ impl Files {
             Order::Release { fails } => self.release(fails),
             Order::Cut(survival) => {
                 self.servers.kill_all();
-                return self.cuts.push((survival, reply));
+                let fate: Option<Box<dyn Fate>> = match survival {
+                    Survival::Nothing => Some(Box::new(Least { keeps_names: false })),
+                    Survival::Names => Some(Box::new(Least { keeps_names: true })),
+                    Survival::Random(seed) => Some(Box::new(ChaCha8Rng::seed_from_u64(seed))),
+                    Survival::Torn => None,
+                };
+                return self.cuts.push((fate, reply));
+            }
+            #[cfg(test)]
+            Order::Imitate(json) => {
+                return self.cuts.push((Some(tests::ext4::imitation(json)), reply));
             }
         }
         reply.send(());
@@ -165,13 +212,15 @@ impl Files {
         let is_stuck = |since: Instant| {
             !self.waiting.is_empty() && !self.trap.is_frozen() && since.elapsed() > LONGEST_TURN
         };
-        if let Some((thread, _)) = self.turn.take_if(|(_, since)| is_stuck(*since)) {
-            self.in_flight
-                .entry(thread)
-                .and_modify(|call| call.begun = Begun::Unknown);
+        if self.turn.take_if(|(_, since)| is_stuck(*since)).is_some() {
             self.admit_waiting();
         }
-        if self.turn.is_none() && !self.trap.is_frozen() {
+        if !self.trap.is_frozen()
+            && !self
+                .in_flight
+                .values()
+                .any(|call| call.work.changes_files())
+        {
             self.disk.write_back(Instant::now());
         }
     }
@@ -181,9 +230,23 @@ impl Files {
             return;
         }
         self.thaw(false);
-        for (survival, reply) in self.cuts.drain(..) {
-            match self.disk.cut(survival) {
-                Ok(losses) => reply.send(losses.describe(&mut self.names)),
+        std::mem::take(&mut self.memory).empty();
+        self.rings = Rings::default();
+        for (mut fate, reply) in self.cuts.drain(..) {
+            let (disk, blindness) = (std::mem::take(&mut self.disk), self.blindness.take());
+            let disk = if blindness.is_some() {
+                Disk::default()
+            } else {
+                disk
+            };
+            match disk.cut(fate.as_mut().map(|fate| &mut **fate as _)) {
+                Ok(losses) => {
+                    let forgotten = losses.describe(&mut self.names);
+                    reply.send(Forgotten {
+                        untested: blindness.or(forgotten.untested),
+                        ..forgotten
+                    });
+                }
                 Err(error) => reply.fail(format!("unsynced writes could not be undone: {error}")),
             }
         }
@@ -196,6 +259,22 @@ impl Files {
     pub(super) fn on_exec(&mut self, thread: Tracee) {
         self.forget(thread);
         self.servers.classify(thread.0);
+        self.check_programs();
+    }
+
+    fn check_programs(&mut self) {
+        if let Some(program) = self.servers.with_32_bits() {
+            self.blindness = Some(format!(
+                "schism cannot trace {program}, which is a 32-bit program"
+            ));
+        }
+    }
+
+    fn note_ring(&mut self, Touched(path): Touched) {
+        if self.blindness.is_none() {
+            let file = path.map_or("files".to_owned(), |path| self.names.of(&path, false));
+            self.blindness = Some(format!("schism cannot undo what io_uring does to {file}"));
+        }
     }
 
     pub(super) fn on_exit(&mut self, thread: Tracee, is_killed: bool) {
@@ -205,7 +284,8 @@ impl Files {
         }
         let was_step = self.servers.remove(thread.0);
         if was_step {
-            self.disk.secure_maps();
+            self.disk.end_step();
+            self.check_programs();
             self.has_changed = true;
         }
         // To exit is the right response to a failed sync.
@@ -224,59 +304,138 @@ impl Files {
         self.servers.adopt(process);
         let caller = Caller { thread, process };
         let Ok(at) = thread.position() else { return };
-        if at.call == libc::SYS_io_submit {
-            self.limits.insert(
-                "the servers use AIO, so a power loss keeps all that came before an io_submit",
-            );
-        }
-        // Its writes cannot be seen. Servers fall back to plain calls, as they must in containers.
-        if at.call == libc::SYS_io_uring_setup {
-            self.limits.insert("the servers were refused io_uring");
+        // Most servers fall back to plain calls, as they must in containers.
+        if at.call == libc::SYS_io_uring_setup && self.uring != Uring::Allowed {
+            self.uring = Uring::Refused;
             return drop(thread.fail_call(libc::ENOSYS));
         }
         if self.holds(thread, process) || self.turn.is_some() && calls::takes_turns(thread, &at) {
             return self.waiting.push_back(caller);
         }
-        let Some(op) = calls::decode(thread, &at, &self.names) else {
+        self.has_emulated |= tmpfs::drop_direct(&self.decoder(thread), &at).is_some();
+        match self.rings.on_call(&self.decoder(thread), process, &at) {
+            Ok(Some(awaited)) => return self.await_result(caller, None, Work::Ring(awaited)),
+            // The memory of a thread that was just killed cannot be read.
+            Err(touched) if thread.position().is_ok() => self.note_ring(touched),
+            _ => {}
+        }
+        let Some((call, intent)) = calls::decode(&self.decoder(thread), &at) else {
             return;
         };
+        let ops = match intent {
+            Intent::Volatile(made) => return self.await_result(caller, None, Work::Memory(made)),
+            Intent::Hidden => return self.await_result(caller, None, Work::Hidden(call)),
+            Intent::DormantMap => return self.has_dormant_maps = true,
+            intent => intent.ops(),
+        };
         let is_server = self.servers.is_server(process);
-        let point = op.point(&mut self.names).filter(|_| is_server);
+        let point = ops
+            .iter()
+            .find_map(|(_, op)| op.point(&mut self.names))
+            .filter(|_| is_server);
         if let Some(point) = &point
             && self.trap.reach(caller, Side::Before, point, false)
         {
             self.has_changed = true;
-            return;
+        } else if !ops.is_empty() {
+            let begun = ops
+                .into_iter()
+                .map(|(at, op)| (at, self.disk.begin(call, op)));
+            let work = Work::Disk(begun.collect());
+            self.await_result(caller, point, work);
         }
-        if !matches!(op, Op::Sync { .. } | Op::SyncAll) {
-            self.turn = Some((thread, Instant::now()));
-        }
-        let begun = self.disk.begin(op);
-        self.in_flight.insert(
+    }
+
+    fn decoder(&self, thread: Tracee) -> Decoder<'_> {
+        Decoder {
             thread,
+            names: &self.names,
+            has_dormant_maps: self.has_dormant_maps,
+        }
+    }
+
+    fn await_result(&mut self, caller: Caller, point: Option<Point>, work: Work) {
+        if work.changes_files() {
+            self.turn = Some((caller.thread, Instant::now()));
+        }
+        self.in_flight.insert(
+            caller.thread,
             InFlight {
                 caller,
                 point,
-                begun,
+                work,
             },
         );
     }
 
     /// A thread that was killed in its call has no result.
-    pub(super) fn on_result(&mut self, thread: Tracee, result: Option<i64>) {
+    pub(super) fn on_result(&mut self, thread: Tracee, mut result: Option<i64>) {
         let Some(InFlight {
             caller,
             point,
-            begun,
+            work,
         }) = self.in_flight.remove(&thread)
         else {
             return;
         };
-        let can_tear = begun.can_tear();
-        let result = result.and_then(|result| u64::try_from(result).ok());
-        self.disk
-            .end(begun, result, !self.servers.is_server(caller.process));
-        if let Some(point) = point.filter(|_| result.is_some() && self.cuts.is_empty()) {
+        if let Work::Disk(all) = &work
+            && result == Some((-libc::EOPNOTSUPP).into())
+            && all
+                .iter()
+                .any(|(_, begun)| tmpfs::zero_range(begun.op()).is_some())
+        {
+            drop(thread.set_result(0));
+            (result, self.has_emulated) = (Some(0), true);
+        }
+        let ending = result.map_or(Ending::Killed, |result| {
+            u64::try_from(result).map_or(Ending::Failed, Ending::Returned)
+        });
+        let (is_of_step, mut can_tear) = (!self.servers.is_server(caller.process), false);
+        match (work, ending) {
+            (Work::Disk(all), _) => {
+                for (position, begun) in all {
+                    can_tear = begun.can_tear();
+                    // A batch returns how many requests were taken.
+                    let ending = match (position, ending) {
+                        (Some(at), Ending::Returned(taken)) if at >= taken => Ending::Failed,
+                        (Some(_), Ending::Returned(_)) => Ending::Returned(u64::MAX),
+                        _ => ending,
+                    };
+                    let begun = if position > Some(0) {
+                        begun.after(&self.disk)
+                    } else {
+                        begun
+                    };
+                    self.disk.end(begun, ending, is_of_step);
+                }
+            }
+            (Work::Memory(made), Ending::Returned(id)) => self.memory.add(made, id, is_of_step),
+            (Work::Memory(made @ Volatile::File(..)), Ending::Killed) => {
+                self.memory.add(made, 0, is_of_step)
+            }
+            (Work::Ring(awaited), Ending::Returned(result)) => {
+                let decoder = Decoder {
+                    thread,
+                    names: &self.names,
+                    has_dormant_maps: false,
+                };
+                if let Err(touched) =
+                    self.rings
+                        .on_result(&decoder, caller.process, &awaited, result)
+                {
+                    self.note_ring(touched);
+                }
+            }
+            (Work::Hidden(call), Ending::Returned(_)) => {
+                self.blindness = Some(format!(
+                    "schism cannot see which file the server gave to {call}"
+                ));
+            }
+            _ => {}
+        }
+        if let Some(point) =
+            point.filter(|_| matches!(ending, Ending::Returned(_)) && self.cuts.is_empty())
+        {
             self.has_changed |= self.trap.reach(caller, Side::After, &point, can_tear);
         }
         if self.turn.take_if(|(owner, _)| *owner == thread).is_some() {
@@ -304,11 +463,12 @@ impl Files {
         match self.trap.thaw() {
             Some(Caller { thread, process }) if fails => {
                 let at = thread.position().ok();
-                if let Some(Op::Sync { file, .. }) =
-                    at.and_then(|at| calls::decode(thread, &at, &self.names))
-                {
-                    self.disk.fail_sync(&file);
-                    self.failed = Some(process);
+                let decoded = at.and_then(|at| calls::decode(&self.decoder(thread), &at));
+                for (_, op) in decoded.into_iter().flat_map(|(_, intent)| intent.ops()) {
+                    if let Op::Sync { file, range, .. } = op {
+                        self.disk.fail_sync(file.inode(), &range);
+                        self.failed = Some(process);
+                    }
                 }
                 drop(thread.fail_call(libc::EIO));
             }

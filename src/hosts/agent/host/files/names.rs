@@ -12,8 +12,18 @@ use crate::hosts::agent::files::Scope;
 use crate::hosts::footprint::HOME;
 
 /// A directory right below one of these belongs to one system.
-const PARENTS: [&str; 9] = [
-    HOME, "/var/lib", "/var/tmp", "/home", "/mnt", "/opt", "/srv", "/tmp", "/",
+const PARENTS: [&str; 10] = [
+    HOME, "/var/lib", "/var/log", "/var/tmp", "/home", "/mnt", "/opt", "/srv", "/tmp", "/",
+];
+/// How paths begin that only look like files, and that of the counters of every JVM.
+const NO_DATA: [&str; 7] = [
+    "/proc/",
+    "/sys/",
+    "/dev/",
+    "/memfd:",
+    "/SYSV",
+    "/[",
+    "/tmp/hsperfdata_",
 ];
 const MOST_CACHED: usize = 10_000;
 
@@ -35,14 +45,20 @@ impl Names {
     }
 
     pub(super) fn is_data(&self, path: &Path) -> bool {
-        let path = path.as_os_str().as_bytes();
-        let is_below =
-            |place: &String| matches!(path.strip_prefix(place.as_bytes()), Some([] | [b'/', ..]));
-        path.starts_with(b"/")
-            && !path.starts_with(b"/memfd:")
-            && !path.ends_with(b".pid")
-            && !path.ends_with(b"/pid")
-            && !self.scope.ignored.iter().any(is_below)
+        let bytes = path.as_os_str().as_bytes();
+        bytes.starts_with(b"/")
+            && !NO_DATA
+                .iter()
+                .any(|start| bytes.starts_with(start.as_bytes()))
+            && !bytes.ends_with(b".pid")
+            && !bytes.ends_with(b"/pid")
+            && !is_below(path, &self.scope.ignored)
+            && !is_below(path, &self.scope.volatile)
+    }
+
+    /// Whether a reboot removes it.
+    pub(super) fn is_volatile(&self, path: &Path) -> bool {
+        is_below(path, &self.scope.volatile) && !is_below(path, &self.scope.ignored)
     }
 
     pub(super) fn of(&mut self, path: &Path, is_directory: bool) -> String {
@@ -53,6 +69,13 @@ impl Names {
         name.or_insert_with(|| shorten(path, is_directory, &self.scope.nodes))
             .clone()
     }
+}
+
+fn is_below(path: &Path, places: &[String]) -> bool {
+    let path = path.as_os_str().as_bytes();
+    places
+        .iter()
+        .any(|place| matches!(path.strip_prefix(place.as_bytes()), Some([] | [b'/', ..])))
 }
 
 /// The last two parts of a path that say something.

@@ -1,7 +1,8 @@
 //! Tells servers from the commands that start them.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::fs::{self, File};
+use std::io::Read;
 
 use rustix::process::Signal;
 
@@ -18,6 +19,8 @@ struct Origin {
     step: Option<i32>,
     /// Whether it or an ancestor is more than a utility.
     is_program: bool,
+    /// The filter does not know the calls of such a program.
+    has_32_bits: bool,
 }
 
 /// All processes that have the filter.
@@ -30,7 +33,7 @@ impl Servers {
             process,
             Origin {
                 step: is_step.then_some(process),
-                is_program: false,
+                ..Origin::default()
             },
         );
     }
@@ -56,7 +59,21 @@ impl Servers {
             && let Ok(program) = fs::read_link(format!("/proc/{process}/exe"))
         {
             origin.is_program |= !UTILITIES.split(' ').any(|name| program.ends_with(name));
+            let mut start = [0; 5];
+            let read = File::open(format!("/proc/{process}/exe"))
+                .and_then(|mut file| file.read_exact(&mut start));
+            origin.has_32_bits = read.is_ok() && start == *b"\x7fELF\x01";
         }
+    }
+
+    /// The name of a server's program whose calls cannot be seen.
+    pub(super) fn with_32_bits(&self) -> Option<String> {
+        let (process, _) = self
+            .0
+            .iter()
+            .find(|(process, origin)| origin.has_32_bits && self.is_server(**process))?;
+        let program = fs::read_link(format!("/proc/{process}/exe")).ok()?;
+        Some(program.file_name()?.to_string_lossy().into_owned())
     }
 
     /// Returns whether it was a step. What that leaves running is a server.

@@ -1,4 +1,4 @@
-//! SQLite and PostgreSQL as oracles: they lose nothing unless syncing is off.
+//! Real databases as oracles: they lose nothing unless syncing is off.
 
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
@@ -41,10 +41,11 @@ fn first_loss(host: &Host, script: &str, crashes: u64) -> Option<String> {
             1 => Survival::Names,
             _ => Survival::Random(seed),
         };
-        last = format!("{hit:?}, {survival:?}, {}", host.cut(survival).words);
+        let forgotten = host.cut(survival);
+        assert_eq!(forgotten.untested, None);
+        last = format!("{hit:?}, {survival:?}, {}", forgotten.words);
         acknowledged = std::iter::from_fn(next).last().unwrap_or(acknowledged);
     }
-    assert_eq!(host.watched().unseen, [].into());
     None
 }
 
@@ -121,4 +122,88 @@ fn postgresql_loses_nothing() {
     };
     assert_eq!(first_loss(&host, &script("on"), rounds(3)), None);
     assert_ne!(first_loss(&host, &script("off"), 3), None);
+}
+
+/// `source` opens a store with or without `syncs`, and defines `get` and `put`.
+fn wheel_loses_only_without_syncs(wheel: &str, source: &str) {
+    let recipe = Recipe {
+        wheels: vec![wheel.into()],
+        ..Recipe::default()
+    };
+    let layer = Images::usual()
+        .unwrap()
+        .provide(&recipe, &mut |_| ())
+        .unwrap();
+    let path = &recipe.environment(&layer)["PYTHONPATH"];
+    let script = |syncs| {
+        format!(
+            r#"PYTHONPATH='{path}' exec /usr/bin/python3 -BSuc "
+syncs, rows = {syncs}, 0
+{source}
+while get(b'%d' % rows) == b'%1500d' % rows: rows += 1
+for n in range(rows, rows + 300):
+    print(n)
+    put(b'%d' % n, b'%1500d' % n)
+""#
+        )
+    };
+    assert_eq!(first_loss(&Host::new(), &script("True"), rounds(8)), None);
+    assert_ne!(first_loss(&Host::new(), &script("False"), 8), None);
+}
+
+#[test]
+fn rocksdb_loses_nothing() {
+    let source = "import rocksdict
+options, writes = rocksdict.Options(raw_mode=True), rocksdict.WriteOptions()
+options.set_write_buffer_size(65536); writes.sync = syncs
+db = rocksdict.Rdict('db', options)
+get, put = db.get, lambda key, value: db.put(key, value, writes)";
+    wheel_loses_only_without_syncs("rocksdict==0.3.29", source);
+}
+
+#[test]
+fn lmdb_loses_nothing() {
+    for writemap in ["False", "True"] {
+        let source = format!(
+            "import lmdb
+db = lmdb.open('db', map_size=8 << 30, sync=syncs, writemap={writemap})
+def get(key):
+    with db.begin() as read: return read.get(key)
+def put(key, value):
+    with db.begin(write=True) as write: write.put(key, value)"
+        );
+        wheel_loses_only_without_syncs("lmdb==1.6.2", &source);
+    }
+}
+
+#[test]
+fn bbolt_loses_nothing() {
+    let source = r#"package main
+        import ("fmt"; "os"; bolt "go.etcd.io/bbolt")
+        func must(err error) { if err != nil { panic(err) } }
+        func main() {
+            db, err := bolt.Open("db", 0600, &bolt.Options{NoSync: len(os.Args) > 1})
+            must(err)
+            rows, name := 0, []byte("t")
+            row := func(width int) []byte { return []byte(fmt.Sprintf("%*d", width, rows)) }
+            must(db.View(func(tx *bolt.Tx) error {
+                for t := tx.Bucket(name); t != nil && string(t.Get(row(9))) == string(row(1500)); { rows++ }
+                return <-tx.Check()
+            }))
+            for end := rows + 300; rows < end; rows++ {
+                fmt.Println(rows)
+                must(db.Update(func(tx *bolt.Tx) error {
+                    t, _ := tx.CreateBucketIfNotExists(name)
+                    return t.Put(row(9), row(1500))
+                }))
+            }
+        }"#;
+    let host = Host::new();
+    fs::write(host.place.path().join("main.go"), source).unwrap();
+    shell(
+        host.place.path(),
+        "go mod init store; go get go.etcd.io/bbolt@v1.3.10; CGO_ENABLED=0 go build",
+    );
+    assert_eq!(first_loss(&host, "../store", rounds(8)), None);
+    assert_ne!(first_loss(&host, "../store unsynced", 8), None);
 }

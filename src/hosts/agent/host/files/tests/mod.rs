@@ -1,9 +1,12 @@
 //! Real programs under the tracer.
 
 mod databases;
+pub(super) mod ext4;
+mod limits;
 mod model;
 mod traps;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Lines, Write};
 use std::path::{Path, PathBuf};
@@ -31,6 +34,8 @@ for line in sys.stdin:
     try: exec(line); print('ok')
     except OSError as error: print(error.errno)
 ";
+
+const PYTHON_LOOP: &str = "exec /usr/bin/python3 -BSuc \"$PYTHON\"";
 
 /// How many crashes or seeds a test tries.
 fn rounds(usual: u64) -> u64 {
@@ -65,13 +70,11 @@ impl Host {
             place: TempDir::new_in("/tmp").unwrap(),
         };
         fs::create_dir(host.data()).unwrap();
-        let ignored = vec![
-            "/dev".into(),
-            "/proc".into(),
-            host.data().join("declared").display().to_string(),
-        ];
+        fs::write(host.place.path().join("calls.py"), include_str!("calls.py")).unwrap();
+        let ignored = vec![host.data().join("declared").display().to_string()];
         host.order(Order::Watch(Scope {
             ignored,
+            volatile: vec![host.place.path().join("run").display().to_string()],
             nodes: Vec::new(),
         }));
         host
@@ -93,13 +96,27 @@ impl Host {
         self.ask(order)
     }
 
+    /// Its Python can import `calls`.
+    fn command(&self, program: &str) -> Command {
+        let mut numbers = BTreeMap::from([
+            ("io_setup", libc::SYS_io_setup),
+            ("io_getevents", libc::SYS_io_getevents),
+        ]);
+        numbers.extend(super::calls::TABLE.values().map(|row| (row.0, row.1)));
+        let mut command = Command::new(program);
+        command
+            .env("PYTHON", PYTHON)
+            .env("PYTHONPATH", self.place.path())
+            .env("NUMBERS", serde_json::json!(numbers).to_string());
+        command
+    }
+
     #[expect(clippy::zombie_processes, reason = "the tracer reaps it")]
     fn launch(&self, script: &str, is_step: bool) -> Program {
-        let mut command = Command::new("sh");
+        let mut command = self.command("sh");
         command
             .args(["-c", &format!("read _; {script}")])
-            .current_dir(self.data())
-            .env("PYTHON", PYTHON);
+            .current_dir(self.data());
         sys::filter_calls(&mut command, super::filter().unwrap());
         let mut child = command
             .stdin(Stdio::piped())
@@ -120,7 +137,7 @@ impl Host {
     }
 
     fn python(&self) -> Program {
-        self.launch("exec python3 -BSuc \"$PYTHON\"", false)
+        self.launch(PYTHON_LOOP, false)
     }
 
     fn arm(&self, side: Side, call: Call) {

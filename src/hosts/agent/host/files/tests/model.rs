@@ -12,7 +12,7 @@ use super::*;
 /// The inode and the content of each file.
 type State = BTreeMap<String, (u64, Vec<u8>)>;
 
-fn state(place: &Path) -> State {
+pub(super) fn state(place: &Path) -> State {
     let mut all = State::new();
     for entry in fs::read_dir(place).unwrap().map(Result::unwrap) {
         let (name, metadata) = (
@@ -35,7 +35,7 @@ fn state(place: &Path) -> State {
 }
 
 /// `name=content`, with runs of a byte as `a*3`.
-fn shown(state: &State) -> String {
+pub(super) fn shown(state: &State) -> String {
     let run = |bytes: &[u8]| match (char::from(bytes[0].max(b'.')), bytes.len()) {
         (byte, 1) => byte.to_string(),
         (byte, count) => format!("{byte}*{count}"),
@@ -58,10 +58,14 @@ fn each_call_secures_what_it_does_on_ext4() {
         ("mkdir('d'); put('d/g', b'x', then=fdatasync)", "d= d/g=x f=old", "d= d/g=x f=old"),
         ("mkdir('d'); put('f', b'x', 0, then=fdatasync)", "f=xld", "d= f=xld"),
         ("rename('f', 'h'); put('g', b'x', then=fsync)", "g=x h=old", "g=x h=old"),
-        ("put('g', b'new'); rename('g', 'f')", "f=old", "f=new"),
+        ("put('g', b'new'); rename('g', 'f')", "f=old", "f=.*3"),
+        ("put('g', b'new'); rename('g', 'f'); fsync(open('.', 0))", "f=.*3", "f=.*3"),
+        ("put('f', b'x', 0); truncate('f', 2); fsync(open('.', 0))", "f=ol", "f=ol"),
+        ("import calls; f = open('f', 2); calls.aio((1, f, b'x', 3), (3, f, b'', 0), (1, f, b'y', 4))", "f=oldx", "f=oldx"),
+        ("import calls; f = open('f', 2); m = calls.call('mmap', 0, 3, 1, 1, f, 0); calls.call('mprotect', m, 3, 3); calls.ctypes.memset(m, 120, 1)", "f=old", "f=old"),
         ("put('g', b'new'); rename('g', 'h'); fsync(open('.', 0))", "f=old h=", "f=old h="),
         ("put('f', b'new', O_TRUNC)", "f=old", "f="),
-        ("put('f', b'new', O_TRUNC); fsync(open('.', 0))", "f=new", "f=new"),
+        ("put('f', b'new', O_TRUNC); fsync(open('.', 0))", "f=", "f="),
         ("put('f', b'x'); link('f', 'g'); fsync(open('g', 0))", "f=oldx g=oldx", "f=oldx g=oldx"),
         ("put('f', b'x', O_DSYNC); put('f', b'y')", "f=xld", "f=xld"),
         ("pwritev(open('f', 2), [b'x', b'y'], 3, RWF_DSYNC); unlink('f')", "f=oldxy", ""),
@@ -75,7 +79,10 @@ fn each_call_secures_what_it_does_on_ext4() {
         for (survival, expected) in [(Survival::Nothing, least), (Survival::Names, named)] {
             shell(&host.data(), "rm -rf ./*; printf old >f");
             host.python().run(calls);
-            assert!(!host.cut(survival).is_torn);
+            let Forgotten {
+                is_torn, untested, ..
+            } = host.cut(survival);
+            assert_eq!((is_torn, untested), (false, None), "{calls}");
             assert_eq!(
                 shown(&state(&host.data())),
                 expected,
@@ -83,13 +90,12 @@ fn each_call_secures_what_it_does_on_ext4() {
             );
         }
     }
-    assert_eq!(host.watched().unseen, BTreeMap::new());
 }
 
 #[test]
-fn an_append_tears_only_at_a_block() {
+fn an_append_tears_only_at_a_block_and_zeros_may_follow() {
     let host = Host::new();
-    let outcomes = BTreeSet::from_iter((0..16).map(|seed| {
+    let outcomes = BTreeSet::from_iter((0..150).map(|seed| {
         fs::write(host.data().join("f"), "old").unwrap();
         host.python().run("put('f', b'x' * 5000)");
         (
@@ -101,6 +107,9 @@ fn an_append_tears_only_at_a_block() {
         (false, "f=old"),
         (false, "f=oldx*5000"),
         (true, "f=oldx*4093"),
+        (true, "f=old.*4093"),
+        (true, "f=old.*5000"),
+        (true, "f=oldx*4093.*907"),
     ];
     assert_eq!(
         outcomes,
@@ -143,9 +152,11 @@ fn a_file_with_unseen_writes_is_left_alone_and_named() {
     let host = Host::new();
     host.python().run("put('wal', b'a')");
     shell(&host.data(), "printf b >>wal");
-    assert_eq!(host.cut(Survival::Nothing).words, "nothing was undone");
+    assert_eq!(
+        host.cut(Survival::Nothing).untested.unwrap(),
+        "schism cannot undo what a process that is not traced did to wal"
+    );
     assert_eq!(host.read("wal").unwrap(), "ab");
-    assert!(host.watched().unseen.contains_key("wal"));
 }
 
 #[test]
@@ -163,15 +174,15 @@ fn repeating_a_failed_sync_secures_nothing() {
     assert_eq!(host.read("wal").unwrap(), "a\0");
 }
 
-/// A random call of the first `kinds`, and the file that it syncs.
-fn draw(rng: &mut ChaCha8Rng, kinds: u8) -> (String, Option<&'static str>) {
+/// A random call, and the file that it syncs.
+fn draw(rng: &mut ChaCha8Rng) -> (String, Option<&'static str>) {
     let [file, other] = [(); 2].map(|()| *["f", "g", "h", "d/f", "e/f"].choose(rng).unwrap());
     let data = format!(
         "b'{}' * {}",
         rng.random_range('a'..='z'),
         rng.random_range(1..6000)
     );
-    let (kind, at) = (rng.random_range(0..kinds), rng.random_range(0..9000));
+    let (kind, at) = (rng.random_range(0..13_u8), rng.random_range(0..9000));
     let call = match kind {
         0 => format!(
             "put('{file}', {data}, then={})",
@@ -199,7 +210,7 @@ fn without_syncs_every_sequence_is_undone() {
             host.order(Order::Settle);
             before = shown(&state(&host.data()));
             for (call, _) in (0..30)
-                .map(|_| draw(&mut rng, 13))
+                .map(|_| draw(&mut rng))
                 .filter(|(_, synced)| synced.is_none())
             {
                 python.send(&call);
@@ -217,11 +228,15 @@ fn names_keep_a_prefix_and_blocks_a_version_since_their_sync() {
     for seed in 0..rounds(20) {
         let (mut rng, mut python) = (ChaCha8Rng::seed_from_u64(seed), host.python());
         let (mut states, mut syncs) = (vec![state(&host.data())], BTreeMap::new());
+        let mut truncations = BTreeMap::new();
         for time in 1..30 {
-            let (call, synced) = draw(&mut rng, 13);
+            let (call, synced) = draw(&mut rng);
             python.send(&call);
             let is_done = python.line().unwrap() == "ok";
             states.push(state(&host.data()));
+            if is_done && call.to_lowercase().contains("trunc") {
+                truncations.insert(states[time][call.split('\'').nth(1).unwrap()].0, time);
+            }
             syncs.extend(
                 synced
                     .filter(|_| is_done)
@@ -236,7 +251,13 @@ fn names_keep_a_prefix_and_blocks_a_version_since_their_sync() {
             let versions = Vec::from_iter(files.filter(|file| file.0 == inode).map(|file| &file.1));
             left.chunks(4096)
                 .zip((0..).step_by(4096))
-                .all(|(block, start)| {
+                .all(|(mut block, start)| {
+                    // A truncation clears the end of each earlier version.
+                    while let [rest @ .., 0] = block
+                        && truncations.get(&inode) > syncs.get(&inode)
+                    {
+                        block = rest;
+                    }
                     block.iter().all(|byte| *byte == 0) && !syncs.contains_key(&inode)
                         || versions.iter().any(|version| {
                             (start..)
@@ -258,37 +279,5 @@ fn names_keep_a_prefix_and_blocks_a_version_since_their_sync() {
             "seed {seed}: {}",
             shown(&left)
         );
-    }
-}
-
-/// A copy of a mounted image has what a power loss would leave.
-#[test]
-#[ignore = "make soak runs it, as root on a machine where nothing else syncs"]
-fn ext4_keeps_the_same() {
-    for seed in 0..rounds(20) {
-        let host = Host::new();
-        let place = host.place.path();
-        // Without nodioread_nolock, what a commit keeps of a flushed file is a matter of timing.
-        shell(
-            place,
-            "mkfs.ext4 -q -b 4096 image 16M; mount -o loop,noatime,commit=300,nodioread_nolock image data",
-        );
-        let (mut rng, mut python) = (ChaCha8Rng::seed_from_u64(seed), host.python());
-        let calls = Vec::from_iter((0..30).map(|_| draw(&mut rng, 9).0));
-        for call in &calls {
-            python.send(call);
-            python.line();
-        }
-        shell(place, "cp image crashed");
-        host.cut(Survival::Nothing);
-        let modelled = shown(&state(&host.data()));
-        shell(place, "umount -l data; mount -o loop crashed data");
-        let mut real = state(&host.data());
-        // ext4 can leave zeros of a lost append up to the end of the last block. The model is milder.
-        for (_, bytes) in real.values_mut() {
-            while bytes.pop_if(|byte| *byte == 0).is_some() {}
-        }
-        shell(place, "umount -l data");
-        assert_eq!(modelled, shown(&real), "seed {seed}: {calls:#?}");
     }
 }

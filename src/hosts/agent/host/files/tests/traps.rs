@@ -143,27 +143,6 @@ fn steps_logs_and_pid_files_have_no_points() {
 }
 
 #[test]
-fn io_uring_is_refused_and_aio_counts_as_a_sync() {
-    let host = Host::new();
-    let mut python = host.python();
-    python.run("import ctypes; libc = ctypes.CDLL(None, use_errno=True)");
-    assert!(host.watched().limits.is_empty());
-    python.run(&format!(
-        "assert (libc.syscall({}, 0, 0), ctypes.get_errno()) == (-1, 38)",
-        libc::SYS_io_uring_setup
-    ));
-    python.run(&format!(
-        "put('wal', b'a'); libc.syscall({}, 0, 0, 0); put('wal', b'b')",
-        libc::SYS_io_submit
-    ));
-    host.cut(Survival::Nothing);
-    assert_eq!(
-        (host.read("wal").unwrap(), host.watched().limits.len()),
-        ("a".into(), 2)
-    );
-}
-
-#[test]
 fn a_watched_server_can_have_a_wrong_clock_and_a_slow_disk() {
     let host = Host::new();
     let mut python = host.python();
