@@ -83,7 +83,9 @@ pub(super) fn misses_failover(verdict: &RunVerdict) -> bool {
 pub(crate) fn next_steps(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
     match verdict.section::<super::drill::Figures>() {
         Some(_) => Vec::new(),
-        None => super::remedy::answers(verdict),
+        None => {
+            Vec::from_iter(super::unsynced::hints(verdict).chain(super::remedy::answers(verdict)))
+        }
     }
 }
 

@@ -37,5 +37,6 @@ pub(crate) mod terminal;
 pub(crate) mod timeline;
 pub(crate) mod trend;
 mod uncaught;
+mod unsynced;
 pub mod verdict;
 pub(crate) mod words;

@@ -482,6 +482,7 @@ impl RunVerdict {
         });
         verdict.add_section(layout);
         verdict.add_section(super::assumed::Assumed::of(plan));
+        verdict.add_section(super::unsynced::Unsynced::of(calls, &verdict));
         verdict.add_section(super::remedy::Remedy::of(plan, calls, &verdict));
         verdict.add_section(evidence.situations);
         verdict.add_section(super::crashes::Exposure::of(plan, calls, &verdict));
@@ -589,6 +590,7 @@ impl RunVerdict {
         let losses = super::losses::Losses::of(&self);
         let assumed = self.section::<super::assumed::Assumed>();
         let remedy = self.section::<super::remedy::Remedy>();
+        let unsynced = self.section::<super::unsynced::Unsynced>();
         let kept = ROW_METRICS.map(Metric::path);
         let uncaught = self.uncaught();
         self.figures.retain(|checker, figures| {
@@ -605,6 +607,7 @@ impl RunVerdict {
         self.add_section(losses);
         self.add_section(assumed);
         self.add_section(remedy);
+        self.add_section(unsynced);
         self.add_section(summary.map(|summary| Summary {
             without_faults: None,
             ..summary

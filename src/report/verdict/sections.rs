@@ -57,6 +57,10 @@ impl Section for crate::report::uncaught::Uncaught {
     const NAME: &str = "uncaught";
 }
 
+impl Section for crate::report::unsynced::Unsynced {
+    const NAME: &str = "unsynced";
+}
+
 impl Section for drill::Figures {
     const NAME: &str = "drill";
 }
