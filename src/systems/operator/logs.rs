@@ -16,7 +16,7 @@ const LEASE: Duration = Duration::from_secs(24 * 3600);
 type Lines = Vec<(u64, usize)>;
 
 impl Operator {
-    fn log_names(&self, node: &Node) -> Vec<String> {
+    pub(super) fn log_names(&self, node: &Node) -> Vec<String> {
         Vec::from_iter(
             self.shared
                 .options

@@ -9,6 +9,7 @@ mod logs;
 mod members;
 mod pace;
 mod processes;
+mod second_start;
 mod server;
 mod settings;
 mod shards;
@@ -423,7 +424,7 @@ impl Db for Operator {
 
     fn await_ready<'a>(&'a self, nodes: &'a [Node], limit: Duration) -> Job<'a, ()> {
         Box::pin(async move {
-            self.form(nodes, limit).await?;
+            self.form_within_limits(nodes, limit).await?;
             self.prepare_load(nodes, limit).await?;
             self.watch(nodes);
             self.write_first().await;
