@@ -1,11 +1,17 @@
 //! Panics and uncaught exceptions in a log, as the runtimes of Rust, Go, Python and Java print them.
 
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+
 /// Python's servers print these when a client has given up.
 const HUNG_UP: [&str; 3] = [
     "BrokenPipeError",
     "ConnectionResetError",
     "ConnectionAbortedError",
 ];
+/// The first line of a report of a sanitizer or of Go's race detector, as an extended regular expression. Many do not end the process.
+pub(crate) const SANITIZER_REPORT: &str = r"^(==[0-9]+== ?)?(ERROR|WARNING): [A-Za-z]+Sanitizer: |^WARNING: DATA RACE$|^[^ ]+:[0-9]+:[0-9]+: runtime error: ";
 /// A longer stack is not read to its end.
 pub(crate) const DEEPEST: usize = 400;
 
@@ -19,6 +25,7 @@ pub(crate) fn all(log: &str) -> Vec<String> {
         );
         rust(line, after)
             .or_else(|| go(line))
+            .or_else(|| sanitizer(line))
             .or_else(|| java(line, after))
             .or_else(|| python(before, line, after))
     });
@@ -85,6 +92,16 @@ fn go(line: &str) -> Option<String> {
     (line.starts_with("panic: ") || line.starts_with("fatal error: ")).then(|| line.to_owned())
 }
 
+pub(crate) fn sanitizer(line: &str) -> Option<String> {
+    static REPORT: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(SANITIZER_REPORT).expect("the pattern is valid"));
+    // Logs are long, and a plain search is much faster.
+    let may_be = ["Sanitizer", "DATA RACE", "runtime error"]
+        .iter()
+        .any(|word| line.contains(word));
+    (may_be && REPORT.is_match(line)).then(|| line.to_owned())
+}
+
 fn java(line: &str, after: &[&str]) -> Option<String> {
     let (_, error) = line
         .strip_prefix("Exception in thread \"")?
@@ -137,6 +154,18 @@ fn python(before: &str, line: &str, after: &[&str]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_report_of_a_sanitizer_is_found_and_its_other_lines_are_not() {
+        let reports = [
+            "==7==ERROR: AddressSanitizer: heap-use-after-free on address 0x1",
+            "WARNING: ThreadSanitizer: data race (pid=7)",
+            "WARNING: DATA RACE",
+            "log.c:3:9: runtime error: signed integer overflow",
+        ];
+        let others = "\n==7==LeakSanitizer has encountered a fatal error.\nrecovered from runtime error: nil map";
+        assert_eq!(super::all(&(reports.join("\n") + others)), reports);
+    }
+
     #[test]
     fn an_indented_record_is_no_frame() {
         let record = "    2026-01-01T12:00:01.422Z [ERROR] failed to get log";

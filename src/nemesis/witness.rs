@@ -27,7 +27,7 @@ use crate::hosts::agent::files;
 use crate::hosts::durability::Durability;
 use crate::hosts::remote::{Command, ask_all, quote};
 use crate::hosts::scripts::{Library, PROCESS};
-use crate::hosts::uncaught::{DEEPEST, last_messages};
+use crate::hosts::uncaught::{DEEPEST, last_messages, sanitizer};
 use crate::hosts::{Cluster, Node, Processes};
 use crate::settings::Pattern;
 
@@ -225,7 +225,15 @@ impl Witness {
         ask_all(&self.all(), async |part| {
             let healthy = self.knock(*part, SILENCE.1).await;
             held(&self.parts[*part]).healthy = Some(healthy);
-            let fatal = self.fatal_lines(*part).await.len();
+            // A race is reported only once, often at the start. The output of process.run is all of this cluster.
+            let is_earlier =
+                |line: &&String| self.service(*part).is_foreign || sanitizer(line).is_none();
+            let fatal = self
+                .fatal_lines(*part)
+                .await
+                .iter()
+                .take_while(is_earlier)
+                .count();
             held(&self.parts[*part]).earlier_fatal = fatal;
             self.watch(*part).await;
         })

@@ -244,6 +244,9 @@ impl Scenario {
         if fatal.is_empty() && system.deploy && all.iter().all(is_logged) {
             fatal.push(USUALLY_FATAL.to_owned());
         }
+        if system.deploy && all.iter().any(|service| !service.logs.is_empty()) {
+            fatal.push(crate::hosts::uncaught::SANITIZER_REPORT.to_owned());
+        }
         Services {
             all,
             fatal,
