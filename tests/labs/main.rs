@@ -18,5 +18,6 @@ mod places;
 mod server;
 mod slurm;
 mod standard;
+mod storage;
 mod suites;
 mod verdicts;
