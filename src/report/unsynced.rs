@@ -49,7 +49,7 @@ pub(super) fn hints(verdict: &RunVerdict) -> impl Iterator<Item = (&'static str,
         beyond_ext4,
     } = verdict.section().unwrap_or_default();
     let renamed = renamed.map(|names| {
-        format!("The server renamed {names} without a sync, and a power loss kept the name but not the data. Call fsync on the file before the rename.")
+        format!("The server renamed {names} without a sync, and a power loss kept the name but not the data. If the server needs that data, call fsync on the file before the rename.")
     });
     let beyond = beyond_ext4.map(|file| {
         format!("A power loss undid unsynced writes to {file} that ext4 would usually have saved by then. Only the manual page fsync(2) permits that loss.")
