@@ -144,7 +144,14 @@ impl Tracer {
     fn run(mut self, orders: &mpsc::Receiver<Order>, alarm: &Alarm, waker: &thread::Thread) {
         let (mut next_tick, mut wait) = (Instant::now(), Duration::ZERO);
         loop {
-            match orders.recv_timeout(std::mem::take(&mut wait)) {
+            // This runs at every traced call, and the counter is cheaper than the channel.
+            let is_due = Instant::now() >= next_tick;
+            let order =
+                match is_due || !wait.is_zero() || alarm.unread_orders.load(Ordering::SeqCst) > 0 {
+                    true => orders.recv_timeout(std::mem::take(&mut wait)),
+                    false => Err(mpsc::RecvTimeoutError::Timeout),
+                };
+            match order {
                 Ok(order) => {
                     alarm.unread_orders.fetch_sub(1, Ordering::SeqCst);
                     match order {
@@ -155,7 +162,7 @@ impl Tracer {
                 Err(mpsc::RecvTimeoutError::Timeout) => {}
                 Err(mpsc::RecvTimeoutError::Disconnected) => return,
             }
-            if Instant::now() >= next_tick {
+            if is_due {
                 self.tick_jobs();
                 self.tick_files();
                 next_tick = Instant::now() + TICK / 2;
@@ -467,8 +474,12 @@ impl Tracer {
                 Resume::With(0)
             }
         };
-        self.thread(id).stopped = Some(how);
-        let process = self.thread(id).process;
+        let thread = self.thread(id);
+        thread.stopped = Some(how);
+        let process = thread.process;
+        if self.main.is_none() && self.files.is_some() {
+            return self.resume(id);
+        }
         match self.processes.entry(process).or_default().state {
             State::Current => self.resume(id),
             State::Outdated | State::Halting => self.advance(process),

@@ -1,7 +1,5 @@
 //! The table of the system calls that can change or sync a file. `docs/faults.md` has the rule and the source of each.
 
-use std::collections::BTreeMap;
-use std::sync::LazyLock;
 use std::{fs, io};
 
 use libc::*;
@@ -133,14 +131,9 @@ const OLDER_CALLS: &[Row] = &[
     ("futimesat", SYS_futimesat, Always, |c, [fd, name, ..]| c.attributes(fd, name, 0)),
 ];
 
-/// By number.
-pub(super) static TABLE: LazyLock<BTreeMap<i64, &Row>> = LazyLock::new(|| {
-    CALLS
-        .iter()
-        .chain(OLDER_CALLS)
-        .map(|row| (row.1, row))
-        .collect()
-});
+pub(super) fn table() -> impl Iterator<Item = &'static Row> {
+    CALLS.iter().chain(OLDER_CALLS)
+}
 
 impl When {
     fn rules(&self) -> Result<Vec<SeccompRule>, BackendError> {
@@ -170,9 +163,7 @@ impl When {
 /// Stops a thread at each call of the table.
 pub(in super::super) fn filter() -> io::Result<BpfProgram> {
     let compile = || -> Result<BpfProgram, BackendError> {
-        let rules = TABLE
-            .values()
-            .map(|(_, number, when, _)| Ok((*number, when.rules()?)));
+        let rules = table().map(|(_, number, when, _)| Ok((*number, when.rules()?)));
         let (rules, machine) = (
             rules.collect::<Result<_, _>>()?,
             std::env::consts::ARCH.try_into()?,
@@ -203,6 +194,6 @@ pub(super) fn takes_turns(thread: Tracee, at: &Position) -> bool {
 
 /// The name of a call, and what it is about to do.
 pub(super) fn decode(decoder: &Decoder<'_>, at: &Position) -> Option<(&'static str, Intent)> {
-    let (name, _, _, decode) = TABLE.get(&at.call)?;
+    let (name, _, _, decode) = table().find(|row| row.1 == at.call)?;
     Some((name, decode(decoder, at.arguments)?))
 }

@@ -212,7 +212,9 @@ impl Content {
             old.into_iter()
                 .for_each(|(block, bytes)| push(block, Before::Bytes(bytes)));
         }
-        self.dropped.retain(|block, _| !blocks.contains(block));
+        if !self.dropped.is_empty() {
+            self.dropped.retain(|block, _| !blocks.contains(block));
+        }
         if kind == Kind::Clear {
             self.allocated.push(range.end);
             self.is_flushed = true;
@@ -310,7 +312,12 @@ impl Content {
     /// Makes these bytes durable as they were at a time. Truncations until then must have been committed.
     pub(super) fn secure(&mut self, range: &Range<u64>, until: Time) {
         let count = self.changes.partition_point(|change| change.time <= until);
-        let last_block = self.forget(touched(range), until);
+        let last_block = if *range == WHOLE && count == self.changes.len() {
+            self.dirty.clear();
+            None
+        } else {
+            self.forget(touched(range), until)
+        };
         let is_whole = *range == WHOLE || self.dirty.is_empty();
         if let Some(last) = self.changes[..count]
             .last()

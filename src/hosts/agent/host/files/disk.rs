@@ -93,7 +93,9 @@ impl Disk {
     }
 
     pub(super) fn begin(&mut self, call: &'static str, op: Op) -> Begun {
-        self.flush_closed();
+        if !self.rewritten.is_empty() {
+            self.flush_closed();
+        }
         let undo = self.prepare(&op);
         Begun {
             call,
@@ -155,7 +157,10 @@ impl Disk {
     }
 
     fn save(&mut self, file: &Target, kind: Kind, range: Range<u64>) -> io::Result<Undo> {
-        self.track(file)?;
+        let content = self.track(file)?;
+        if !content.is_mapped() {
+            return content.save(kind, range).map(Undo::Content);
+        }
         self.collect(file.inode(), &range);
         self.content(file.inode())?
             .save(kind, range)

@@ -313,7 +313,11 @@ impl Files {
             return self.waiting.push_back(caller);
         }
         self.has_emulated |= tmpfs::drop_direct(&self.decoder(thread), &at).is_some();
-        match self.rings.on_call(&self.decoder(thread), process, &at) {
+        let of_ring = match self.uring {
+            Uring::Allowed => self.rings.on_call(&self.decoder(thread), process, &at),
+            Uring::Unasked | Uring::Refused => Ok(None),
+        };
+        match of_ring {
             Ok(Some(awaited)) => return self.await_result(caller, None, Work::Ring(awaited)),
             // The memory of a thread that was just killed cannot be read.
             Err(touched) if thread.position().is_ok() => self.note_ring(touched),

@@ -1,6 +1,7 @@
 //! Which files hold data, and their names in crash points: the same on every node and in every run.
 
-use std::collections::HashMap;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
@@ -30,7 +31,9 @@ const MOST_CACHED: usize = 10_000;
 #[derive(Default)]
 pub(super) struct Names {
     scope: Scope,
-    cache: HashMap<(OsString, bool), String>,
+    cache: BTreeMap<(OsString, bool), String>,
+    /// Most calls are on the same file as the one before.
+    last_data: RefCell<Vec<u8>>,
 }
 
 impl Names {
@@ -40,20 +43,27 @@ impl Names {
             .sort_by_key(|name| std::cmp::Reverse(name.len()));
         Self {
             scope,
-            cache: HashMap::new(),
+            ..Self::default()
         }
     }
 
     pub(super) fn is_data(&self, path: &Path) -> bool {
         let bytes = path.as_os_str().as_bytes();
-        bytes.starts_with(b"/")
-            && !NO_DATA
-                .iter()
-                .any(|start| bytes.starts_with(start.as_bytes()))
+        let [b'/', ..] = bytes else { return false };
+        if *self.last_data.borrow() == bytes {
+            return true;
+        }
+        let is_data = !NO_DATA
+            .iter()
+            .any(|start| bytes.starts_with(start.as_bytes()))
             && !bytes.ends_with(b".pid")
             && !bytes.ends_with(b"/pid")
             && !is_below(path, &self.scope.ignored)
-            && !is_below(path, &self.scope.volatile)
+            && !is_below(path, &self.scope.volatile);
+        if is_data {
+            self.last_data.replace(bytes.to_vec());
+        }
+        is_data
     }
 
     /// Whether a reboot removes it.

@@ -121,7 +121,10 @@ impl Trapper {
         if self.points.len() >= MOST_POINTS && !self.points.contains_key(point) {
             return;
         }
-        self.points.entry(point.clone()).or_default().count += 1;
+        match self.points.get_mut(point) {
+            Some(visits) => visits.count += 1,
+            None => self.points.entry(point.clone()).or_default().count = 1,
+        }
         if let Some(last) = self
             .last
             .insert(thread, point.clone())

@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::calls::TABLE;
+use super::super::calls::table;
 use super::super::content::Time;
 use super::super::fate::Fate;
 use super::super::{attributes, blocks};
@@ -130,8 +130,7 @@ fn on_model(host: &Host, calls: &str, cut: Order) -> (String, Forgotten) {
 #[ignore = "needs root"]
 fn the_model_can_make_each_state_that_ext4_shows() {
     let names = Vec::from_iter(
-        TABLE
-            .values()
+        table()
             .map(|row| row.0)
             .filter(|name| !NOT_DRAWN.contains(name)),
     );
@@ -213,9 +212,9 @@ fn each_loss_is_one_of_ext4_or_says_that_it_is_not() {
 fn the_manual_has_a_rule_for_each_call() {
     let manual =
         fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/faults.md")).unwrap();
-    let (_, table) = manual.split_once("\n| calls |").unwrap();
-    let (table, _) = table.split_once("\n\n").unwrap();
-    for (name, ..) in TABLE.values() {
-        assert!(table.contains(&format!("`{name}`")), "{name}");
+    let (_, rows) = manual.split_once("\n| calls |").unwrap();
+    let (rows, _) = rows.split_once("\n\n").unwrap();
+    for (name, ..) in table() {
+        assert!(rows.contains(&format!("`{name}`")), "{name}");
     }
 }

@@ -102,7 +102,7 @@ impl Host {
             ("io_setup", libc::SYS_io_setup),
             ("io_getevents", libc::SYS_io_getevents),
         ]);
-        numbers.extend(super::calls::TABLE.values().map(|row| (row.0, row.1)));
+        numbers.extend(super::calls::table().map(|row| (row.0, row.1)));
         let mut command = Command::new(program);
         command
             .env("PYTHON", PYTHON)
