@@ -5,6 +5,7 @@ use std::error::Error;
 use std::path::Path;
 use std::{env, fs};
 
+#[expect(clippy::disallowed_methods, reason = "it is no checker")]
 fn main() -> Result<(), Box<dyn Error>> {
     let pages = Path::new(&env::var("CARGO_MANIFEST_DIR")?).join("pages");
     let out = env::var("OUT_DIR")?;

@@ -30,6 +30,7 @@ macro_rules! checkers {
 }
 
 /// The page as it is now, in a development build.
+#[expect(clippy::disallowed_methods, reason = "no report depends on a page")]
 fn page_in_source_tree(name: &str) -> Option<&'static str> {
     let path = format!("{}/{name}.md", option_env!("CHECKERS_PAGES")?);
     Some(std::fs::read_to_string(path).ok()?.leak())

@@ -32,6 +32,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     (SYSTEM, "Refusal", "`[[refusal]]`"),
     (SYSTEM, "Probing", "`[probe]`"),
     (SYSTEM, "Exploring", "`[explore]`"),
+    (SYSTEM, "Workaround", "`[[explore.workarounds]]`"),
     (SYSTEM, "Client", "`[client]`"),
     (SYSTEM, "Sql", "`[client.sql]`"),
     (SYSTEM, "Transaction", "`[client.sql.txn]`"),
