@@ -135,11 +135,20 @@ impl Content {
         self.changes.last().is_some_and(|last| last.time > time)
     }
 
-    /// Whether the unsynced writes to these bytes need the journal: for a new block, or a new size.
-    pub(super) fn allocates(&self, range: &Range<u64>) -> bool {
-        self.dirty.range(touched(range)).any(|(block, steps)| {
-            steps[0].1.is_hole() || self.size.min((block + 1) * BLOCK) > self.durable.0
-        })
+    /// The last unsynced write to these bytes that needs the journal: for a new block, or a new size.
+    pub(super) fn last_allocation(&self, range: &Range<u64>) -> Option<Time> {
+        let grows = |time: Time| {
+            self.change_at(time)
+                .is_some_and(|change| change.new_size > change.old_size)
+        };
+        let steps = self
+            .dirty
+            .range(touched(range))
+            .flat_map(|(_, steps)| steps);
+        steps
+            .filter(|(time, before)| before.is_hole() || grows(*time))
+            .map(|(time, _)| *time)
+            .max()
     }
 
     pub(super) fn saved_bytes(&self) -> usize {

@@ -74,7 +74,7 @@ pub(super) struct Disk {
     /// What has not been committed, oldest first.
     journal: Vec<Logged>,
     committed: Time,
-    /// `fsync` of an overwrite commits the journal only if the file's time has changed, which takes a tick of the clock.
+    /// A sync commits all, unless an earlier commit had what its file needs. Writeback can come at any time, so that is open.
     usually_committed: Time,
     /// Files that were truncated to nothing, each with that descriptor. ext4 flushes them when it is closed.
     rewritten: BTreeMap<Inode, PathBuf>,
@@ -353,7 +353,7 @@ impl Disk {
             .filter(|content| !content.is_clean())
         {
             content.is_flushed = true;
-            match content.allocates(range) {
+            match content.last_allocation(range).is_some() {
                 true => self.log(Entry::Flush(file), Vec::new()),
                 false => content.landed = self.now,
             }
@@ -375,30 +375,39 @@ impl Disk {
 
     fn sync(&mut self, target: &Target, range: &Range<u64>, is_data_only: bool, until: Time) {
         let file = target.inode();
-        if (target.metadata.is_dir() || self.needs_commit(file, range, is_data_only))
-            && self.journals(|device| target.is_on(device))
-        {
-            self.commit(until);
-        } else if !is_data_only
-            && self
-                .files
+        let needed = match target.metadata.is_dir() {
+            true => Some(until),
+            false => self.needed_commit(file, range, is_data_only),
+        };
+        let has_new_time = || {
+            self.files
                 .get(&file)
                 .is_some_and(|content| content.has_changed_since(self.committed))
+        };
+        if (needed.is_some() || !is_data_only && has_new_time())
             && self.journals(|device| target.is_on(device))
         {
+            self.commit(needed.unwrap_or(0).min(until));
             self.usually_committed = until;
         }
         self.secure(file, range, until);
     }
 
-    fn needs_commit(&self, file: Inode, range: &Range<u64>, is_data_only: bool) -> bool {
-        self.files
+    /// How far a sync of these bytes must commit the journal.
+    fn needed_commit(&self, file: Inode, range: &Range<u64>, is_data_only: bool) -> Option<Time> {
+        let entry = self
+            .journal
+            .iter()
+            .rfind(|logged| logged.entry.is_needed_by(file, is_data_only));
+        let write = self
+            .files
             .get(&file)
-            .is_some_and(|content| content.allocates(range))
-            || self
-                .journal
-                .iter()
-                .any(|logged| logged.entry.is_needed_by(file, is_data_only))
+            .and_then(|content| content.last_allocation(range));
+        write.max(entry.map(|logged| logged.time))
+    }
+
+    fn needs_commit(&self, file: Inode, range: &Range<u64>, is_data_only: bool) -> bool {
+        self.needed_commit(file, range, is_data_only).is_some()
     }
 
     /// False if the journal has only changes of other devices.
