@@ -86,7 +86,7 @@ pub enum DoctorError {
 }
 
 /// Runs the checks, prints them, and returns the exit code: 0, or 3 if one failed. To check this machine it boots a lab,
-/// so the process must have one thread.
+/// which only a process with one thread can. In another, those checks are warnings.
 ///
 /// # Errors
 ///
@@ -290,6 +290,7 @@ pub(crate) fn machine(only: Option<&str>) -> Vec<Finding> {
         }];
     }
     let wanted = |id: &&str| only.is_none_or(|only| only == *id);
+    let has_threads = std::fs::read_dir("/proc/self/task").is_ok_and(|all| all.count() > 1);
     let lab = LazyCell::new(tryout::lab);
     // A lab that does not boot is one problem, however many checks need it.
     let no_lab = |id, error| {
@@ -297,6 +298,12 @@ pub(crate) fn machine(only: Option<&str>) -> Vec<Finding> {
     };
     let probe = |id: &'static str, check: &Check| match check {
         Check::Here(probe) => Some(probe()),
+        _ if has_threads => Some(Err(missing(
+            Status::Warn,
+            "not tried, since this process has threads",
+            "nothing",
+            "run schism doctor",
+        ))),
         Check::AfterLab(probe) => match &*lab {
             Ok(_) => Some(probe()),
             Err(error) => no_lab(id, error),
@@ -731,6 +738,12 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_caller_with_threads_gets_no_failure() {
+        let findings = std::thread::spawn(|| machine(Some("lab"))).join().unwrap();
+        assert_eq!(findings[0].status, Status::Warn, "{findings:?}");
+    }
 
     #[test]
     fn a_host_that_is_down_is_one_finding_with_the_remedy() {
