@@ -16,6 +16,7 @@ use super::op::{CWD, Mode, Op, Target, bits, descriptor, has};
 use crate::hosts::agent::host::sys::Tracee;
 
 /// What a call is about to do.
+#[expect(clippy::large_enum_variant, reason = "the large one is the usual one")]
 pub(super) enum Intent {
     One(Op),
     Several(Vec<Op>),
