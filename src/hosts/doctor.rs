@@ -290,7 +290,7 @@ pub(crate) fn machine(only: Option<&str>) -> Vec<Finding> {
         }];
     }
     let wanted = |id: &&str| only.is_none_or(|only| only == *id);
-    let has_threads = std::fs::read_dir("/proc/self/task").is_ok_and(|all| all.count() > 1);
+    let has_threads = fs::read_dir("/proc/self/task").is_ok_and(|all| all.count() > 1);
     let lab = LazyCell::new(tryout::lab);
     // A lab that does not boot is one problem, however many checks need it.
     let no_lab = |id, error| {

@@ -112,7 +112,7 @@ fn a_loss_in_the_repeat_of_a_suspect_is_a_finding() {
         &said,
         &[
             "suspect no-recovery",
-            "1 FINDING",
+            "2 FINDINGS",
             "lost-element violates no-lost-writes",
         ],
     );

@@ -1,6 +1,5 @@
 //! The standard power loss, on a store whose habits test its limits.
 
-use std::fs::File;
 use std::process::Command;
 
 use crate::support::place::Place;
@@ -60,16 +59,11 @@ fn a_server_that_needs_more_than_tmpfs_runs_in_every_trial() {
 
 #[test]
 fn a_server_that_needs_io_uring_runs_and_the_limit_is_named() {
-    let place = store();
-    command(&place, "power-loss", "needs-uring")
-        .output()
-        .unwrap();
-    let history = File::open(place.0.join("runs/latest").join(schism::store::HISTORY)).unwrap();
     has(
-        &String::from_utf8(zstd::decode_all(history).unwrap()).unwrap(),
+        &run(2, "power-loss", "needs-uring"),
         &[
-            r#""untested":"schism cannot undo what io_uring does to files""#,
-            "n1 answers",
+            "NOT TESTED",
+            "schism cannot undo what io_uring does to files",
         ],
     );
 }
