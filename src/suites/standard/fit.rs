@@ -118,7 +118,11 @@ pub(super) fn faults(trial: &mut Scenario) {
 /// Why a trial runs only if `--only` names it.
 pub(super) fn unasked(trial: &Scenario) -> Option<String> {
     let system = trial.system.described()?;
-    if trial.has_fixed_primary() && trial.reach.iter().any(|one| one.needs_failover()) {
+    let needs_failover = trial.reach.iter().any(|one| one.needs_failover());
+    if needs_failover && trial.data_count() == 1 && system.deploy {
+        return Some("no other node can take over".to_owned());
+    }
+    if needs_failover && trial.has_fixed_primary() {
         return Some(
             "the primary is fixed, since explore.failover is manual and there is no step promote"
                 .to_owned(),

@@ -208,3 +208,20 @@ fn an_interrupted_set_is_headed_by_its_violation() {
         set.headline()
     );
 }
+
+#[test]
+fn a_fixed_primary_gets_no_failover_trial_unless_it_is_named() {
+    let mut base = Scenario::of_named("postgresql").unwrap();
+    base.system.described_mut().unwrap().steps.promote = None;
+    let speaks = ["read", "write"];
+    let set = Standard::of(&base, &speaks, &[]).unwrap();
+    let left_out = set.left_out.join("\n");
+    assert!(
+        left_out.contains("repeated-elections are left out: the primary is fixed"),
+        "{left_out}"
+    );
+    let mut faults = set.trials.iter().flat_map(|trial| &trial.faults);
+    assert!(!faults.any(|fault| fault.awaits_failover()));
+    let named = Standard::of(&base, &speaks, &["deposed-leader".into()]).unwrap();
+    assert_eq!(named.trials.len(), 1);
+}
