@@ -99,7 +99,7 @@ impl Job {
     fn step(&mut self, script: &str, variables: &Variables) {
         let prelude = r#"export RUSTUP_HOME=${RUSTUP_HOME:-~/.rustup} CARGO_HOME=${CARGO_HOME:-~/.cargo}
             export HOME=$PWD CI_PROJECT_DIR=$PWD GITHUB_PATH=$PWD/path GITHUB_OUTPUT=$PWD/output
-            export GITHUB_STEP_SUMMARY=$PWD/summary PATH=$PWD/bin:$(cat path 2>/dev/null):$PATH
+            export GITHUB_ACTIONS=true GITHUB_STEP_SUMMARY=$PWD/summary PATH=$PWD/bin:$(cat path 2>/dev/null):$PATH
             : >output"#;
         let output = Command::new("bash")
             .args(["-eo", "pipefail", "-c", &format!("{prelude}\n{script}")])
