@@ -282,6 +282,10 @@ pub(super) async fn take_down(site: &Site<'_>, end: Job<'_, String>) -> Proof {
     let had_crashed = site.excuse().await;
     let done = match end.await {
         Err(_) if had_crashed => format!("{} had crashed", site.node().name),
+        // The proof below shows that it is gone.
+        Err(_) if site.witness.is_harmed(site.part()) => {
+            format!("{} had exited after its fault", site.node().name)
+        }
         done => done?,
     };
     site.parts
