@@ -97,7 +97,26 @@ impl Checker for Recovers {
         let (attempts, after_ms) = (number(writes, "attempts"), number(writes, "after-ms"));
         let error = text(writes, "error").unwrap_or_default();
         let wrote = |(access, outcome)| (access, outcome) == (Access::Writes, &Kind::Ok);
-        let mut report = if writes.get("succeeded") == Some(&Value::Bool(true)) {
+        let mut report = if let Some(Value::Map(lapses)) = writes.get("lapses")
+            && !lapses.is_empty()
+        {
+            let mut report = Report::new(self.name(), Verdict::Violated);
+            report
+                .anomalies
+                .extend(lapses.iter().map(|(node, lapse)| Anomaly {
+                    name: "no-recovery".to_owned(),
+                    key: Some(Value::str(node)),
+                    ops: vec![index],
+                    because: vec![format!(
+                        "{node} still {} {:.1} s after healing. Before the faults every node did.",
+                        lapse.as_str().unwrap_or_default(),
+                        after_ms as f64 / 1e3
+                    )],
+                    cycle: Vec::new(),
+                }));
+            report.figure("unrecovered_nodes", lapses.len());
+            report
+        } else if writes.get("succeeded") == Some(&Value::Bool(true)) {
             Report::new(self.name(), Verdict::Held)
         } else if let Some(why) = text(writes, "misdirected") {
             Report::undecided(self.name(), why)

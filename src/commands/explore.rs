@@ -128,7 +128,7 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
         )),
         true => simulated(args, &base, console),
         false => {
-            super::labs::meet(&mut base, true, &args.images, console)?;
+            super::labs::meet(&mut base, true, None, &args.images, console)?;
             search::on_hosts(args, base, console)
         }
     }

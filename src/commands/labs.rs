@@ -10,7 +10,9 @@ use crate::hosts::image::Layer;
 use crate::hosts::inventory::Host;
 use crate::hosts::{connect, doctor};
 use crate::report::terminal::fold;
+use crate::report::words::many;
 use crate::run::Context;
+use crate::run::budget::Budget;
 use crate::run::progress::Mode;
 use crate::run::runner::{self, Layers, RunnerError, Settings};
 use crate::trial::Scenario;
@@ -87,14 +89,18 @@ pub(super) fn speaks(plan: &Scenario) -> Result<Vec<&'static str>, Refused> {
 }
 
 /// Checks a user's own client against its server, and with `learns` completes the system file by what that shows. Returns a
-/// doubt that a violation must be read with.
+/// doubt that a violation must be read with. A `budget` gets the pace of the system.
 pub(super) fn meet(
     base: &mut Scenario,
     learns: bool,
+    budget: Option<&mut Budget>,
     images: &ImagesArgs,
     console: &Console,
 ) -> Result<Option<String>, Refused> {
-    if !runner::has_own_hosts(base) || !base.system.is(|system| system.needs_contact()) {
+    let needs_contact = base.system.is(|system| system.needs_contact());
+    let budget =
+        budget.filter(|_| needs_contact || base.uses_lab() && base.system.described().is_some());
+    if !runner::has_own_hosts(base) || !needs_contact && budget.is_none() {
         return Ok(None);
     }
     let mut plans = [base.clone()];
@@ -102,8 +108,12 @@ pub(super) fn meet(
     let layers = layers(&plans, images, console)?;
     let warn =
         |text: &str| console.warn(fold(&text.replace('\n', "\n  "), console.width).trim_end());
-    let Some(contact) = runner::meet(&plans[0], &JobsArgs::ONE.settings(&layers, console)) else {
-        return Ok(Some("The client was not checked, since the cluster for that did not start. `probe` checks it.".to_owned()));
+    let Some(contact) = runner::meet(
+        &plans[0],
+        budget.is_some(),
+        &JobsArgs::ONE.settings(&layers, console),
+    ) else {
+        return Ok(needs_contact.then(|| "The client was not checked, since the cluster for that did not start. `probe` checks it.".to_owned()));
     };
     if let Some(mismatch) = &contact.mismatch {
         warn(&format!("On a healthy cluster, {}", mismatch.text));
@@ -112,6 +122,18 @@ pub(super) fn meet(
                 "no trial was run, since a wrong client would accuse the server",
             ));
         }
+    }
+    if let Some((budget, pace)) = budget.zip(contact.pace) {
+        let load = pace
+            .load
+            .map(|load| format!(", and takes {} a second", many(load.writes_per_s, "write")));
+        warn(&format!(
+            "{} starts in {:.1} s{}",
+            base.name,
+            pace.start.as_secs_f64(),
+            load.unwrap_or_default()
+        ));
+        budget.paces.insert(base.name.clone(), pace);
     }
     let learnt = base
         .system

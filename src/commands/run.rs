@@ -90,6 +90,10 @@ pub(crate) struct RunArgs {
     /// End with the first violation, and leave out the other runs.
     #[arg(long)]
     fail_fast: bool,
+    /// The budget of the whole run. The trials that find most go first, and those that do not fit are left out and named. A
+    /// long one goes to crash points.
+    #[arg(long, value_parser = humantime_serde::re::humantime::parse_duration, conflicts_with_all = ["into", "partition"])]
+    time: Option<std::time::Duration>,
     #[command(flatten)]
     jobs: JobsArgs,
     /// Do it without asking.
@@ -154,11 +158,13 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     let (mut plans, mut own_hosts) = (Vec::new(), String::new());
     let mut sources = Vec::new();
     let (images, mut doubts) = (&args.common.images, Vec::new());
+    let mut budget = crate::run::budget::Budget::default();
     let mut meet = |base: &mut Scenario| {
         if !args.plan {
             doubts.extend(super::labs::meet(
                 base,
                 !args.trials.names_leaderless(),
+                Some(&mut budget),
                 images,
                 console,
             )?);
@@ -213,6 +219,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         ] if plan.policy().is_of_set && args.trials.trials.len() == 1 => label.mode.clone(),
         _ => "campaign".into(),
     };
+    // The time of downloads does not count.
+    let measuring = budget.paces.values().map(|pace| pace.start).sum();
+    budget.time = args.time.map(|time| time.saturating_sub(measuring));
     let heal = format!("{} heal{own_hosts}", console.program);
     let command = format!(
         "{} run {}{}",
@@ -236,6 +245,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             },
             fails_fast: args.fail_fast,
             doubts,
+            budget,
             rerun: Some(&|failed| {
                 let mut flags = String::from_iter(
                     args.common

@@ -187,7 +187,7 @@ impl TrialArgs {
                 let choice = match plans[0].policy().is_of_set && is_system {
                     true => format!(
                         " --only {}",
-                        Vec::from_iter(plans.iter().map(|plan| short_name(plan))).join(",")
+                        Vec::from_iter(plans.iter().map(|plan| plan.short_name())).join(",")
                     ),
                     false if others.is_empty() => String::new(),
                     false => format!(" --skip {}", others.join(",")),
@@ -204,19 +204,13 @@ impl TrialArgs {
 
 const MOST_RERUNS: usize = 5;
 
-/// A standard trial goes without the name of its system.
-fn short_name(trial: &Scenario) -> &str {
-    let label = trial.label.as_ref().filter(|_| trial.policy().is_of_set);
-    label.map_or(&trial.name, |label| &label.fault)
-}
-
 /// The words by which `--skip` knows a trial.
 fn names(trial: &Scenario) -> impl Iterator<Item = &str> {
     let faults = trial
         .faults
         .iter()
         .flat_map(|fault| -> [&str; 2] { [fault.kind(), fault.effect.harm().row().name] });
-    [short_name(trial), &trial.name, &trial.load.workload]
+    [trial.short_name(), &trial.name, &trial.load.workload]
         .into_iter()
         .chain(faults)
 }

@@ -65,6 +65,9 @@ pub(crate) struct FaultTable {
     rate_percent: Option<i64>,
     /// With `by-ms`: the clock jumps back and forth at this interval, in milliseconds.
     strobe_ms: Option<u32>,
+    /// With `kind = "clock"`, in place of `for`: the clock stays wrong through restarts, the final reads and the check of recovery.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stays: Option<bool>,
     /// With `kind = "slow"`: the maximum of the random delay, in milliseconds.
     up_to_ms: Option<u64>,
     /// Nodes or roles. With `kind = "partition"`: the target is cut off only from these. With `"slow"` and `"loss"`: only
@@ -118,9 +121,15 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"`: crash points that come after all others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
-    /// With `kind = "crashes"`: no episode begins after so long. Default: 30s.
+    /// With `kind = "crashes"`: how long episodes go on. Default: 30s.
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<Span>,
+    /// With `kind = "crashes"`: how long episodes go on while they hit new points. Default: `time`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    longest: Option<Span>,
+    /// With `kind = "crashes"`: how long a quorum gets to acknowledge writes, once the victim is ready. Default: 12s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    patience: Option<Span>,
     /// With `kind = "crashes"`: whether partitions make the victim the only link between two quorums. Default: true.
     #[serde(skip_serializing_if = "Option::is_none")]
     quorum: Option<bool>,
@@ -162,7 +171,7 @@ fn required() -> Data {
         .filter(|kind| kind.row().undone_by.is_empty());
     json!([
         {"anyOf": [{"required": ["at"]}, {"required": ["when"]}]},
-        {"anyOf": [{"required": ["for"]}, {"properties": {"kind": {"enum": Vec::from_iter(instant)}}}]},
+        {"anyOf": [{"required": ["for"]}, {"required": ["stays"]}, {"properties": {"kind": {"enum": Vec::from_iter(instant)}}}]},
     ])
 }
 
@@ -285,7 +294,11 @@ impl TryFrom<FaultTable> for Fault {
             role,
             shard: table.shard.map(Into::into),
             at: needed("at", table.at, table.when.is_some())?,
-            lasts: needed("for", table.lasts, row.undone_by.is_empty())?,
+            lasts: needed(
+                "for",
+                table.lasts,
+                row.undone_by.is_empty() || table.stays == Some(true),
+            )?,
             every: time(table.every),
             irregular: table.irregular,
             until: time(table.until),

@@ -58,6 +58,12 @@ pub(crate) struct RunList {
     /// The only part that belongs in this directory, if the others have directories of their own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub part: Option<usize>,
+    /// The trials that `--time` left out. They are not among `trials`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub omitted: Vec<String>,
+    /// About how many seconds those would have taken.
+    #[serde(skip_serializing_if = "settings::is_default")]
+    pub omitted_s: u64,
     /// The trials, in order.
     #[serde(rename = "trial")]
     pub trials: Vec<Seeds>,
@@ -75,6 +81,18 @@ pub(crate) struct Seeds {
 /// The name of the directory of a run.
 pub(crate) fn directory_of(name: &str, seed: u64) -> String {
     format!("{name}-s{seed}")
+}
+
+/// What more time would have added to a campaign.
+pub(crate) fn omitted(directory: &Path) -> Option<String> {
+    let list = RunList::read(directory).ok()??;
+    let time = super::words::about(std::time::Duration::from_secs(list.omitted_s));
+    (!list.omitted.is_empty()).then(|| {
+        format!(
+            "About {time} more of --time would add {}.",
+            list.omitted.join(", ")
+        )
+    })
 }
 
 impl RunList {
@@ -99,8 +117,8 @@ impl RunList {
             command: command.to_owned(),
             digest,
             parts: 1,
-            part: None,
             trials,
+            ..Self::default()
         }
     }
 

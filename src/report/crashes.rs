@@ -144,6 +144,24 @@ pub(crate) fn coverage(runs: &[RunVerdict]) -> Option<Coverage> {
         })
 }
 
+/// How far a pass can be trusted.
+pub(crate) fn of_a_pass(all: &Coverage) -> String {
+    let (hit, points) = (all.hit.len(), all.points.len());
+    let more = if all.lacked_time && hit < points {
+        "; a longer --time would hit more"
+    } else {
+        ""
+    };
+    let files = match all.replaces_files {
+        Some(false) => " No file was ever replaced, so no compaction or snapshot was tested.",
+        _ => "",
+    };
+    match points {
+        0 => NOT_TESTED.to_owned(),
+        _ => format!("{hit} of {points} crash points were hit{more}.{files}"),
+    }
+}
+
 pub(crate) const NOT_TESTED: &str =
     "Crash points were not tested: no server was seen to change a file.";
 

@@ -187,7 +187,10 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
         }
         "fails-over" => "the majority took no write without the leader".into(),
         "convergence" => "the replicas diverged".into(),
-        "recovers" => "no write succeeded after healing".into(),
+        "recovers" => match verdict.figure("recovers", "unrecovered_nodes") {
+            Some(count) => format!("{} did not recover", many(count, "node")),
+            None => "no write succeeded after healing".into(),
+        },
         other => match super::losses::Losses::of_claim(verdict, other) {
             Some(losses) => losses.to_string(),
             None => format!("the claim “{}” does not hold", spaced(other)),

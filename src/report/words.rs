@@ -61,6 +61,14 @@ pub(crate) fn many(count: impl TryInto<i64>, noun: &str) -> String {
 }
 
 /// Of "read of a known node", the first word takes the plural, unless it is an adjective.
+/// An estimate.
+pub(crate) fn about(time: std::time::Duration) -> String {
+    match time.as_secs() {
+        seconds @ ..90 => format!("{} s", (seconds / 10).max(1) * 10),
+        seconds => format!("{} min", (seconds + 30) / 60),
+    }
+}
+
 fn plural(noun: &str) -> String {
     match noun.split_once(' ') {
         Some((first, rest))

@@ -1,12 +1,15 @@
 //! A list of trials, and the directory in which they are recorded.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
+use super::budget::{self, Budget};
 use super::episodes::{Tenancy, can_share_cluster};
 use super::pace;
 use super::reuse::{self, SlowSystems};
 use super::runner::{Cluster, Done, Halt, Job, Runner, RunnerError, set_aside};
+use crate::nemesis::effects::Effect;
 use crate::report::campaign::{
     AnyVerdict, CampaignVerdict, Earlier, Part, RunList, directory_of, earlier, read, summarise,
 };
@@ -64,6 +67,7 @@ pub(crate) struct Campaign<'a> {
     pub is_shared: bool,
     /// Whether runs of one deployed system follow each other on one cluster.
     pub reuses_cluster: bool,
+    pub budget: &'a Budget,
 }
 
 impl Campaign<'_> {
@@ -99,7 +103,8 @@ impl Campaign<'_> {
     ) -> Result<CampaignVerdict, RunnerError> {
         let (mut list, mut has_failed) = (List::resumed(self)?, false);
         while let Some(done) = runner.next(|cluster| list.next(cluster))? {
-            list.slow.learn(&done);
+            list.slow
+                .learn(&done.job.plan, done.took.saturating_sub(done.tested));
             if done.job.plan.policy().is_of_set
                 && (done.verdict.exit_code != 0 || done.verdict.has_symptoms())
             {
@@ -117,7 +122,10 @@ impl Campaign<'_> {
                 break;
             }
         }
-        let (done, all) = (list.verdicts.len(), self.plans.len());
+        let (done, all) = (list.verdicts.len(), self.plans.len() - list.omitted.len());
+        if !list.omitted.is_empty() {
+            self.omit(&list.omitted, runner.width(&self.plans[0]))?;
+        }
         let cause = match runner.halt() {
             Some(Halt::Unsafe) => ", since the attached system may not have recovered",
             Some(Halt::Interrupted) | None => "",
@@ -130,6 +138,28 @@ impl Campaign<'_> {
             self.record(&verdict)?;
         }
         Ok(verdict)
+    }
+
+    /// Takes the plans at these positions off the list of runs, so that they are named and not missed.
+    fn omit(&self, omitted: &[usize], labs: usize) -> Result<(), RunnerError> {
+        let old = RunList::read(self.directory)
+            .map_err(RunnerError::Other)?
+            .unwrap_or_default();
+        let kept = self
+            .plans
+            .iter()
+            .enumerate()
+            .filter(|(at, _)| !omitted.contains(at));
+        let mut list = RunList::new(
+            &Vec::from_iter(kept.map(|(_, plan)| plan.clone())),
+            &old.command,
+            old.digest,
+        );
+        let omitted = omitted.iter().map(|at| &self.plans[*at]);
+        list.omitted_s = self.budget.total(omitted.clone(), labs).as_secs();
+        list.omitted = omitted.map(|plan| plan.short_name().to_owned()).collect();
+        list.omitted.dedup();
+        Ok(list.write_to(self.directory)?)
     }
 
     /// The directory of a run; a single run lives in the campaign's.
@@ -149,6 +179,9 @@ struct List<'a> {
     begun: BTreeMap<PathBuf, (usize, u32)>,
     verdicts: BTreeMap<usize, RunVerdict>,
     slow: SlowSystems,
+    since: Instant,
+    /// Those for which the budget had no time.
+    omitted: Vec<usize>,
 }
 
 impl<'a> List<'a> {
@@ -159,8 +192,13 @@ impl<'a> List<'a> {
             begun: BTreeMap::new(),
             verdicts: BTreeMap::new(),
             slow: SlowSystems::default(),
+            since: Instant::now(),
+            omitted: Vec::new(),
         };
         for (at, plan) in campaign.plans.iter().enumerate() {
+            if let Some(pace) = campaign.budget.pace(plan) {
+                list.slow.learn(plan, pace.start);
+            }
             match earlier(campaign.directory, plan) {
                 Earlier::Unfinished => list.open.push_back(at),
                 Earlier::Finished(verdict) => drop(list.verdicts.insert(at, verdict.row())),
@@ -172,7 +210,36 @@ impl<'a> List<'a> {
                 }
             }
         }
+        list.open
+            .make_contiguous()
+            .sort_by_key(|at| budget::rank(&campaign.plans[*at]));
         Ok(list)
+    }
+
+    fn time_left(&self) -> Option<Duration> {
+        Some(
+            self.campaign
+                .budget
+                .time?
+                .saturating_sub(self.since.elapsed()),
+        )
+    }
+
+    /// A trial at the pace of its system. A crash trial tries last the points that others of its set have hit.
+    fn fitted(&self, plan: &Scenario) -> Scenario {
+        let mut fitted = self.campaign.budget.fitted(plan, self.time_left());
+        if let Some(Effect::Crashes(crashes)) =
+            fitted.faults.first_mut().map(|fault| &mut fault.effect)
+        {
+            let others = self
+                .of_set(plan)
+                .filter(|run| run.seed == plan.seed)
+                .filter_map(|run| run.exposure().coverage);
+            crashes.tried.extend(BTreeSet::from_iter(
+                others.flat_map(|coverage| coverage.hit),
+            ));
+        }
+        fitted
     }
 
     /// The verdicts of the set that a plan is of.
@@ -208,11 +275,29 @@ impl<'a> List<'a> {
 
     fn next(&mut self, cluster: &Cluster) -> Result<Option<Job>, RunnerError> {
         let campaign = self.campaign;
+        // The first one runs whatever the budget.
+        if let Some(left) = self
+            .time_left()
+            .filter(|_| self.open.len() < campaign.plans.len())
+        {
+            let fits =
+                |at: &usize| campaign.budget.estimate(&campaign.plans[*at], Some(left)) <= left;
+            self.omitted.extend(self.open.iter().filter(|at| !fits(at)));
+            self.open.retain(fits);
+        }
         let plan_at = |place: &usize| &campaign.plans[self.open[*place]];
         let mut ready = (0..self.open.len()).filter(|place| !self.must_wait(plan_at(place)));
         let continues =
             |place: &usize| self.slow.tenancy(plan_at(place), cluster) == Tenancy::Later;
-        let ready = ready.clone().find(continues).or_else(|| ready.next());
+        let ready = ready
+            .clone()
+            .take(if campaign.budget.time.is_some() {
+                4
+            } else {
+                usize::MAX
+            })
+            .find(continues)
+            .or_else(|| ready.next());
         let Some(at) = ready.and_then(|ready| self.open.remove(ready)) else {
             return Ok(None);
         };
@@ -233,7 +318,7 @@ impl<'a> List<'a> {
             false => self.slow.tenancy(plan, cluster),
         };
         Ok(Some(Job {
-            plan: pace::adapted(plan, &self.seen(plan)),
+            plan: pace::adapted(&self.fitted(plan), &self.seen(plan)),
             directory,
             tenancy,
             replayed: Vec::new(),
@@ -243,11 +328,19 @@ impl<'a> List<'a> {
     /// The job that gives an undecided trial what it lacked.
     fn again(&mut self, Done { job, verdict, .. }: &Done) -> Option<Job> {
         let (at, repeats) = self.begun[&job.directory];
-        if repeats >= pace::REPEATS || !pace::is_open(&job.plan, verdict) {
+        if repeats >= pace::REPEATS
+            || self.time_left() == Some(Duration::ZERO)
+            || !pace::is_open(&job.plan, verdict)
+        {
             return None;
         }
         let original = &self.campaign.plans[at];
-        let plan = pace::repeat(original, self.seen(original), &job.plan, verdict)?;
+        let plan = pace::repeat(
+            &self.fitted(original),
+            self.seen(original),
+            &job.plan,
+            verdict,
+        )?;
         self.begun.insert(job.directory.clone(), (at, repeats + 1));
         Some(Job {
             tenancy: self.slow.tenancy(&plan, &Cluster::default()),

@@ -115,11 +115,16 @@ impl Episodes {
         done
     }
 
-    pub(super) fn meet(&mut self, plan: &Scenario) -> Option<Contact> {
+    pub(super) fn meet(&mut self, plan: &Scenario, measures: bool) -> Option<Contact> {
         let (nodes, system) = (self.nodes_of(plan).ok()?, plan.system.described()?);
         self.runtime.block_on(async {
             let nodes = plan.open_containers(nodes).await.ok()?;
-            let contact = probe::meet(system, &nodes).await;
+            let contact = probe::meet(
+                system,
+                &nodes,
+                measures.then_some(super::runner::machine::cpu_time),
+            )
+            .await;
             drop(docker::release(&nodes).await);
             contact.ok()
         })

@@ -4,6 +4,7 @@
 //! After any error the faults are undone, the recorded history is kept, and the run's directory
 //! gets a verdict, if only that the run proves nothing.
 
+pub(crate) mod budget;
 pub(crate) mod campaign;
 mod elections;
 pub(crate) mod episodes;
@@ -180,6 +181,12 @@ async fn record(
             taken = testbed.is_in_place.then(|| nodes.clone());
             tested = testbed.ready_at.map(|at| at.elapsed()).unwrap_or_default();
             testbed.witness.end();
+            if plan.keeps_clock()
+                && testbed.is_in_place
+                && let Err(error) = on_all(&nodes, |node| agent::end(node, agent::CLOCK)).await
+            {
+                tracing::warn!("failed to {error}");
+            }
             display.phase("collect logs");
             testbed.collect(directory).await;
             testbed.tear_down(directory).await;

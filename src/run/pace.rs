@@ -3,9 +3,13 @@
 use std::time::Duration;
 
 use checkers::Verdict;
+use rand::RngExt;
 
+use super::budget::FEWEST_CLIENTS;
+use crate::nemesis::effects::Effect;
 use crate::nemesis::fault::Fault;
 use crate::report::verdict::RunVerdict;
+use crate::settings::Span;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::GapKind;
@@ -13,8 +17,8 @@ use crate::trial::situation::Situations;
 
 /// How often a trial that misses a situation is repeated, each time with twice the time.
 pub(crate) const REPEATS: u32 = 2;
-/// A lighter load keeps two clients for each of three nodes.
-const FEWEST_CLIENTS: u32 = 6;
+/// The step of a clock that stays back, as the standard trials write it. The seed chooses another.
+const STEP_MS: i64 = -86_400_000;
 /// The fixed times of a trial suit systems that fail over within this time.
 const QUICK_MS: u64 = 3_000;
 
@@ -49,6 +53,20 @@ pub(super) fn adapted(plan: &Scenario, earlier: &[Situations]) -> Scenario {
         .filter(|_| !plan.is_attached())
         .map_or(1, |ms| ms.div_ceil(QUICK_MS).clamp(1, 10));
     stretch_fixed(&mut plan, u32::try_from(slowness).unwrap_or(1));
+    let mut rng = super::recorder::Seeds::new(plan.seed).source(&plan.name);
+    for fault in &mut plan.faults {
+        match &mut fault.effect {
+            Effect::Crashes(crashes) => {
+                let failover = Duration::from_secs(slowness * QUICK_MS / 1000);
+                crashes.patience = Some(Span(crashes.patience().max(failover * 2)));
+            }
+            // From ten minutes to two weeks.
+            Effect::Clock(clock) if clock.stays && clock.by_ms == STEP_MS => {
+                clock.by_ms = -600_000 << rng.random_range(0..12)
+            }
+            _ => {}
+        }
+    }
     if seen.no_failover_ms.is_some() {
         plan.do_without_failover();
     }

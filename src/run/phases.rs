@@ -3,6 +3,7 @@
 //! A run on hosts and a simulated run go through the same code; what they run on is a
 //! [`Testbed`].
 
+mod duties;
 pub(super) mod earlier;
 mod operations;
 mod overtime;
@@ -10,6 +11,7 @@ mod patience;
 mod recovery;
 mod revisit;
 mod settling;
+mod steered;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,10 +20,11 @@ use std::time::Duration;
 use checkers::calls::Calls;
 use checkers::history::{Columns, Kind, Op, Process, Value};
 use workloads::finals::Keys;
-use workloads::generator::{Context, Generator, Next, rate, time_limit};
+use workloads::generator::{Context, Generator, Next, time_limit};
 
 use self::overtime::Load;
 use self::patience::Patience;
+use self::steered::Steered;
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::backend::Backend;
@@ -203,12 +206,17 @@ impl<T: Observable> Phases<'_, T> {
     async fn run(&mut self) -> Result<Recovery, RunError> {
         let load = &self.plan.load;
         self.display.phase("set up");
+        let steering = &self.testbed.directory().steering;
+        steering.large_kb.set(load.large_kb);
         self.testbed.set_up().await?;
         let before = self.first_roles().await;
         let mut interpreter = Interpreter::new(load.clients, &Seeds::new(self.plan.seed));
         self.adopt_earlier_keys(&mut interpreter).await?;
+        let duties = self.first_duties(&mut interpreter).await?;
 
         self.begin("load");
+        steering.cut_off_only_reads.set(load.cut_off_only_reads);
+        steering.abandon_percent.set(load.abandon_percent.into());
         let mut patience = Patience::new(self.plan, T::Backend::IS_REAL_TIME);
         let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
         let layout = self.layout();
@@ -261,11 +269,15 @@ impl<T: Observable> Phases<'_, T> {
         let loaded = self
             .interpret(
                 &mut interpreter,
-                &mut *paced(self.plan, operations),
+                &mut time_limit(
+                    operations.limit,
+                    Steered::new(self.plan, steering, operations),
+                ),
                 load.timeout,
                 observe,
             )
             .await?;
+        steering.abandon_percent.set(0);
         let late = Duration::from_nanos(loaded.late);
         if late > LATE {
             let ms = i64::try_from(late.as_millis()).unwrap_or(i64::MAX);
@@ -333,7 +345,7 @@ impl<T: Observable> Phases<'_, T> {
                 }
             }
         }
-        let writes = self
+        let mut writes = self
             .try_writes(
                 &mut interpreter,
                 &mut *workload,
@@ -342,6 +354,15 @@ impl<T: Observable> Phases<'_, T> {
                 &settling,
             )
             .await?;
+        if writes.succeeded && !has_failed && !has_lost_node {
+            let left = patience
+                .limit()
+                .saturating_sub(Duration::from_nanos(self.now() - healed_at));
+            writes.lapses = self.lapses(&mut interpreter, &duties, left).await?;
+            if !writes.lapses.is_empty() {
+                writes.after_ms = (self.now() - healed_at) / 1_000_000;
+            }
+        }
         self.note_evidence(Observed {
             settling: Some(settling),
             writes: Some(writes),
@@ -427,6 +448,16 @@ impl<T: Observable> Phases<'_, T> {
 
     async fn note_evidence(&mut self, mut observed: Observed) {
         observed.seen = self.testbed.seen().await;
+        if let Some(writes) = &mut observed.writes {
+            // `no-crash` is about those.
+            writes.lapses.retain(|node, _| {
+                observed
+                    .seen
+                    .crashes
+                    .iter()
+                    .all(|crash| crash.node != *node)
+            });
+        }
         let notebook = &self.testbed.directory().notebook;
         observed.failovers = notebook
             .failover_bound()
@@ -449,15 +480,6 @@ impl<T: Observable> Phases<'_, T> {
     fn note(&mut self, f: &'static str, value: Value) {
         let now = self.testbed.world().now();
         self.recorder.note(now, f, value);
-    }
-}
-
-/// The plan's operations, at its rate and for its time.
-fn paced<'g>(plan: &Scenario, operations: Load<'g>) -> Box<dyn Generator + 'g> {
-    let limit = operations.limit;
-    match plan.load.rate {
-        Some(per_s) => Box::new(time_limit(limit, rate(per_s, operations))),
-        None => Box::new(time_limit(limit, operations)),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::episodes::Tenancy;
-use super::runner::{Cluster, Done};
+use super::runner::Cluster;
 use crate::nemesis::effects::Kind;
 use crate::trial::Scenario;
 
@@ -15,9 +15,8 @@ const SLOW: Duration = Duration::from_secs(8);
 pub(super) struct SlowSystems(Vec<Scenario>);
 
 impl SlowSystems {
-    pub(super) fn learn(&mut self, done: &Done) {
-        let plan = &done.job.plan;
-        if is_safe(plan) && !self.shares(plan) && done.took.saturating_sub(done.tested) >= SLOW {
+    pub(super) fn learn(&mut self, plan: &Scenario, start: Duration) {
+        if is_safe(plan) && !self.shares(plan) && start >= SLOW {
             self.0.push(plan.clone());
         }
     }
@@ -37,6 +36,7 @@ impl SlowSystems {
 
 pub(super) fn is_alike(one: &Scenario, other: &Scenario) -> bool {
     (&one.system, &one.lab_image, &one.nodes) == (&other.system, &other.lab_image, &other.nodes)
+        && one.watches_files() == other.watches_files()
 }
 
 /// Whether a trial needs no new cluster, and healing undoes all that it does. Timestamps from a wrong clock, damaged files
@@ -51,7 +51,7 @@ fn is_safe(plan: &Scenario) -> bool {
         && !plan.load.objects().need_new_cluster()
         && plan.faults.iter().all(|fault| {
             matches!(
-                fault.effect.kind(),
+                fault.effect.harm(),
                 Kind::Partition | Kind::Pause | Kind::Kill | Kind::Slow
             )
         })

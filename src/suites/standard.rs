@@ -166,7 +166,7 @@ impl Standard {
         );
         let contention = files
             .iter()
-            .find(|file| file.faults.is_empty())
+            .rfind(|file| file.faults.is_empty())
             .expect("one trial has no fault");
         let contended = Suite::Contended
             .workloads()

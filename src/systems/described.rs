@@ -111,6 +111,7 @@ impl SystemFile {
             .map(|node| Arc::clone(&node.name));
         let routing = Routing::new(names, clientele, Arc::clone(&directory));
         let clients = Clients {
+            abandoner: Arc::new(super::clients::abandon::Abandoner::new(clientele.seed)),
             shared: Arc::clone(&shared),
             routing: if self.equals {
                 routing.among_equals(self.steps.leads.is_some())

@@ -28,6 +28,8 @@ pub(crate) enum ErrorKind {
     TimedOut,
     ConnectionLost,
     ClientEnded,
+    /// schism made the client hang up.
+    Abandoned,
     /// A *fail* that became *info*, because no `[[refusal]]` allows it.
     Undeclared,
     /// The system file has no request for the operation.
@@ -39,7 +41,8 @@ pub(crate) enum ErrorKind {
 
 impl ErrorKind {
     /// Those with a fixed prefix. Of two that begin alike, the longer comes first.
-    const FIXED: [Self; 17] = [
+    const FIXED: [Self; 18] = [
+        Self::Abandoned,
         Self::NotConnected,
         Self::ClientBusy,
         Self::UndefinedTable,
@@ -82,6 +85,7 @@ impl ErrorKind {
             Self::TimedOut => "no answer in time",
             Self::ConnectionLost => "connection lost",
             Self::ClientEnded => "the client program ended",
+            Self::Abandoned => "abandoned by the client",
             Self::Undeclared => "undeclared refusal",
             Self::Undescribed => "[client] describes no",
             Self::Status(_) => "status ",

@@ -20,6 +20,7 @@ pub(crate) mod recognize;
 pub mod reference;
 pub mod routing;
 pub(crate) mod shards;
+pub(crate) mod steering;
 mod tls;
 pub(crate) mod workload;
 

@@ -16,6 +16,7 @@ pub struct Directory {
     cells: [AtomicU64; shards::MOST],
     pub(crate) shards: Arc<Shards>,
     pub(crate) notebook: super::notebook::Notebook,
+    pub(crate) steering: super::steering::Steering,
     /// Whether the nodes are asked who leads.
     pub(super) is_watched: AtomicBool,
     /// A bit for each node that is partitioned or paused.
@@ -266,6 +267,25 @@ impl Router {
             Route::Random if anywhere => self.at_random(),
             Route::Leader | Route::Pinned | Route::Random => self.belief(),
         }
+    }
+
+    /// The node for a write that would go to this one, if nodes that are cut off get only reads.
+    pub(super) fn divert_write(&mut self, position: usize) -> usize {
+        if !self.directory.steering.cut_off_only_reads.is_on() {
+            return position;
+        }
+        let (drawn, count) = (
+            self.rng.random_range(0..self.member_count()),
+            self.member_count(),
+        );
+        let leader = self.directory.last_of(self.shard).map(|(_, leader)| leader);
+        let mut nodes = [position]
+            .into_iter()
+            .chain(leader)
+            .chain((drawn..drawn + count).map(|number| self.member(number)));
+        nodes
+            .find(|node| self.directory.keeps(self.slot, *node).is_none())
+            .unwrap_or(position)
     }
 
     /// Whether the node must say that it leads before it is asked anything on a new connection: a

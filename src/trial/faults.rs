@@ -34,6 +34,7 @@ impl Scenario {
     pub(crate) fn watches_files(&self) -> bool {
         let policy = self.policy();
         self.has_fault(Kind::Crashes)
+            || self.keeps_clock()
             || self.has_fault(Kind::PowerLoss)
                 && self.can_watch_files()
                 && (policy.is_of_set || policy.is_drawn || !doctor::is_real_root())
@@ -46,6 +47,11 @@ impl Scenario {
             Control::Endpoint(_) => false,
         });
         has_shells && self.system.is(|system| system.deploy) && !self.breaks_disks()
+    }
+
+    /// Whether a clock stays wrong. Only a server that starts under the tracer never sees the right time.
+    pub(crate) fn keeps_clock(&self) -> bool {
+        self.faults.iter().any(|fault| fault.effect.stays())
     }
 
     /// The logs and pid files of all roles.
@@ -82,12 +88,13 @@ impl Scenario {
             ..self.clone()
         };
         for fault in &mut trial.faults {
-            // Any crash of a sweep may have done the harm, so all are repeated.
+            // Any crash of a chain may have done the harm, so all are repeated.
             if let Effect::Crashes(crashes) = &mut fault.effect
-                && !crashes.sweeps(crash.during)
+                && !crashes.chains(crash.during)
             {
                 (crashes.point, crashes.during, crashes.tried) =
                     (crash.point(), vec![crash.during], Vec::new());
+                crashes.longest = None;
                 crashes.behind.take_if(|_| crash.during != Moment::CatchUp);
                 if self.system.has_leader() && self.data_count() > 1 {
                     fault.target = Some(if crash.was_leader {
@@ -97,6 +104,9 @@ impl Scenario {
                     });
                 }
             }
+        }
+        if crash.during != Moment::Compaction && trial.faults != self.faults {
+            trial.load.large_kb = 0;
         }
         trial
     }
@@ -197,12 +207,29 @@ Kind::Crashes if is_reference => Some("the fault crashes is for systems that a f
                         .into(),
                 );
             }
-            if fault.at + crashes.time() > self.load.time {
+            if fault.at + crashes.longest() > self.load.time {
                 return Err(format!(
                     "the crashes take {:?}; give them a shorter time, or the load a longer one",
-                    crashes.time()
+                    crashes.longest()
                 ));
             }
+        }
+        let load = &self.load;
+        if (load.cut_off_only_reads || load.abandon_percent > 0)
+            && self.system.described().is_none()
+        {
+            return Err("load.cut-off-only-reads and load.abandon-percent are not for the reference nodes; remove them".into());
+        }
+        let mut crashes = self
+            .faults
+            .iter()
+            .filter_map(|fault| fault.effect.crashes());
+        if load.large_kb > 0 && !crashes.any(|crashes| crashes.during.contains(&Moment::Compaction))
+        {
+            return Err("load.large-kb needs the fault crashes with during = [\"compaction\"]; add that, or remove it".into());
+        }
+        if self.keeps_clock() && !self.can_watch_files() {
+            return Err("a clock stays wrong only in servers that schism starts from a system file; write for in place of stays".into());
         }
         validate_triggers(&self.faults)
     }

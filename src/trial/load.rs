@@ -71,6 +71,15 @@ pub(crate) struct Load {
     /// The registers that get compare-and-sets. Default: `any`.
     #[serde(skip_serializing_if = "is_default")]
     pub cas_keys: CasKeys,
+    /// Whether a partitioned node gets only reads, from just before its partition. A pending write can hide stale reads.
+    #[serde(skip_serializing_if = "is_default")]
+    pub cut_off_only_reads: bool,
+    /// The percentage of writes whose client may hang up before the response, one at a time.
+    #[serde(skip_serializing_if = "is_default")]
+    pub abandon_percent: u8,
+    /// With crashes `during = ["compaction"]`: the size of the values that fill the logs. They are strings of digits.
+    #[serde(skip_serializing_if = "is_default")]
+    pub large_kb: u32,
 }
 
 /// The registers that get compare-and-sets.
@@ -107,6 +116,9 @@ impl Default for Load {
             revisit_percent: 0,
             delete_percent: 0,
             cas_keys: CasKeys::Any,
+            cut_off_only_reads: false,
+            abandon_percent: 0,
+            large_kb: 0,
         }
     }
 }
@@ -162,6 +174,7 @@ impl Load {
         for (name, number, most) in [
             ("clients", u64::from(self.clients), 10_000),
             ("rate", u64::from(self.rate.unwrap_or(1)), 10_000_000),
+            ("large-kb", self.large_kb.into(), 4096),
             ("keys", self.keys as u64, 1_000_000),
         ] {
             if number > most {
@@ -173,6 +186,7 @@ impl Load {
         }
         for (name, percent) in [
             ("read", self.read_percent.unwrap_or(0)),
+            ("abandon", self.abandon_percent),
             ("cas", self.cas_percent),
             ("stay", self.stay_percent.unwrap_or(0)),
             ("revisit", self.revisit_percent),

@@ -46,6 +46,12 @@ impl Scenario {
             && self.expect.get(&Claim::LINEARIZABLE) == Some(&Expected::Held)
     }
 
+    /// A standard trial goes without the name of its system.
+    pub(crate) fn short_name(&self) -> &str {
+        let label = self.label.as_ref().filter(|_| self.policy().is_of_set);
+        label.map_or(&self.name, |label| &label.fault)
+    }
+
     pub(crate) fn policy(&self) -> Policy {
         Policy {
             is_of_set: self.purpose == Purpose::Standard,

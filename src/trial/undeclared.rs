@@ -72,7 +72,7 @@ impl Scenario {
                 None | Some(Target::Leader | Target::Follower | Target::Random | Target::InTurn)
             );
         HARSH.contains(&kind)
-            && fault.effect != Effect::Clock(Default::default())
+            && !matches!(&fault.effect, Effect::Clock(clock) if *clock == clock.right())
             && !self.system.is(|system| match hits_one {
                 true => system.survives_on_one(kind.row().name),
                 false => system.survives(kind.row().name),
@@ -90,7 +90,7 @@ impl Scenario {
         for fault in &mut control.faults {
             match &mut fault.effect.clone() {
                 _ if !self.is_undeclared(fault) => {}
-                Effect::Clock(_) => fault.effect = Effect::Clock(Default::default()),
+                Effect::Clock(clock) => fault.effect = Effect::Clock(clock.right()),
                 Effect::Crashes(crashes) => {
                     crashes.by = Harm::Kill;
                     replace(&mut crashes.during, Moment::TornWrite, Moment::Load);

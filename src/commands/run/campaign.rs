@@ -13,6 +13,7 @@ use crate::report::table::plain;
 use crate::report::verdict::decision::Terms;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
+use crate::report::words::about;
 use crate::run::campaign::{Campaign, Destination};
 use crate::run::progress::Mode;
 use crate::run::runner::{Halt, Runner};
@@ -31,6 +32,7 @@ pub(super) struct Job<'a> {
     pub reuses_cluster: bool,
     pub jobs: JobsArgs,
     pub fails_fast: bool,
+    pub budget: crate::run::budget::Budget,
     /// What the first contact with its systems left open.
     pub doubts: Vec<String>,
     /// Makes the commands that repeat these of its plans.
@@ -85,6 +87,7 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
         plans: &job.plans,
         directory: &directory,
         is_single,
+        budget: &job.budget,
         is_shared: destination.is_shared(),
         reuses_cluster: job.reuses_cluster,
     };
@@ -126,6 +129,23 @@ fn run_campaign(
     };
     let mut runner = Runner::new(settings);
     let (mut done, all) = (0, campaign.plans.len());
+    let labs = runner.limit_labs(job.budget.most_labs(checkers::cores()));
+    let mut open = Vec::from_iter(campaign.plans);
+    // What is left takes as much longer than its estimate as the rest did.
+    let whole = job.budget.total(open.iter().copied(), 1);
+    if all > 1 && common.format == Format::Human && !job.budget.paces.is_empty() {
+        let needed = job.budget.total(open.iter().copied(), labs);
+        let is_short = job.budget.time.is_some_and(|time| time < needed);
+        console.warn(&format!(
+            "{all} trials take about {}{}",
+            about(needed),
+            if is_short {
+                ", so --time may leave some out"
+            } else {
+                ""
+            }
+        ));
+    }
     let (mut has_shown, begun) = (
         job.fails_fast && campaign.plans[0].policy().is_of_set,
         std::time::Instant::now(),
@@ -140,7 +160,15 @@ fn run_campaign(
         done += 1;
         if all > 1 && common.format == Format::Human {
             let status = plain(word.as_str(), console.charset);
-            let left = time_left(begun.elapsed(), done, all - done);
+            let left = match job.budget.paces.is_empty() {
+                true => (all - done) as f64 / done as f64,
+                false => {
+                    open.retain(|other| !std::ptr::eq(*other, plan));
+                    let left = job.budget.total(open.iter().copied(), 1);
+                    left.div_duration_f64(whole - left)
+                }
+            };
+            let left = time_left(begun.elapsed(), left, done, job.budget.time);
             let (name, seed) = (&verdict.name, verdict.seed);
             console.warn(&format!(
                 "[{done}/{all}] {name} seed {seed}: {status}{left}"

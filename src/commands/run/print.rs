@@ -37,13 +37,19 @@ pub(super) fn violation(
     plain(text.trim_end(), console.charset)
 }
 
-/// The time that the open runs will take, if they take as long as the others did. The first few say too little.
-pub(super) fn time_left(spent: Duration, done: usize, open: usize) -> String {
-    match spent.as_secs() * open as u64 / done.max(1) as u64 {
-        _ if done < 3 => String::new(),
-        ..10 => String::new(),
-        seconds @ ..90 => format!("   {} s left", seconds / 10 * 10),
-        seconds => format!("   {} min left", (seconds + 30) / 60),
+/// The time that the open runs will take, if they are `ratio` times the work that is done. The first few say too little.
+pub(super) fn time_left(
+    spent: Duration,
+    ratio: f64,
+    done: usize,
+    budget: Option<Duration>,
+) -> String {
+    let left = spent
+        .mul_f64(ratio)
+        .min(budget.unwrap_or(Duration::MAX).saturating_sub(spent));
+    match done < 3 || left.as_secs() < 10 {
+        true => String::new(),
+        false => format!("   {} left", crate::report::words::about(left)),
     }
 }
 
@@ -82,6 +88,9 @@ pub(super) fn print_verdict(
                 console,
             ),
             None => {
+                let omitted = crate::report::campaign::omitted(directory)
+                    .map(|sentence| terminal::fold(&sentence, width));
+                let reruns = reruns + &omitted.unwrap_or_default();
                 let table = match job.tally {
                     true => console.table(&COLUMNS, &rows(&TrialRuns::group(campaign.plans, runs))),
                     false => terminal::campaign(runs, width, charset),

@@ -136,6 +136,7 @@ impl Injector for Hosts {
                     by_ms,
                     rate_percent,
                     strobe_ms,
+                    stays: false,
                 }),
                 Some(lasts),
             ),

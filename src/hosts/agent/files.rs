@@ -50,6 +50,32 @@ impl fmt::Display for Point {
     }
 }
 
+/// A point, as one place in the server's code comes to it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Site {
+    pub point: Point,
+    /// Stands for that place. Zero if it is not known, and for buffered writes.
+    pub caller: u16,
+}
+
+impl Site {
+    /// Tells apart the syncs and the synchronous writes of one file.
+    pub(crate) fn commit(&self) -> u16 {
+        match self.point.call {
+            Call::Fsync | Call::Write => self.caller,
+            _ => 0,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Visited {
+    pub site: Site,
+    pub count: u64,
+    /// Whether the clients' keys were seen in its file, or in that file's path.
+    pub holds_data: bool,
+}
+
 /// Where a server is to freeze. It springs once, also in a server that is started later.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Trap {
@@ -58,7 +84,7 @@ pub(crate) struct Trap {
     /// and at these calls on any file,
     pub at_any: Vec<(Side, Call)>,
     /// but for these.
-    pub except: Vec<Point>,
+    pub except: Vec<Site>,
     /// Whether it only springs after a write that a power loss can tear.
     pub needs_tear: bool,
     /// How long the other threads go on while the caller is held, as if the call were slow.
@@ -72,13 +98,24 @@ pub(crate) struct Hit {
     pub point: Point,
     /// Before a call: the one that its caller made last. After a call: the one that has followed it on earlier occasions.
     pub neighbour: Option<Point>,
+    #[serde(default, skip_serializing_if = "crate::settings::is_default")]
+    pub caller: u16,
+}
+
+impl Hit {
+    pub(crate) fn site(&self) -> Site {
+        Site {
+            point: self.point.clone(),
+            caller: self.caller,
+        }
+    }
 }
 
 /// What the tracer has seen on a node since [`watch`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Watched {
     /// Each point of its servers, with how often they came to it.
-    pub points: Vec<(Point, u64)>,
+    pub points: Vec<Visited>,
     /// What a power loss could not undo now, in sentences.
     pub unseen: Vec<String>,
     pub uring: Uring,
@@ -255,7 +292,8 @@ pub(crate) async fn arm(node: &Node, trap: Trap) -> Result<(), DbError> {
     ask(node, Order::Arm(trap)).await
 }
 
-/// Waits until the trap has sprung and all of the node's servers are frozen. After `limit` it removes the trap instead.
+/// Waits until the trap has sprung and all of the node's servers are frozen. After `limit` it removes the trap instead,
+/// which ends other such waits too.
 pub(crate) async fn sprung(node: &Node, limit: Duration) -> Result<Option<Hit>, DbError> {
     ask(node, Order::Await(limit)).await
 }

@@ -234,6 +234,9 @@ async fn ask(node: &Node, request: &Request) -> Result<Option<String>, DbError> 
     })
 }
 
+/// The job of a clock fault. There is one for a node, since a process has one clock.
+pub(crate) const CLOCK: &str = "clock";
+
 async fn send(node: &Node, request: &Request) -> Result<Response, RemoteError> {
     let wait = match request {
         Request::Files(files::Order::Await(limit)) => *limit,

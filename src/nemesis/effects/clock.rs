@@ -7,14 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use super::{Injection, Nature, Overlap, Row, released};
 use crate::hosts::remote::{Command, RemoteError};
-use crate::hosts::{ClockOrder, Clocks, DbError, Node, Shown};
-use crate::nemesis::backend::Proof;
+use crate::hosts::{ClockOrder, Clocks, DbError, Node, Shown, agent};
+use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::{Site, offered};
 
 /// The time between two looks at a clock, which show how fast it runs.
 const BETWEEN: Duration = Duration::from_millis(60);
 /// How often it is looked at again before it is given up.
 const LOOKS: u32 = 8;
+/// The lease of a clock that stays wrong. The end of the run resets it.
+const STAY: Duration = Duration::from_secs(24 * 3600);
 const MS: i128 = 1_000_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +25,18 @@ pub(crate) struct Clock {
     pub by_ms: i64,
     pub rate_percent: i64,
     pub strobe_ms: u64,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stays: bool,
+}
+
+impl Clock {
+    /// The same fault with a step of nothing.
+    pub(crate) fn right(&self) -> Self {
+        Self {
+            stays: self.stays,
+            ..Self::default()
+        }
+    }
 }
 
 impl Injection for Clock {
@@ -49,8 +63,10 @@ impl Injection for Clock {
             by_ms: ahead_ms,
             rate_percent,
             strobe_ms,
+            stays,
         } = *self;
-        Ok(set(
+        let lease = if stays { STAY } else { site.spot.lease() };
+        set(
             clocks(site)?,
             site,
             ClockOrder {
@@ -58,18 +74,22 @@ impl Injection for Clock {
                 rate_percent,
                 strobe_ms,
             },
+            lease,
         )
-        .await?)
+        .await
     }
 
     async fn heal(&self, site: &Site<'_>) -> Proof {
+        if self.stays {
+            return Ok(format!("the clock of {} stays wrong", site.node().name));
+        }
         let (clocks, right) = (clocks(site)?, ClockOrder::default());
         // The agent needs no response of the node. A reference node sets its own clocks.
         if !site.spot.responds() && clocks.set(site.node(), right, Duration::ZERO).await.is_ok() {
             return Ok(format!("the clocks of {} are restored", site.node().name));
         }
         site.spot.until_it_responds().await;
-        Ok(set(clocks, site, right).await?)
+        set(clocks, site, right, site.spot.lease()).await
     }
 }
 
@@ -96,10 +116,21 @@ impl Look {
 }
 
 /// Sets the clocks of a node; the proof, in words.
-async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder) -> Result<String, DbError> {
+async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder, lease: Duration) -> Proof {
     let node = site.node();
     let begun = clock_ns(node).await?;
-    clocks.set(node, order, site.spot.lease()).await?;
+    clocks.set(node, order, lease).await?;
+    let has_agent = order != ClockOrder::default() && site.cluster.db.roles().is_some();
+    if has_agent
+        && agent::effect(node, agent::CLOCK, Duration::from_secs(3))
+            .await?
+            .is_none()
+    {
+        return Err(Failure::Missed(format!(
+            "{} did not read its clocks through the vDSO within 3 s",
+            node.name
+        )));
+    }
     site.spot.applied();
     let of_agent = || format!("{} reads the clocks that were changed", node.name);
     let Some(mut first) = look(clocks, node).await? else {
@@ -151,7 +182,7 @@ async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder) -> Result<
             first = second;
         }
     }
-    Err(wrong("set the clocks", node, cause))
+    Err(wrong("set the clocks", node, cause).into())
 }
 
 /// None without the step `time`, or if the server does not answer it. The wrong clock may be why.

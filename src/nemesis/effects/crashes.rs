@@ -13,8 +13,9 @@ use crate::nemesis::backend::Proof;
 use crate::nemesis::on_hosts::Site;
 use crate::settings::{self, Span};
 
+const PATIENCE: Duration = Duration::from_secs(12);
 const TIME: Duration = Duration::from_secs(30);
-/// How long a victim may take to fall as far `behind` as a trial asks, and how long a sweep may go on after that.
+/// How long a victim may take to fall as far `behind` as a trial asks.
 pub(crate) const LONG_CATCH_UP: Duration = Duration::from_secs(45);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +26,8 @@ pub(crate) struct Crashes {
     pub point: Option<String>,
     pub tried: Vec<String>,
     pub time: Option<Span>,
+    pub longest: Option<Span>,
+    pub patience: Option<Span>,
     pub quorum: Option<bool>,
     pub behind: Option<usize>,
 }
@@ -60,6 +63,24 @@ pub(crate) enum Moment {
     Election,
     /// It writes across a block boundary, so a power loss tears that write.
     TornWrite,
+    /// It takes large values or many overwrites, until it rolls or compacts its files.
+    Compaction,
+}
+
+impl Moment {
+    /// The name of a crash point. `commit` counts the places from which the server commits to that file.
+    pub(crate) fn name(self, point: &Point, commit: usize) -> String {
+        let when = match self {
+            Self::Load | Self::TornWrite | Self::Compaction => "",
+            Self::Recovery => " in a start",
+            Self::CatchUp => " in a catch-up",
+            Self::Election => " in an election",
+        };
+        match commit {
+            1 => format!("{point}{when}"),
+            _ => format!("{point}{when} (commit {commit})"),
+        }
+    }
 }
 
 impl Harm {
@@ -133,14 +154,28 @@ pub(crate) fn point(name: &str) -> Option<Point> {
 }
 
 impl Crashes {
-    /// No episode begins after this time.
+    /// After this time episodes go on only for new points.
     pub(crate) fn time(&self) -> Duration {
         self.time.map_or(TIME, |span| span.0)
     }
 
-    /// Whether a victim crashes at one point after another until it has caught up. A long lag takes too long to spend on one.
-    pub(crate) fn sweeps(&self, moment: Moment) -> bool {
-        moment == Moment::CatchUp && self.behind.is_some() && self.point.is_none()
+    /// No episode begins after this time.
+    pub(crate) fn longest(&self) -> Duration {
+        self.longest
+            .map_or(Duration::ZERO, |span| span.0)
+            .max(self.time())
+    }
+
+    /// How long a quorum gets to acknowledge writes, once its nodes are ready.
+    pub(crate) fn patience(&self) -> Duration {
+        self.patience
+            .map_or(PATIENCE, |span| span.0.min(PATIENCE * 300))
+    }
+
+    /// Whether a victim crashes at one point after another, until it has started or caught up.
+    pub(crate) fn chains(&self, moment: Moment) -> bool {
+        self.point.is_none()
+            && (moment == Moment::Recovery || moment == Moment::CatchUp && self.behind.is_some())
     }
 
     pub(crate) fn named(&self) -> Option<(Side, Point)> {
@@ -200,6 +235,7 @@ impl fmt::Display for Crash {
             side,
             point,
             neighbour,
+            ..
         }) = &self.at
         else {
             return write!(f, "{node} {harm}");
@@ -212,7 +248,7 @@ impl fmt::Display for Crash {
             (Side::After, None) => write!(f, "{node} {harm} after `{point}`"),
         }?;
         f.write_str(match self.during {
-            Moment::Load => "",
+            Moment::Load | Moment::Compaction => "",
             Moment::Recovery => " while it started",
             Moment::CatchUp => " while it caught up",
             Moment::Election => " during an election",
@@ -225,7 +261,7 @@ impl fmt::Display for Crash {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Coverage {
-    /// The points that servers came to under load, and those that were hit.
+    /// The points that servers came to in the moments of the fault, and those that were hit.
     pub points: BTreeSet<String>,
     pub hit: BTreeSet<String>,
     pub episodes: usize,
@@ -234,6 +270,12 @@ pub(crate) struct Coverage {
     /// The files that a power loss leaves alone, and other limits of what was tested.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub limits: BTreeSet<String>,
+    /// Whether a running server created, renamed or removed a file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaces_files: Option<bool>,
+    /// Whether the budget ended the episodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacked_time: bool,
 }
 
 impl Coverage {
@@ -241,6 +283,8 @@ impl Coverage {
         self.points.extend(other.points);
         self.hit.extend(other.hit);
         self.limits.extend(other.limits);
+        self.replaces_files = self.replaces_files.max(other.replaces_files);
+        self.lacked_time |= other.lacked_time;
         self.episodes += other.episodes;
         self.through_victim += other.through_victim;
     }

@@ -246,7 +246,12 @@ impl Effect {
 
     /// Whether it has no end.
     pub(crate) fn is_instant(&self) -> bool {
-        self.row().undone_by.is_empty()
+        self.row().undone_by.is_empty() || self.stays()
+    }
+
+    /// Whether it is undone only when the run has ended.
+    pub(crate) fn stays(&self) -> bool {
+        matches!(self, Self::Clock(clock) if clock.stays)
     }
 
     /// The parameters that are set, for the history and for people.

@@ -22,6 +22,22 @@ impl<B: Backend> Life<'_, B> {
         if let Some(crashes) = self.fault.effect.crashes() {
             return Box::pin(self.crashes(crashes)).await;
         }
+        let steering = &self.shared.directory.steering;
+        if matches!(self.fault.effect, Effect::Partition(_)) && steering.cut_off_only_reads.is_on()
+        {
+            // No write is pending at the cut.
+            return steering
+                .rests
+                .during(async {
+                    self.board.sleep(self.shared.timeout / 3).await;
+                    Box::pin(self.inject_now()).await
+                })
+                .await;
+        }
+        self.inject_now().await
+    }
+
+    async fn inject_now(&self) -> Result<Record, Failure> {
         let (target, chosen) = self.choose().await?;
         let effect = &self.fault.effect;
         let reboots = self.board.change(|state| {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{OVERRUN, Scheduler};
+use crate::trial::evidence::load::FEWEST_WRITES;
 
 /// How many writes must have been acknowledged, and how long ago the last of them.
 const WRITES: usize = 30;
@@ -49,10 +50,16 @@ impl Scheduler {
         origin.set(now - warm_up.first);
         // Their times are from the old origin.
         state.writes.clear();
-        if warm_up.acknowledged < WRITES {
+        // A fault at the very start is meant for what the load has just created.
+        let writes = if warm_up.first < RECENT {
+            FEWEST_WRITES
+        } else {
+            WRITES
+        };
+        if warm_up.acknowledged < writes {
             warm_up.not_before = now + WARM.min(warm_up.first);
         }
-        let works = warm_up.acknowledged >= WRITES
+        let works = warm_up.acknowledged >= writes
             && (warm_up.not_before..=warm_up.last_write + RECENT).contains(&now);
         if works || now >= warm_up.deadline {
             (self.warm_up, self.alarm) = (None, Duration::ZERO);

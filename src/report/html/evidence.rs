@@ -229,6 +229,9 @@ pub(crate) fn coverage(story: &Story<'_>) -> Markup {
     });
     let head = "Operation|#Ok|#Failed|#Unknown|#Ok of all|Errors";
     let mut page = table("Coverage by operation", head, rows);
+    if let Some(points) = super::points::points_table(std::slice::from_ref(verdict)) {
+        page.add("{}", &[&points]);
+    }
     let mut by_node: BTreeMap<(usize, Option<u16>), [u64; 3]> = BTreeMap::new();
     let mut phase = 0;
     for at in 0..calls.len() {

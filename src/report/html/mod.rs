@@ -24,6 +24,7 @@ mod markup;
 mod method;
 mod overview;
 pub mod pages;
+mod points;
 pub(crate) mod set;
 mod staleness;
 mod transactions;

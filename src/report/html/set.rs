@@ -82,6 +82,9 @@ pub(crate) fn page(set: &Set<'_>) -> String {
             &[&situations_table(all)],
         );
     }
+    if let Some(points) = super::points::points_table(set.runs) {
+        page.add("<section><h2>Crash points</h2>{}</section>", &[&points]);
+    }
     page.add(
         "<footer>Made by schism {}</footer></main></div>\n",
         &[&env!("CARGO_PKG_VERSION")],

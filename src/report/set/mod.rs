@@ -27,7 +27,8 @@ pub(crate) struct Set<'a> {
     /// The gravest comes first, and those that fail nothing last.
     pub found: Vec<Found>,
     pub situations: Option<Situations>,
-    runs: &'a [RunVerdict],
+    pub runs: &'a [RunVerdict],
+    omitted: Option<String>,
 }
 
 pub(crate) struct Row<'a> {
@@ -127,6 +128,7 @@ impl<'a> Set<'a> {
             found: Vec::new(),
             situations: situations::of_runs(runs),
             runs,
+            omitted: super::campaign::omitted(directory),
         };
         if let Some(all) = &mut set.situations {
             all.list
@@ -219,7 +221,9 @@ impl<'a> Set<'a> {
             self.rows.len(),
         ) {
             (0, all) => format!("after {}", many(all, "trial")),
-            (some, all) if some == all && all > 1 => format!("in all {all} trials"),
+            (some, all) if some == all && all > 1 && self.omitted.is_none() => {
+                format!("in all {all} trials")
+            }
             (some, all) => format!("in {some} of {}", many(all, "trial")),
         }
     }
@@ -273,10 +277,7 @@ impl<'a> Set<'a> {
             .filter(|_| !self.runs.iter().any(describe::misses_failover));
         let points = crashes::coverage(self.runs)
             .filter(|_| self.code == 0)
-            .map(|all| match all.points.len() {
-                0 => crashes::NOT_TESTED.to_owned(),
-                points => format!("{} of {points} crash points were hit.", all.hit.len()),
-            });
+            .map(|all| crashes::of_a_pass(&all));
         let (mut all, mut said) = (Vec::new(), Vec::new());
         for row in self
             .rows
@@ -292,7 +293,11 @@ impl<'a> Set<'a> {
                 said.push(remarks);
             }
         }
-        all.extend([uncaught, failover, points].into_iter().flatten());
+        all.extend(
+            [uncaught, failover, points, self.omitted.clone()]
+                .into_iter()
+                .flatten(),
+        );
         if self.code == 0 {
             all.extend(conditions::of_a_pass(self.runs));
         }

@@ -90,6 +90,7 @@ impl<T: Observable> Phases<'_, T> {
             && !settling.leaders.is_empty()
             && error.map(ErrorKind::parse) == Some(ErrorKind::NotLeader);
         Ok(Writes {
+            lapses: Default::default(),
             attempts: ends.len(),
             succeeded: success.is_some(),
             after_ms: success

@@ -394,7 +394,7 @@ impl<T: Observable> Phases<'_, T> {
         Ok(())
     }
 
-    async fn pause(&mut self, time: Nanos) {
+    pub(super) async fn pause(&mut self, time: Nanos) {
         let until = self.now() + time;
         while self.now() < until {
             self.testbed.world().wait(until, &mut Vec::new()).await;
@@ -405,7 +405,7 @@ impl<T: Observable> Phases<'_, T> {
         self.testbed.world().now()
     }
 
-    fn is_stopped(&self) -> bool {
+    pub(super) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 }

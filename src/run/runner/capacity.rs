@@ -61,6 +61,15 @@ impl Capacity {
         }
     }
 
+    pub(super) fn restrict(&mut self, to: Option<usize>) -> usize {
+        let Some(most) = &mut self.most else {
+            return self.limit;
+        };
+        let usual = *most / 2;
+        *most = to.map_or(*most, |to| to.min(*most));
+        usual.min(*most)
+    }
+
     pub(super) fn limit(&self) -> usize {
         self.limit
     }

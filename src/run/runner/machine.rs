@@ -39,6 +39,12 @@ pub(super) fn free_mb() -> u64 {
     left.min(memory_available_kb() >> 10)
 }
 
+/// What all programs have used since the machine started.
+pub(in crate::run) fn cpu_time() -> Duration {
+    let now = Machine::new();
+    Duration::from_millis(10 * now.total.saturating_sub(now.idle))
+}
+
 impl Machine {
     pub(in crate::run) fn new() -> Self {
         let ticks = numbers("/proc/stat", "cpu ");

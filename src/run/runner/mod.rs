@@ -182,6 +182,11 @@ impl<'a> Runner<'a> {
         }
     }
 
+    /// Runs at most this many labs, unless the user chose. Returns how many are likely.
+    pub(crate) fn limit_labs(&mut self, most: Option<usize>) -> usize {
+        self.capacity.restrict(most)
+    }
+
     pub(crate) fn halt(&self) -> Option<Halt> {
         match self.is_interrupted.load(Ordering::Relaxed) {
             true => Some(Halt::Interrupted),
@@ -500,7 +505,7 @@ impl Drop for Runner<'_> {
 
 /// The first contact with a system, on a cluster of its own. None if that does not start: the first trial will say why, and
 /// keep the logs.
-pub(crate) fn meet(plan: &Scenario, settings: &Settings<'_>) -> Option<Contact> {
+pub(crate) fn meet(plan: &Scenario, measures: bool, settings: &Settings<'_>) -> Option<Contact> {
     let shape = match plan.uses_lab() {
         true => Some(Shape {
             nodes: plan.node_count(),
@@ -516,7 +521,7 @@ pub(crate) fn meet(plan: &Scenario, settings: &Settings<'_>) -> Option<Contact> 
         Arc::new(move |event| drop(sender.send(event))),
     )
     .ok()?;
-    station.begin(Work::Meet(Box::new(plan.clone())));
+    station.begin(Work::Meet(Box::new(plan.clone()), measures));
     events.iter().find_map(|event| match event {
         Event::Met(contact) => Some(contact),
         Event::Ended(_) | Event::Gone => Some(None),

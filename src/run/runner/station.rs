@@ -76,8 +76,8 @@ pub(super) enum Work {
         directory: PathBuf,
         tenancy: Tenancy,
     },
-    /// The first contact with a scenario's system.
-    Meet(Box<Scenario>),
+    /// The first contact with a scenario's system, and whether that measures its pace.
+    Meet(Box<Scenario>, bool),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -275,8 +275,8 @@ fn serve(lab: Vec<Host>, mut context: Context, work: &mpsc::Receiver<Work>, tell
                 directory,
                 tenancy,
             } => (plans, directory, tenancy),
-            Work::Meet(plan) => {
-                tell(Event::Met(episodes.meet(&plan)));
+            Work::Meet(plan, measures) => {
+                tell(Event::Met(episodes.meet(&plan, measures)));
                 continue;
             }
         };

@@ -1,5 +1,7 @@
 //! Fits the operations and the harsher faults of a standard trial to a described system.
 
+use std::time::Duration;
+
 use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::target::Target;
 use crate::systems::client::Route;
@@ -30,6 +32,11 @@ pub(super) fn operations(trial: &mut Scenario, speaks: &[&str]) {
         // A broker replicates each topic or queue apart, and is slow to create one. Only a backlog can be lost.
         let load = &mut trial.load;
         (load.keys, load.writes_per_key, load.read_percent) = (2, 100_000, Some(30));
+    }
+    if trial.system.is(|system| system.deploy) {
+        let load = &mut trial.load;
+        (load.cas_percent, load.delete_percent) =
+            (load.cas_percent.max(10), load.delete_percent.max(2));
     }
     match cas_keys(trial, speaks)
         .filter(|_| trial.load.has_registers() && trial.load.cas_percent > 0)
@@ -73,6 +80,15 @@ pub(super) fn faults(trial: &mut Scenario) {
         return;
     };
     let is_fixed = trial.has_fixed_primary();
+    if trial.warms_up() && trial.reach.contains(&Situation::AllKilled) {
+        // The first kill comes while tables and queues are young, and the second after as many writes as ever.
+        let wait = std::mem::replace(&mut trial.faults[0].at, Duration::from_millis(50));
+        trial.faults[1].reaction.delay = Some(wait);
+    }
+    if trial.keeps_clock() && (trial.data_count() < 3 || is_fixed) {
+        let kill = &mut trial.faults[1];
+        (kill.reaction.heal_when, kill.lasts) = (None, Duration::from_millis(300));
+    }
     for fault in &mut trial.faults {
         match &mut fault.effect {
             // Without a failover, the victim and the minority would only wait.
@@ -100,6 +116,14 @@ pub(super) fn faults(trial: &mut Scenario) {
             .is(|system| system.client.forwards || system.equals && !trial.system.has_leader())
     {
         trial.load.clients_ask = Route::Random;
+    }
+    if trial.load.cut_off_only_reads
+        && (trial.system.is_promoted()
+            || trial
+                .system
+                .is(|system| system.explore.except_after.contains_key("fails-over")))
+    {
+        trial.faults.truncate(1);
     }
     if trial.has_fault(Kind::Crashes) {
         // Later episodes would only blur which crash it was.
@@ -153,6 +177,23 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
             .any(|one| trial.reach.contains(one));
     if facts.in_memory && needs_disk {
         return Some("the system file says explore.in-memory".to_owned());
+    }
+    let lags = trial
+        .faults
+        .iter()
+        .filter_map(|fault| fault.effect.crashes())
+        .find(|crashes| crashes.behind.is_some());
+    if lags.is_some_and(|crashes| crashes.quorum == Some(false) || trial.data_count() < 3) {
+        return Some("it needs three nodes that choose their quorum themselves".to_owned());
+    }
+    if trial.keeps_clock() && trial.data_count() == 1 && trial.faults[0].target == Some(Target::All)
+    {
+        return Some("with one node it is the same as clock-stays-back".to_owned());
+    }
+    let picks_nodes =
+        trial.system.has_leader() && !system.client.chooses && system.client.through.is_none();
+    if trial.load.cut_off_only_reads && !(picks_nodes && trial.load.has_registers()) {
+        return Some("it needs clients that read registers at the leader".to_owned());
     }
     let is_subtle = trial.has_fault(Kind::Slow) && !trial.has_fault(Kind::Partition);
     if is_subtle && !(trial.load.has_registers() && trial.promises_linearizability()) {

@@ -1,10 +1,12 @@
 //! Clients of a system of the user's own: a program answers for them, or requests that the file
 //! describes.
 
+pub(super) mod abandon;
 mod capabilities;
 pub(crate) mod describe;
 pub(crate) mod exchange;
 pub(crate) mod http;
+pub(super) mod large;
 pub(crate) mod left;
 pub(crate) mod program;
 pub(crate) mod redis;
@@ -251,6 +253,7 @@ impl Link {
 pub(super) struct Clients {
     pub(super) shared: Arc<Shared>,
     pub(super) routing: Routing,
+    pub(super) abandoner: Arc<abandon::Abandoner>,
     /// Who leads, as the operator knows it.
     pub(super) directory: Arc<Directory>,
 }
@@ -265,6 +268,7 @@ impl Connect for Clients {
             directory: Arc::clone(&self.directory),
             tokens: BTreeMap::new(),
             proxy: worker,
+            abandoner: Arc::clone(&self.abandoner),
             process,
         }
     }
@@ -282,6 +286,7 @@ impl Connect for Clients {
 pub(super) struct OwnClient {
     process: u32,
     router: Router,
+    abandoner: Arc<abandon::Abandoner>,
     link: Link,
     directory: Arc<Directory>,
     /// Of the locks that it holds, by key.
@@ -317,12 +322,20 @@ impl Client for OwnClient {
         let anywhere = only_reads
             || self.link.shared.options.client.forwards
             || of_lock && self.link.shared.options.equals;
-        let node = self.router.choose(op.node.as_ref(), anywhere);
-        let waiting = self.router.waits_at(node);
-        let answer = self
-            .link
-            .ask(proxy.unwrap_or(node), &request, timeout)
-            .await;
+        let mut node = self.router.choose(op.node.as_ref(), anywhere);
+        if !only_reads {
+            node = self.router.divert_write(node);
+        }
+        let (waiting, target) = (self.router.waits_at(node), proxy.unwrap_or(node));
+        let percent = self.directory.steering.abandon_percent.get();
+        let answer = match self
+            .abandoner
+            .ask(percent, &self.link.shared, target, &request, timeout)
+            .await
+        {
+            Some(answer) => answer,
+            None => self.link.ask(target, &request, timeout).await,
+        };
         drop(waiting);
         let shared = &self.link.shared;
         if !shared.options.client.chooses {
@@ -338,7 +351,8 @@ impl Client for OwnClient {
         let served = match &answer {
             Answer::Ok(_) => true,
             Answer::Fail(reason) => reason.kind.is_conflict(),
-            Answer::NotLeader(_) | Answer::Unknown(_) | Answer::Nonsense(_) => false,
+            Answer::Unknown(reason) => reason.kind == ErrorKind::Abandoned,
+            Answer::NotLeader(_) | Answer::Nonsense(_) => false,
         };
         // Where a step says who leads, no other node is tried. Without one a client moves on only
         // if it is refused: what a follower answers to reads counts against the system.

@@ -415,6 +415,28 @@ impl Programs {
         });
     }
 
+    /// Whether a process runs. If not, one is started.
+    pub(super) fn is_ready(self: &Arc<Self>) -> bool {
+        let runs = !lock(&self.running).is_empty();
+        if !runs {
+            self.start_another();
+        }
+        runs
+    }
+
+    /// Ends the connections of all its processes, or else those processes.
+    pub(super) fn hang_up(&self) {
+        let running = lock(&self.running);
+        for id in running
+            .iter()
+            .filter_map(|process| Pid::from_raw(process.id?.cast_signed()))
+        {
+            if !super::abandon::disconnect(id) {
+                kill_process_group(id, Signal::KILL).unwrap_or_default();
+            }
+        }
+    }
+
     /// A process with room for one more client.
     async fn room(self: &Arc<Self>, deadline: Instant) -> Option<Arc<Process>> {
         loop {

@@ -8,9 +8,6 @@ use crate::hosts::agent;
 use crate::hosts::{ClockOrder, Clocks, Job, Node, Processes, Shown};
 use crate::systems::host::wrong;
 
-/// The agent's job. There is one for a node, since a process has one clock.
-const JOB: &str = "clock";
-
 impl Clocks for Operator {
     fn set<'a>(&'a self, node: &'a Node, order: ClockOrder, lasts: Duration) -> Job<'a, ()> {
         Box::pin(async move {
@@ -20,7 +17,7 @@ impl Clocks for Operator {
                 strobe_ms,
             } = order;
             if order == ClockOrder::default() {
-                return agent::end(node, JOB).await.map(drop);
+                return agent::end(node, agent::CLOCK).await.map(drop);
             }
             let find = self.first_control(node).daemon(node).find();
             let job = agent::Job::Clock {
@@ -29,11 +26,7 @@ impl Clocks for Operator {
                 rate_percent,
                 strobe_ms,
             };
-            agent::start(node, JOB, job, lasts).await?;
-            let read = agent::effect(node, JOB, Duration::from_secs(3)).await?;
-            let cause = "it did not read its clocks through the vDSO within 3 s";
-            read.map(drop)
-                .ok_or_else(|| wrong("set the clocks", &node.name, cause))
+            agent::start(node, agent::CLOCK, job, lasts).await
         })
     }
 

@@ -428,6 +428,10 @@ impl Db for Operator {
             self.prepare_load(nodes, limit).await?;
             self.watch(nodes);
             self.write_first().await;
+            if self.directory.steering.large_kb.get() > 0 {
+                let large = Arc::clone(&self.shared).write_large(Arc::clone(&self.directory));
+                held(&self.watches).push(tokio::spawn(large));
+            }
             Ok(())
         })
     }

@@ -27,6 +27,7 @@ pub(crate) struct Contact {
     pub writer: Option<(usize, String)>,
     pub followers_refuse_reads: bool,
     pub mismatch: Option<Mismatch>,
+    pub pace: Option<super::Pace>,
 }
 
 /// The client's results contradict each other without any fault.
@@ -166,6 +167,7 @@ impl Probe<'_> {
         let finals = ask_all(&others, |at| self.once(*at, read, good.key.clone(), true)).await;
         let is_alone = !others.is_empty() && others.iter().all(|at| round.0[*at].0.is_refused());
         Contact {
+            pace: None,
             writer: is_alone.then(|| (good.node, write.to_owned())),
             followers_refuse_reads: is_alone && finals.iter().all(Asked::is_refused),
             mismatch: self

@@ -7,6 +7,7 @@ mod contact;
 mod exchanges;
 mod long_reads;
 mod outage;
+pub(crate) mod pace;
 mod partition;
 mod registers;
 mod relay;
@@ -21,6 +22,7 @@ use checkers::history::Value;
 use tokio::net::TcpListener;
 
 pub(crate) use self::contact::Contact;
+pub(crate) use self::pace::Pace;
 pub(crate) use self::partition::Network;
 use self::relay::Relay;
 use crate::hosts::footprint::{Run, nonce};
@@ -115,14 +117,34 @@ pub(crate) async fn probe(
 }
 
 /// Starts a cluster only for the first contact.
-pub(crate) async fn meet(options: &SystemFile, nodes: &[Node]) -> Result<Contact, DbError> {
+/// With `cpu_time`, which is that of the machine, it also measures the pace.
+pub(crate) async fn meet(
+    options: &SystemFile,
+    nodes: &[Node],
+    cpu_time: Option<fn() -> Duration>,
+) -> Result<Contact, DbError> {
+    let (begun, cpu_before) = (std::time::Instant::now(), cpu_time.map(|read| read()));
     on_cluster(
         options,
         nodes,
         (true, Depth::Quick),
         &|_, _| {},
         &mut Vec::new(),
-        async |_, probe, _| Ok(probe.contact().await),
+        async |_, probe, _| {
+            let mut pace = cpu_time.zip(cpu_before).map(|(read, before)| Pace {
+                start: begun.elapsed(),
+                start_cpu: read().saturating_sub(before),
+                ..Pace::default()
+            });
+            let contact = match options.needs_contact() {
+                true => probe.contact().await,
+                false => Contact::default(),
+            };
+            if let Some(pace) = &mut pace {
+                probe.measure(pace).await;
+            }
+            Ok(Contact { pace, ..contact })
+        },
     )
     .await
 }

@@ -110,6 +110,9 @@ pub(crate) struct Writes {
     pub error: Option<String>,
     /// Why they may have gone to the wrong node.
     pub misdirected: Option<String>,
+    /// The nodes that no longer do what all did before the faults, each with what that is. Checkers read it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub lapses: BTreeMap<String, String>,
 }
 
 impl Observed {

@@ -125,7 +125,10 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
     let no_files = tally.filter(|tally| tally.coverage.points.is_empty()).map(
         |_| "no server was seen to change a file; if it has none, write explore.in-memory = true",
     );
-    said.or(no_files).map(str::to_owned)
+    let is_abandoned = |(_, error)| ErrorKind::parse(error) == ErrorKind::Abandoned;
+    let too_fast = (facts.plan.load.abandon_percent > 0 && !facts.calls.errors().any(is_abandoned))
+        .then_some("every write had its response before its client could hang up");
+    said.or(no_files).or(too_fast).map(str::to_owned)
 }
 
 fn unfelt_partition(facts: &Facts<'_>) -> Option<String> {

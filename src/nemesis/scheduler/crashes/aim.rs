@@ -1,15 +1,27 @@
-//! Chooses the crash points of the next episode: pure.
+//! Chooses the next episode, and the crash points of its trap: pure.
 //!
-//! A trap takes any point that this pass has not hit, so it also finds those that no server has come to yet. A pass ends when
-//! its trap no longer springs.
+//! A trap takes any point but those that it names, so it also finds those that no server has come to yet.
+//!
+//! # Invariants
+//!
+//! `tests` checks them against random servers.
+//!
+//! 1. No episode begins after `longest`, once a point was hit.
+//! 2. After `time`, episodes go on only while a point may be left. So they end, whatever the budget.
+//! 3. With enough time, every point that servers keep coming to is hit.
+//! 4. Under load, the files with the clients' data go first.
+
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::hosts::agent::files::{Call, Point, Side, Trap};
-use crate::nemesis::effects::crashes::{Crashes, Harm, Moment, point};
+use super::points::{Known, Points};
+use crate::hosts::agent::files::{Call, Side, Site, Trap};
+use crate::nemesis::effects::crashes::{Crashes, Harm, Moment};
 
-/// Where most is at stake. The first three have the first pass to themselves.
+/// The side of each call on which most is at stake. Every other pass takes the other side.
 const EXPOSED: [(Side, Call); 6] = [
     (Side::Before, Call::Fsync),
     (Side::After, Call::Rename),
@@ -20,57 +32,145 @@ const EXPOSED: [(Side, Call); 6] = [
 ];
 /// A call can be this slow. Meanwhile other threads may acknowledge what is not yet on the disk.
 const LINGER: Duration = Duration::from_millis(40);
-/// A point is frequent if a server came to it this often, and at least a tenth as often as to any other.
-const FREQUENT: u64 = 20;
+/// A point that this many traps have missed is not waited for. A trap still takes it if it comes.
+const MOST_MISSES: u8 = 2;
 
-#[derive(Clone, Default)]
+/// A pass hits each point of a moment once. It ends when a trap for all the rest does not spring.
+#[derive(Default)]
 struct Pass {
     number: usize,
     /// Each with whether the victim led.
-    hit: BTreeSet<(Point, bool)>,
+    spent: BTreeSet<(Site, bool)>,
+}
+
+/// The lowest goes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    misses: u8,
+    /// The pass has hit the same call on the same file, from another caller or in the other role.
+    is_variant: bool,
+    lacks_data: bool,
+    is_tried: bool,
+    is_rare: bool,
+    is_plain_call: bool,
 }
 
 pub(super) struct Aim<'a> {
     crashes: &'a Crashes,
+    pub points: Points,
     passes: BTreeMap<Moment, Pass>,
-    frequent: BTreeSet<Point>,
+    /// The sites that the last trap waited for.
+    awaited: Vec<Site>,
+    turn: usize,
+    /// After `time`, only points that were never hit are wanted.
+    is_overtime: bool,
+    /// How many episodes have begun since the last new point.
+    fruitless: usize,
 }
 
 impl<'a> Aim<'a> {
     pub(super) fn new(crashes: &'a Crashes) -> Self {
         Self {
             crashes,
+            points: Points::default(),
             passes: BTreeMap::new(),
-            frequent: BTreeSet::new(),
+            awaited: Vec::new(),
+            turn: 0,
+            is_overtime: false,
+            fruitless: 0,
         }
     }
 
-    pub(super) fn count(&mut self, points: &[(Point, u64)]) {
-        let most = points.iter().map(|(_, count)| *count).max().unwrap_or(0);
-        let frequent = points
-            .iter()
-            .filter(|(_, count)| *count >= FREQUENT.max(most / 10));
-        self.frequent
-            .extend(frequent.map(|(point, _)| point.clone()));
+    /// The moment of the next episode, among those that the cluster can have.
+    pub(super) fn next(&mut self, moments: &[Moment], elapsed: Duration) -> Option<Moment> {
+        // One episode of a slow system can take all the time.
+        let is_owed =
+            self.turn <= moments.len() && self.points.known.values().all(|known| !known.is_hit);
+        self.is_overtime = elapsed >= self.crashes.time();
+        let may_go_on = elapsed < self.crashes.longest() && self.fruitless < moments.len() + 4;
+        let at = |turn: usize| moments[turn % moments.len()];
+        let turn = (self.turn..self.turn + moments.len()).find(|turn| {
+            is_owed || !self.is_overtime || may_go_on && self.may_have_more(at(*turn))
+        })?;
+        self.turn = turn + 1;
+        self.fruitless = if self.is_overtime {
+            self.fruitless + 1
+        } else {
+            0
+        };
+        Some(at(turn))
     }
 
-    fn pass(&mut self, moment: Moment) -> &mut Pass {
-        let tried = self.crashes.tried.iter().filter_map(|name| point(name));
-        self.passes.entry(moment).or_insert_with(|| Pass {
-            // A start has few points, and a failed write matters as much as a failed sync.
-            number: usize::from(
-                moment == Moment::Recovery
-                    || self.crashes.sweeps(moment)
-                    || self.crashes.by == Harm::DiskError
-                    || !self.crashes.tried.is_empty(),
-            ),
-            hit: tried
-                .flat_map(|point| [(point.clone(), false), (point, true)])
-                .collect(),
-        })
+    fn may_have_more(&self, moment: Moment) -> bool {
+        self.passes.get(&moment).is_none_or(|pass| pass.number == 0)
+            || [false, true]
+                .into_iter()
+                .any(|leads| !self.open(moment, leads).is_empty())
     }
 
-    pub(super) fn trap(&mut self, moment: Moment, leads: bool) -> Trap {
+    /// Whether the next victim should lead. None if either will do.
+    pub(super) fn wants_leader(&self, moment: Moment) -> Option<bool> {
+        let best = |leads| {
+            self.open(moment, leads)
+                .first()
+                .map(|(rank, _)| std::cmp::Reverse(*rank))
+        };
+        (best(true) != best(false)).then(|| best(true) > best(false))
+    }
+
+    fn is_spent(&self, moment: Moment, site: &Site, leads: bool) -> bool {
+        // A node may save its own snapshot and its leader's under one name.
+        let is_same = |other: &Site| match moment {
+            Moment::CatchUp => other == site,
+            _ => (&other.point, other.commit()) == (&site.point, site.commit()),
+        };
+        let pass = self.passes.get(&moment);
+        if self.is_overtime && pass.is_some_and(|pass| pass.number > 0) {
+            let mut known = self.points.known.iter();
+            return known
+                .any(|((when, other), known)| known.is_hit && *when == moment && is_same(other));
+        }
+        // Leaders and followers append to their logs by different paths.
+        let has_roles = moment == Moment::Load && self.points.is_routine(site);
+        let mut spent = pass.iter().flat_map(|pass| &pass.spent);
+        spent.any(|(other, led)| is_same(other) && (*led == leads || !has_roles))
+    }
+
+    /// The sites that are worth waiting for, the best first.
+    fn open(&self, moment: Moment, leads: bool) -> Vec<(Rank, &Site)> {
+        let has_roles = matches!(moment, Moment::Load | Moment::Recovery);
+        let open = self.points.of(moment).filter(|(site, known)| {
+            (known.roles[usize::from(leads)] || !has_roles)
+                && known.misses < MOST_MISSES
+                && !self.is_spent(moment, site, leads)
+        });
+        let mut open =
+            Vec::from_iter(open.map(|(site, known)| (self.rank(moment, site, known), site)));
+        open.sort();
+        open
+    }
+
+    fn rank(&self, moment: Moment, site: &Site, known: &Known) -> Rank {
+        let mut spent = self
+            .passes
+            .get(&moment)
+            .into_iter()
+            .flat_map(|pass| &pass.spent);
+        // The first point is where clients wait for their acknowledgements. It goes first in both roles.
+        let is_log = spent.clone().count() == 1;
+        Rank {
+            misses: known.misses,
+            is_variant: spent
+                .any(|(other, _)| other.point == site.point && (other != site || !is_log)),
+            lacks_data: !self.points.holds_data(site),
+            is_tried: self.crashes.tried.contains(&moment.name(&site.point, 1)),
+            is_rare: !self.points.is_routine(site),
+            is_plain_call: site.point.call > Call::Truncate,
+        }
+    }
+
+    /// `chain` is the number of crashes in a row for which there is time, if the victim crashes again while it starts.
+    pub(super) fn trap(&mut self, moment: Moment, leads: bool, chain: Option<usize>) -> Trap {
         let fails = self.crashes.by == Harm::DiskError;
         let needs_tear = moment == Moment::TornWrite;
         let trap = Trap {
@@ -82,6 +182,7 @@ impl<'a> Aim<'a> {
             needs_tear,
             ..Trap::default()
         };
+        self.awaited.clear();
         if let Some(named) = self.crashes.named() {
             return Trap {
                 at: vec![named],
@@ -94,102 +195,74 @@ impl<'a> Aim<'a> {
                 ..trap
             };
         }
-        let Pass { number, hit } = self.pass(moment).clone();
-        let calls = &EXPOSED[..if number == 0 { 3 } else { EXPOSED.len() }];
-        let sided = |&(side, call)| match (side, number > 0 && number % 2 == 0) {
+        let is_flipped =
+            self.passes.entry(moment).or_default().number % 2 == 1 && !self.is_overtime;
+        let sided = |(side, call)| match (side, is_flipped) {
             _ if fails => (Side::Before, call),
             (Side::Before, true) => (Side::After, call),
             (Side::After, true) => (Side::Before, call),
             (side, false) => (side, call),
         };
-        // Leaders and followers append to their logs by different paths.
-        let spent = hit
-            .into_iter()
-            .filter(|(point, led)| *led == leads || !self.frequent.contains(point));
-        // The appends of the load would spring every trap before what is special to a moment.
-        let routine = self
-            .frequent
-            .iter()
-            .filter(|_| matches!(moment, Moment::CatchUp | Moment::Election));
+        let open = self.open(moment, leads);
+        let count = chain.unwrap_or_else(|| open.partition_point(|(rank, _)| *rank == open[0].0));
+        let (awaited, later) = open.split_at(count.min(open.len()));
+        // A rare call of the load may do more harm in another moment. Its appends would spring every trap first.
+        let (points, has_own) = (&self.points, self.points.of(moment).next().is_some());
+        let is_of_other_moment = |site: &Site| {
+            let is_of_load = points.occurs(Moment::Load, site);
+            match moment {
+                Moment::Load | Moment::TornWrite => false,
+                Moment::Compaction => is_of_load,
+                Moment::Recovery => has_own && is_of_load && points.is_routine(site),
+                Moment::CatchUp | Moment::Election => {
+                    points.is_routine(site)
+                        || chain.is_some() && !is_of_load && points.occurs(Moment::Recovery, site)
+                }
+            }
+        };
+        let mut except = self.points.sites();
+        except.retain(|site| is_of_other_moment(site) || self.is_spent(moment, site, leads));
+        except.extend(
+            later
+                .iter()
+                .filter(|(rank, _)| rank.misses == 0)
+                .map(|(_, site)| site),
+        );
+        let except = except.into_iter().cloned().collect();
+        self.awaited = awaited.iter().map(|(_, site)| (*site).clone()).collect();
         Trap {
-            at_any: calls.iter().map(sided).collect(),
-            except: spent
-                .map(|(point, _)| point)
-                .chain(routine.cloned())
-                .collect(),
+            at_any: EXPOSED.map(sided).into(),
+            except,
             ..trap
         }
     }
 
-    /// Whether an episode under load still has a frequent point to try on a leader, or on a follower.
-    pub(super) fn lacks(&mut self, leads: bool) -> bool {
-        let hit = self.pass(Moment::Load).hit.clone();
-        self.frequent.iter().any(|point| {
-            hit.contains(&(point.clone(), !leads)) && !hit.contains(&(point.clone(), leads))
-        })
-    }
-
-    pub(super) fn learn(&mut self, moment: Moment, leads: bool, hit: Option<&Point>) {
-        let pass = self.pass(moment);
-        match hit {
-            Some(point) => drop(pass.hit.insert((point.clone(), leads))),
-            None if pass.number == 0 => pass.number = 1,
-            None => {
-                *pass = Pass {
-                    number: pass.number + 1,
-                    hit: BTreeSet::new(),
-                }
+    /// Where the last trap sprang.
+    pub(super) fn learn(&mut self, moment: Moment, leads: bool, hit: Option<Site>) {
+        if let Some(site) = hit {
+            let known = self.points.see(moment, &site, leads);
+            known.misses = 0;
+            if !std::mem::replace(&mut known.is_hit, true) {
+                self.fruitless = 0;
             }
+            self.passes
+                .entry(moment)
+                .or_default()
+                .spent
+                .insert((site, leads));
+            return;
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Where the traps spring in a follower that makes these calls over and over.
-    fn hits(by: Harm, moment: Moment, episodes: usize) -> Vec<String> {
-        let calls = [
-            ("write wal", 900),
-            ("fsync wal", 900),
-            ("create tmp", 2),
-            ("rename tmp", 2),
-        ]
-        .map(|(name, count)| (point(name).unwrap(), count));
-        let crashes = Crashes {
-            by,
-            ..Crashes::default()
-        };
-        let mut aim = Aim::new(&crashes);
-        aim.count(&calls);
-        let hits = (0..episodes).filter_map(|_| {
-            let trap = aim.trap(moment, false);
-            let mut open = calls
-                .iter()
-                .filter(|(point, _)| !trap.except.contains(point));
-            let hit = open.find_map(|(point, _)| {
-                Some((
-                    trap.at_any.iter().find(|(_, call)| *call == point.call)?.0,
-                    point,
-                ))
-            });
-            aim.learn(moment, false, hit.map(|(_, point)| point));
-            hit.map(|(side, point)| format!("{side:?} {point}"))
-        });
-        hits.collect()
-    }
-
-    #[test]
-    fn syncs_and_renames_go_first_and_then_every_point_from_both_sides() {
-        let all = hits(Harm::PowerLoss, Moment::Load, 10);
-        assert_eq!(all[..2], ["Before fsync wal", "After rename tmp"]);
-        assert_eq!((all.len(), BTreeSet::from_iter(&all).len()), (8, 8));
-    }
-
-    #[test]
-    fn a_catch_up_is_not_spent_on_appends_and_an_error_comes_before_its_call() {
-        let all = hits(Harm::DiskError, Moment::CatchUp, 3);
-        assert_eq!(all, ["Before create tmp", "Before rename tmp"]);
+        for site in std::mem::take(&mut self.awaited) {
+            self.points.see(moment, &site, leads).misses += 1;
+        }
+        if self
+            .open(moment, leads)
+            .iter()
+            .all(|(rank, _)| rank.misses > 0)
+        {
+            let pass = self.passes.entry(moment).or_default();
+            pass.number += 1;
+            pass.spent.clear();
+        }
     }
 }

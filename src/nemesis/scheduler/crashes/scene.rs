@@ -5,6 +5,7 @@ use std::time::Duration;
 use rand::seq::SliceRandom;
 
 use super::{End, Part};
+use crate::hosts::agent::files::{self, Hit};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::State;
 use crate::nemesis::effects::Outage;
@@ -15,6 +16,8 @@ use crate::nemesis::scheduler::triggers::Fired;
 use crate::nemesis::timetable::{Occurrence, Step};
 
 const LEADER_POLL: Duration = Duration::from_millis(200);
+/// How often the wait for a quorum begins again while a victim starts. It may never get ready without its peers.
+pub(super) const START_PATIENCES: u32 = 2;
 
 /// What stays the same in all episodes.
 pub(super) struct Scene<'a, B> {
@@ -123,6 +126,36 @@ impl<'a, B: Backend> Scene<'a, B> {
         nodes.truncate((self.group.len() - 1) / 2);
         nodes.sort_unstable();
         nodes
+    }
+
+    /// Waits for a node's trap, and removes it when `wait` is over.
+    pub(super) async fn sprung(&self, node: usize, wait: impl Future) -> Result<Option<Hit>, End> {
+        let node = &self.hosts.cluster.nodes[node];
+        let mut hit = Box::pin(files::sprung(node, self.life.shared.limit()));
+        tokio::select! {
+            hit = &mut hit => return Ok(hit?),
+            _ = Box::pin(wait) => {}
+        }
+        Ok(tokio::try_join!(hit, files::sprung(node, Duration::ZERO))?.0)
+    }
+
+    /// As [`Self::await_writes`], but `patience` counts from when the victim of the fault `down` is ready.
+    pub(super) async fn await_quorum(
+        &self,
+        cut: &[usize],
+        down: Option<usize>,
+        patience: Duration,
+        leader: &mut Option<usize>,
+    ) -> bool {
+        for _ in 0..=START_PATIENCES {
+            let was_starting =
+                down.is_some_and(|id| self.life.board.state().faults.contains_key(&id));
+            let has_writes = self.await_writes(cut, patience, leader).await;
+            if has_writes || !was_starting {
+                return has_writes;
+            }
+        }
+        false
     }
 
     /// Whether the nodes outside `cut` acknowledge writes within the limit. Their leader is announced as soon as there is one.

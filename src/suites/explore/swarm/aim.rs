@@ -7,7 +7,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedMutRandom, IndexedRandom};
 
 use super::episode::log_uniform;
-use super::points::far_behind;
+use super::points::far_behind_without_power;
 use super::{Swarm, time};
 use crate::nemesis::effects::Kind;
 use crate::nemesis::effects::crashes::Coverage;
@@ -168,12 +168,9 @@ impl Swarm {
                 && trial.data_count() == base.data_count()
                 && trial.faults.iter().all(|fault| self.may_have(fault))
         });
+        trials.extend(far_behind_without_power(&trials));
         let at_points = trials.extract_if(.., |trial| trial.has_fault(Kind::Crashes));
-        self.aim.at_points = at_points
-            .flat_map(|trial| [far_behind(&trial, base), Some(trial)])
-            .flatten()
-            .map(|trial| (trial, BTreeSet::new()))
-            .collect();
+        self.aim.at_points = at_points.map(|trial| (trial, BTreeSet::new())).collect();
         self.cas_keys = crate::suites::standard::fit::cas_keys(base, speaks);
         self.aim.opening = (0..trials.len()).collect();
         self.aim.never_fails_over = base.data_count() == 1;

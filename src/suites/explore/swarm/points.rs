@@ -6,14 +6,13 @@ use rand::seq::{IteratorRandom, SliceRandom};
 use serde_json::json;
 
 use super::aim::Aim;
-use super::episode::{FAR_BEHIND, tolerant};
-use super::{FULL_RATE, Swarm, fault, text, time};
+use super::episode::tolerant;
+use super::{Swarm, fault, text, time};
 use crate::nemesis::effects::Effect;
 use crate::nemesis::effects::crashes::{Harm, Moment};
 use crate::nemesis::fault::Fault;
 use crate::report::verdict::RunVerdict;
 use crate::settings::Span;
-use crate::systems::workload::{Objects, Properties};
 use crate::trial::Scenario;
 use crate::trial::undeclared::HARSH;
 
@@ -23,27 +22,21 @@ fn class(plan: &Scenario) -> Option<(Harm, Moment)> {
     Some((crashes.by, *crashes.during.iter().min()?))
 }
 
-/// A variant of a trial of catch-ups in which the victim needs a snapshot, even if its peers keep a long log.
-pub(super) fn far_behind(trial: &Scenario, base: &Scenario) -> Option<Scenario> {
-    let mut trial = trial.clone();
-    let Effect::Crashes(crashes) = &mut trial.faults.first_mut()?.effect else {
-        return None;
-    };
-    if !crashes.during.contains(&Moment::CatchUp)
-        || crashes.quorum == Some(false)
-        || base.data_count() < 3
-    {
-        return None;
-    }
-    (crashes.during, crashes.behind) = (vec![Moment::CatchUp], Some(FAR_BEHIND.into()));
-    let load = &mut trial.load;
-    load.rate = Some(FULL_RATE.min(base.load.rate.unwrap_or(u32::MAX)));
-    load.clients = 40;
-    if Properties::of(&load.workload).objects == Objects::Registers {
-        (load.keys, load.writes_per_key, load.cas_percent) = (40, 20, 0);
-    }
-    trial.label.as_mut()?.fault.insert_str(0, "lagging-");
-    Some(trial)
+/// The standard trial in which the victim needs a snapshot, with power losses in place of kills.
+pub(super) fn far_behind_without_power(trials: &[Scenario]) -> Option<Scenario> {
+    trials
+        .iter()
+        .filter_map(class)
+        .find(|(by, _)| *by == Harm::PowerLoss)?;
+    trials.iter().cloned().find_map(|mut trial| {
+        let Effect::Crashes(crashes) = &mut trial.faults.first_mut()?.effect else {
+            return None;
+        };
+        crashes.behind?;
+        crashes.by = Harm::PowerLoss;
+        trial.label.as_mut()?.fault.insert_str(0, "power-");
+        Some(trial)
+    })
 }
 
 impl Aim {
@@ -93,6 +86,7 @@ impl Swarm {
         let seconds = (12.0 * self.unit).clamp(20.0, 60.0);
         if let Effect::Crashes(crashes) = &mut plan.faults[0].effect {
             crashes.during.shuffle(rng);
+            crashes.longest = crashes.longest.filter(|_| crashes.behind.is_some());
             (crashes.tried, crashes.time) =
                 (hit.iter().cloned().collect(), Some(Span(time(seconds))));
             crashes.quorum = crashes

@@ -92,6 +92,25 @@ impl Disk {
         &self.unseen
     }
 
+    /// Whether a call would change nothing, in the cache or on the disk.
+    pub(super) fn is_idle(&self, op: &Op) -> bool {
+        match op {
+            Op::Write { range, .. } => range.is_empty(),
+            Op::Resize { file, size, .. } => file.metadata.len() == *size,
+            Op::Sync { file, .. } if file.metadata.is_dir() => self.journal.is_empty(),
+            Op::Sync {
+                file,
+                range,
+                is_data_only,
+            } => {
+                self.files.get(&file.inode()).is_none_or(Content::is_clean)
+                    && !self.unseen.contains_key(&file.path)
+                    && !self.needs_commit(file.inode(), range, *is_data_only)
+            }
+            _ => false,
+        }
+    }
+
     pub(super) fn begin(&mut self, call: &'static str, op: Op) -> Begun {
         if !self.rewritten.is_empty() {
             self.flush_closed();

@@ -17,6 +17,7 @@ mod names;
 mod op;
 mod rings;
 mod servers;
+mod sites;
 #[cfg(test)]
 mod tests;
 mod tmpfs;
@@ -43,7 +44,7 @@ use self::servers::Servers;
 use self::trap::Trapper;
 use super::sys::Tracee;
 use crate::hosts::agent::Response;
-use crate::hosts::agent::files::{Forgotten, Order, Point, Side, Survival, Uring, Watched};
+use crate::hosts::agent::files::{Forgotten, Order, Side, Site, Survival, Uring, Watched};
 
 /// After this time a call no longer keeps others waiting: it may wait for one of them, as `splice` can.
 const LONGEST_TURN: Duration = Duration::from_secs(2);
@@ -72,7 +73,7 @@ struct Caller {
 /// A call that the kernel is running.
 struct InFlight {
     caller: Caller,
-    point: Option<Point>,
+    point: Option<Site>,
     work: Work,
 }
 
@@ -147,7 +148,7 @@ impl Files {
             Order::Report => {
                 let unseen = losses::unseen(self.disk.unseen(), &mut self.names);
                 return reply.send(Watched {
-                    points: self.trap.points(),
+                    points: self.trap.sites.visited(),
                     unseen: self.blindness.iter().cloned().chain(unseen).collect(),
                     uring: self.uring,
                     has_emulated: self.has_emulated,
@@ -333,10 +334,14 @@ impl Files {
             intent => intent.ops(),
         };
         let is_server = self.servers.is_server(process);
-        let point = ops
+        let mut changes = ops
             .iter()
-            .find_map(|(_, op)| op.point(&mut self.names))
-            .filter(|_| is_server);
+            .filter(|(_, op)| is_server && !self.disk.is_idle(op));
+        let point = changes.find_map(|(_, op)| {
+            self.trap
+                .sites
+                .of(op.point(&mut self.names)?, op, caller, at.stack)
+        });
         if let Some(point) = &point
             && self.trap.reach(caller, Side::Before, point, false)
         {
@@ -358,7 +363,7 @@ impl Files {
         }
     }
 
-    fn await_result(&mut self, caller: Caller, point: Option<Point>, work: Work) {
+    fn await_result(&mut self, caller: Caller, point: Option<Site>, work: Work) {
         if work.changes_files() {
             self.turn = Some((caller.thread, Instant::now()));
         }
@@ -399,6 +404,9 @@ impl Files {
             (Work::Disk(all), _) => {
                 for (position, begun) in all {
                     can_tear = begun.can_tear();
+                    if let Some(site) = &point {
+                        self.trap.sites.search(site, begun.op());
+                    }
                     // A batch returns how many requests were taken.
                     let ending = match (position, ending) {
                         (Some(at), Ending::Returned(taken)) if at >= taken => Ending::Failed,

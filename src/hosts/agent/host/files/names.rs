@@ -101,7 +101,7 @@ fn shorten(path: &Path, is_directory: bool, nodes: &[String]) -> String {
     let directories = parts
         .iter()
         .skip(1)
-        .filter(|part| without_nodes(part, nodes) == **part);
+        .filter(|part| without_nodes(part, nodes) == **part && !has_id(part));
     let directories = directories.map(|part| generalize(part)).filter(|part| {
         !matches!(
             part.trim_end_matches(['*', '-', '_', '.']),
@@ -113,6 +113,12 @@ fn shorten(path: &Path, is_directory: bool, nodes: &[String]) -> String {
         [only] => only.clone(),
         [.., parent, last] => format!("{parent}/{last}"),
     }
+}
+
+/// A directory with an id in its name is one of many that have the same kinds of files, such as that of a table.
+fn has_id(name: &str) -> bool {
+    name.split(|c: char| !c.is_ascii_hexdigit())
+        .any(|digits| digits.len() >= 16)
 }
 
 fn without_nodes(part: &str, nodes: &[String]) -> String {
@@ -179,6 +185,10 @@ mod tests {
             ("least-east.log", "least-*.log"),
             ("tmpk_wzqhxa", "tmp*"),
             ("state.xKqPzw", "state.*"),
+            (
+                "system/peers-37f71aca7dc2383ba70672528af04d4f/nb-1-Data.db",
+                "system/nb-*-Data.db",
+            ),
             ("snap281734", "snap*"),
             ("3f2b8c1e-abcd-4e1f-9a77-0c5d2e8b41aa.sst", "*.sst"),
         ] {

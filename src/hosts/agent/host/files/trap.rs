@@ -1,35 +1,24 @@
-//! Counts crash points, and decides when the servers are frozen.
+//! Decides when the servers are frozen.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use super::sites::Sites;
 use super::{Caller, Reply, Tracee};
-use crate::hosts::agent::files::{Hit, Point, Side, Trap};
+use crate::hosts::agent::files::{Hit, Side, Site, Trap};
 
 /// Frozen servers go on after this time, in case schism is gone.
 const LEASE: Duration = Duration::from_secs(60);
 /// Once a frozen process is killed, the others go on after this time, unless they are killed too.
 const KILL_TIME: Duration = Duration::from_millis(500);
-/// A store may name its files after its keys.
-const MOST_POINTS: usize = 1000;
 
 #[derive(Default)]
 pub(super) struct Trapper {
-    points: BTreeMap<Point, Visits>,
-    /// The last call of each thread.
-    last: BTreeMap<Tracee, Point>,
+    pub sites: Sites,
     armed: Option<Trap>,
     sprung: Option<Sprung>,
     /// Set when all servers have stopped.
     hit: Option<Hit>,
     listeners: Vec<(Reply, Instant)>,
-}
-
-#[derive(Default)]
-struct Visits {
-    count: u64,
-    /// How often each other point came next.
-    next: BTreeMap<Point, u64>,
 }
 
 struct Sprung {
@@ -48,14 +37,6 @@ enum Phase {
 }
 
 impl Trapper {
-    pub(super) fn points(&self) -> Vec<(Point, u64)> {
-        Vec::from_iter(
-            self.points
-                .iter()
-                .map(|(point, visits)| (point.clone(), visits.count)),
-        )
-    }
-
     pub(super) fn arm(&mut self, trap: Trap) {
         self.disarm();
         self.armed = Some(trap);
@@ -73,11 +54,12 @@ impl Trapper {
         &mut self,
         caller: Caller,
         side: Side,
-        point: &Point,
+        site: &Site,
         can_tear: bool,
     ) -> bool {
+        let point = &site.point;
         if side == Side::After {
-            self.count(caller.thread, point);
+            self.sites.count(caller.thread, site);
         }
         if self.sprung.is_some()
             || self
@@ -89,55 +71,27 @@ impl Trapper {
         }
         let Some(trap) = self.armed.take_if(|trap| {
             trap.at.iter().any(|at| (at.0, &at.1) == (side, point))
-                || trap.at_any.contains(&(side, point.call)) && !trap.except.contains(point)
+                || trap.at_any.contains(&(side, point.call)) && !trap.except.contains(site)
         }) else {
             return false;
         };
-        let visits = self.points.entry(point.clone()).or_default();
-        visits.count = visits.count.max(1);
         let neighbour = match side {
-            Side::Before => self.last.get(&caller.thread),
-            Side::After => visits
-                .next
-                .iter()
-                .max_by_key(|(_, count)| **count)
-                .map(|(next, _)| next),
+            Side::Before => self.sites.before(caller.thread, site),
+            Side::After => self.sites.usually_after(site),
         };
         self.sprung = Some(Sprung {
             caller: Some(caller),
             hit: Hit {
                 side,
                 point: point.clone(),
-                neighbour: neighbour.cloned(),
+                neighbour,
+                caller: site.caller,
             },
             phase: Phase::Lingering,
             until: Instant::now() + trap.linger,
         });
         self.freeze_if_due();
         true
-    }
-
-    fn count(&mut self, thread: Tracee, point: &Point) {
-        if self.points.len() >= MOST_POINTS && !self.points.contains_key(point) {
-            return;
-        }
-        match self.points.get_mut(point) {
-            Some(visits) => visits.count += 1,
-            None => self.points.entry(point.clone()).or_default().count = 1,
-        }
-        if let Some(last) = self
-            .last
-            .insert(thread, point.clone())
-            .filter(|last| last != point)
-        {
-            *self
-                .points
-                .entry(last)
-                .or_default()
-                .next
-                .entry(point.clone())
-                .or_default() += 1;
-        }
     }
 
     /// Returns whether the other threads are to stop now.
@@ -164,7 +118,7 @@ impl Trapper {
 
     /// A thread has ended.
     pub(super) fn forget(&mut self, thread: Tracee) {
-        self.last.remove(&thread);
+        self.sites.forget(thread);
         if let Some(sprung) = &mut self.sprung
             && sprung
                 .caller
@@ -191,11 +145,15 @@ impl Trapper {
         if matches!(self.phase(), Some(Phase::Lingering | Phase::Freezing)) {
             return;
         }
-        let is_due =
-            |(_, limit): &mut (Reply, Instant)| self.hit.is_some() || *limit <= Instant::now();
-        for (reply, _) in self.listeners.extract_if(.., is_due) {
+        if self
+            .listeners
+            .iter()
+            .any(|(_, limit)| self.armed.is_none() || *limit <= Instant::now())
+        {
             self.armed = None;
-            reply.send(&self.hit);
+            self.listeners
+                .drain(..)
+                .for_each(|(reply, _)| reply.send(&self.hit));
         }
     }
 

@@ -25,7 +25,14 @@ fn first_loss(host: &Host, script: &str, crashes: u64) -> Option<String> {
             acknowledged = next().unwrap();
         }
         // Some points come only at the start. The crash then comes at a random time.
-        let point = host.watched().points.choose(&mut rng).unwrap().0.clone();
+        let point = host
+            .watched()
+            .points
+            .choose(&mut rng)
+            .unwrap()
+            .site
+            .point
+            .clone();
         let side = if rng.random() {
             Side::Before
         } else {

@@ -164,7 +164,7 @@ impl Host {
             self.watched()
                 .points
                 .iter()
-                .map(|(point, _)| point.to_string()),
+                .map(|visited| visited.site.point.to_string()),
         )
     }
 }

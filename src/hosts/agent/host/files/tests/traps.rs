@@ -181,3 +181,40 @@ fn a_watched_server_can_have_a_wrong_clock_and_a_slow_disk() {
         "1 write to wal was undone"
     );
 }
+
+#[test]
+fn commits_are_told_apart_across_restarts_and_idle_calls_are_no_points() {
+    let source = r#"#include <fcntl.h>
+        #include <unistd.h>
+        void commit(int file) { write(file, "schism-0123abcd-r1", 18); fsync(file); }
+        void finish(int file) { commit(file); }
+        int main(void) {
+            close(creat("probe", 0600)); unlink("probe");
+            int file = open("log", O_WRONLY | O_CREAT | O_APPEND, 0600);
+            commit(file); commit(file); finish(file);
+            fsync(file); write(file, "", 0);
+            write(open("note", O_WRONLY | O_CREAT, 0600), "hello", 5);
+        }"#;
+    let host = Host::new();
+    fs::write(host.place.path().join("main.c"), source).unwrap();
+    shell(host.place.path(), "cc -w main.c");
+    for _ in 0..3 {
+        assert_eq!(host.launch("../a.out", false).line(), None);
+    }
+    let all = host.watched().points.into_iter();
+    let mut all = Vec::from_iter(
+        all.map(|one| format!("{} {} {}", one.site.point, one.count, one.holds_data)),
+    );
+    all.sort();
+    assert_eq!(
+        all,
+        [
+            "create log 1 true",
+            "create note 1 false",
+            "fsync log 3 true",
+            "fsync log 6 true",
+            "write log 9 true",
+            "write note 3 false"
+        ]
+    );
+}

@@ -1,0 +1,146 @@
+use rand::rngs::ChaCha8Rng;
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand::{RngExt, SeedableRng};
+
+use super::*;
+use crate::hosts::agent::files::Visited;
+use crate::nemesis::effects::crashes::point;
+use crate::settings::Span;
+
+fn call(name: &str, caller: u16, count: u64) -> Visited {
+    Visited {
+        site: Site {
+            point: point(name).unwrap(),
+            caller,
+        },
+        count,
+        holds_data: name.contains("wal"),
+    }
+}
+
+fn crashes(time: u64, longest: u64) -> Crashes {
+    let [time, longest] = [time, longest].map(|seconds| Some(Span(Duration::from_secs(seconds))));
+    Crashes {
+        time,
+        longest,
+        ..Crashes::default()
+    }
+}
+
+/// Episodes of one second, on a follower that has made all these calls and keeps making the first `recurring`.
+fn hits(
+    aim: &mut Aim<'_>,
+    moment: Moment,
+    calls: &[Visited],
+    recurring: usize,
+) -> Vec<Option<(Side, Site)>> {
+    aim.points.take(0, (Moment::Load, false), &[]);
+    aim.points.take(0, (Moment::Load, false), calls);
+    let episodes = (0..1000).map_while(|second| {
+        aim.next(&[moment], Duration::from_secs(second))?;
+        let trap = aim.trap(moment, false, None);
+        let site = calls[..recurring]
+            .iter()
+            .map(|call| call.site.clone())
+            .find(|site| !trap.except.contains(site));
+        aim.learn(moment, false, site.clone());
+        Some(site.map(|site| {
+            (
+                trap.at_any
+                    .iter()
+                    .find(|(_, call)| *call == site.point.call)
+                    .unwrap()
+                    .0,
+                site,
+            )
+        }))
+    });
+    episodes.collect()
+}
+
+#[test]
+fn the_invariants_hold_for_random_servers() {
+    for seed in 0..200 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let mut calls = Vec::from_iter((0..rng.random_range(1..25)).map(|number| {
+            let name = ["fsync", "write", "rename", "create"].choose(rng).unwrap();
+            let file = ["wal", "meta"].choose(rng).unwrap();
+            call(
+                &format!("{name} {file}{}", number / 3),
+                number + 1,
+                *[2, 900].choose(rng).unwrap(),
+            )
+        }));
+        calls.shuffle(rng);
+        let recurring = (calls.len() - rng.random_range(0..2)).max(1);
+        let (time, longest) = (rng.random_range(1..10), *[10, 5000].choose(rng).unwrap());
+        let crashes = crashes(time, longest);
+        let mut aim = Aim::new(&crashes);
+        let hits = hits(&mut aim, Moment::Load, &calls, recurring);
+        assert!(
+            (time..=longest.min(40)).contains(&(hits.len() as u64)),
+            "seed {seed}"
+        );
+        let hits = Vec::from_iter(
+            hits.iter()
+                .flatten()
+                .map(|(_, site)| (&site.point, site.commit())),
+        );
+        for call in &calls[..recurring] {
+            assert!(
+                longest == 10 || hits.contains(&(&call.site.point, call.site.commit())),
+                "seed {seed}"
+            );
+            assert!(
+                !call.holds_data || hits[0].0.file.contains("wal"),
+                "seed {seed}"
+            );
+        }
+        let counted = aim
+            .points
+            .named(Moment::Load)
+            .into_iter()
+            .filter(|(_, is_hit)| *is_hit);
+        assert_eq!(
+            counted.count(),
+            BTreeSet::from_iter(hits).len(),
+            "seed {seed}"
+        );
+    }
+}
+
+#[test]
+fn commits_are_told_apart_and_a_second_pass_takes_the_other_sides() {
+    let calls = [
+        call("create tmp", 1, 2),
+        call("create tmp", 2, 2),
+        call("fsync wal", 1, 900),
+        call("fsync wal", 2, 900),
+    ];
+    let crashes = crashes(7, 7);
+    let mut aim = Aim::new(&crashes);
+    let all = hits(&mut aim, Moment::Load, &calls, 4);
+    assert_eq!(BTreeSet::from_iter(all.iter().flatten()).len(), 6);
+    assert_eq!(
+        aim.points.named(Moment::Load),
+        ["fsync wal", "fsync wal (commit 2)", "create tmp"].map(|name| (name.to_owned(), true))
+    );
+}
+
+#[test]
+fn a_catch_up_is_not_spent_on_appends_and_an_error_comes_before_its_call() {
+    let calls = [call("write wal", 0, 900), call("rename tmp", 1, 2)];
+    let crashes = Crashes {
+        by: Harm::DiskError,
+        ..crashes(1, 60)
+    };
+    let mut aim = Aim::new(&crashes);
+    assert_eq!(
+        hits(&mut aim, Moment::CatchUp, &calls, 2),
+        [Some((Side::Before, calls[1].site.clone())), None]
+    );
+    assert_eq!(
+        aim.points.named(Moment::CatchUp),
+        [("rename tmp in a catch-up".to_owned(), true)]
+    );
+}

@@ -1,0 +1,252 @@
+//! The episode of each moment.
+
+use std::time::Duration;
+
+use rand::RngExt;
+
+use super::step::Then;
+use super::{Director, End};
+use crate::nemesis::backend::Backend;
+use crate::nemesis::effects::crashes::{LONG_CATCH_UP, Moment};
+use crate::nemesis::target::Target;
+
+/// A node lags when it has missed this many writes, or those of this time.
+const LAG: (usize, Duration) = (600, Duration::from_secs(4));
+/// The fewest and the most crashes of a chain. Its restarts are nested, so this also bounds the stack.
+const CHAIN: (usize, usize) = (3, 20);
+
+impl<B: Backend> Director<'_, B> {
+    pub(super) async fn episode(&mut self, moment: Moment) -> Result<(), End> {
+        self.turn_to(Moment::Load).await?;
+        if self.crashes.chains(moment) && self.restart.is_zero() {
+            // An undisturbed start shows its points, and how many crashes there is time for.
+            let victim = self.victim(moment);
+            self.crash(victim, Moment::Recovery, None, Then::REJOIN)
+                .await?;
+            self.turn_to(Moment::Load).await?;
+        }
+        self.narrow().await?;
+        let steering = &self.scene.life.shared.directory.steering;
+        steering
+            .is_plain
+            .set(moment != Moment::TornWrite && self.tally.coverage.episodes.is_multiple_of(3));
+        let (victim, lagging) = (self.victim(moment), self.cut_off());
+        match (moment, self.leader, lagging.first()) {
+            (Moment::CatchUp, _, Some(lagging)) => self.catch_up(*lagging).await,
+            (Moment::Election, Some(leader), Some(_)) => self.election(victim, leader).await,
+            (Moment::TornWrite, ..) => self.torn_write(victim).await,
+            (Moment::Compaction, ..) => self.compaction(victim).await,
+            (Moment::Recovery | Moment::CatchUp, ..) => {
+                let chain = self.chain(Moment::Recovery).unwrap_or(1);
+                self.crash(
+                    victim,
+                    Moment::Recovery,
+                    None,
+                    Then {
+                        chain,
+                        ..Then::SERVE
+                    },
+                )
+                .await
+            }
+            (Moment::Load | Moment::Election, ..) => {
+                self.arm(victim, Moment::Load, None).await?;
+                match self.sprung(victim, Moment::Load, self.window()).await? {
+                    None if self.has_hit() => Ok(()),
+                    hit => self.crash(victim, Moment::Load, hit, Then::SERVE).await,
+                }
+            }
+        }
+    }
+
+    fn has_hit(&self) -> bool {
+        self.tally.crashes.iter().any(|crash| crash.at.is_some())
+    }
+
+    /// How long a trap waits under load: longer for a point that the trial names, and after an episode without any.
+    fn window(&self) -> Duration {
+        let is_slow = !self.has_hit() && self.tally.coverage.episodes > 1;
+        self.crashes.patience()
+            * if self.crashes.point.is_some() || is_slow {
+                8
+            } else {
+                3
+            }
+            / 12
+    }
+
+    /// A long lag is too costly to waste, so its chain may overrun the budget.
+    pub(super) fn time_for_chain(&self, moment: Moment) -> Duration {
+        let extra = if moment == Moment::CatchUp {
+            LONG_CATCH_UP
+        } else {
+            self.crashes.patience()
+        };
+        (self.crashes.longest() + extra).saturating_sub(self.elapsed())
+    }
+
+    /// For how many crashes in a row there is time, if the moment has chains.
+    fn chain(&self, moment: Moment) -> Option<usize> {
+        let left = self.time_for_chain(moment);
+        let count = usize::try_from(left.as_millis() / self.restart.as_millis().max(1));
+        self.crashes
+            .chains(moment)
+            .then(|| count.unwrap_or(CHAIN.1).clamp(CHAIN.0, CHAIN.1))
+    }
+
+    /// Step 1, unless the last episode has left that.
+    async fn narrow(&mut self) -> Result<(), End> {
+        let minority = self.minority(self.scene.others(self.leader.as_slice()));
+        if self.cut.is_none() && !minority.is_empty() {
+            self.cut(minority).await?;
+            self.settle().await?;
+            self.turn_to(Moment::Load).await?;
+        }
+        Ok(())
+    }
+
+    fn victim(&mut self, moment: Moment) -> usize {
+        let (life, near) = (self.scene.life, self.scene.others(&self.cut_off()));
+        let leads = match &life.fault.target {
+            _ if matches!(
+                moment,
+                Moment::Election | Moment::CatchUp | Moment::TornWrite
+            ) =>
+            {
+                false
+            }
+            Some(Target::Leader) => true,
+            Some(Target::Follower) => false,
+            _ => (self.aim.wants_leader(moment))
+                .unwrap_or_else(|| life.shared.rng.borrow_mut().random()),
+        };
+        let mut fitting = near
+            .iter()
+            .filter(|node| (Some(**node) == self.leader) == leads);
+        *fitting.next().unwrap_or(&near[0])
+    }
+
+    /// The victim returns after many writes, and then the quorum depends on what it has fetched.
+    async fn catch_up(&mut self, victim: usize) -> Result<(), End> {
+        let shared = self.scene.life.shared;
+        let since = self.cut.as_ref().map_or(0, |(_, since)| *since);
+        let (writes, limit) = self
+            .crashes
+            .behind
+            .map_or(LAG, |writes| (writes, LONG_CATCH_UP));
+        let lags = self
+            .scene
+            .within(limit, |state| state.acknowledged - since >= writes);
+        if !shared.directory.steering.surges.during(lags).await && self.crashes.behind.is_some() {
+            self.tally.coverage.limits.insert(format!(
+                "a victim missed fewer than {writes} writes, so it may have needed no snapshot"
+            ));
+        }
+        self.count().await?;
+        let chain = self.chain(Moment::CatchUp);
+        self.arm(victim, Moment::CatchUp, chain).await?;
+        // The next write needs the victim. So it gets the snapshot first, and little after it.
+        let spared = Vec::from_iter(self.cut_off().into_iter().chain(self.leader));
+        let moved = self.cut(self.minority(self.scene.others(&spared))).await;
+        let hit = match chain {
+            // After a long lag TCP has backed off. A restart makes the victim connect.
+            Some(_) => self.sprung_at_once(victim).await?,
+            None => {
+                self.sprung_before_service(victim, Moment::CatchUp, None)
+                    .await?
+            }
+        };
+        if hit.is_some() || chain.is_some() {
+            let then = Then {
+                chain: chain.unwrap_or(0),
+                ..Then::REJOIN
+            };
+            self.crash(victim, Moment::CatchUp, hit, then).await?;
+        } else {
+            self.settle().await?;
+        }
+        moved?;
+        // It serves from its memory, or from what it has stored of that.
+        if shared.rng.borrow_mut().random() {
+            return self.crash(victim, Moment::CatchUp, None, Then::SERVE).await;
+        }
+        self.cut(self.rest(victim)).await?;
+        self.audit().await
+    }
+
+    /// The victim helps to depose the leader, and then forms a quorum with it.
+    async fn election(&mut self, victim: usize, leader: usize) -> Result<(), End> {
+        self.turn_to(Moment::Election).await?;
+        self.arm(victim, Moment::Election, None).await?;
+        let spared = [self.cut_off(), vec![victim, leader]].concat();
+        let moved = self
+            .cut(self.minority([vec![leader], self.scene.others(&spared)].concat()))
+            .await;
+        match self
+            .sprung_before_service(victim, Moment::Election, None)
+            .await?
+        {
+            None => drop(self.settle().await?),
+            hit => {
+                self.crash(victim, Moment::Election, hit, Then::REJOIN)
+                    .await?
+            }
+        }
+        moved?;
+        self.crash(victim, Moment::Election, None, Then::SERVE)
+            .await
+    }
+
+    /// The victim recovers from a torn write, and acknowledges more. Its next recovery must find those behind the tear.
+    async fn torn_write(&mut self, victim: usize) -> Result<(), End> {
+        self.arm(victim, Moment::TornWrite, None).await?;
+        if let hit @ Some(_) = self
+            .sprung(victim, Moment::TornWrite, self.window())
+            .await?
+        {
+            let is_plain = !self.tally.coverage.episodes.is_multiple_of(3);
+            self.scene
+                .life
+                .shared
+                .directory
+                .steering
+                .is_plain
+                .set(is_plain);
+            self.crash(victim, Moment::TornWrite, hit, Then::REJOIN)
+                .await?;
+        }
+        self.crash(victim, Moment::TornWrite, None, Then::SERVE)
+            .await
+    }
+
+    /// The nodes that have what the victim has, if a minority lacks that.
+    pub(super) fn rest(&self, victim: usize) -> Vec<usize> {
+        match &self.cut_off()[..] {
+            [] => Vec::new(),
+            cut => self.minority(self.scene.others(&[cut, &[victim]].concat())),
+        }
+    }
+
+    /// The load grows until the victim comes to a point that the usual load does not have.
+    async fn compaction(&mut self, victim: usize) -> Result<(), End> {
+        let steering = &self.scene.life.shared.directory.steering;
+        let more = if steering.large_kb.get() > 0 {
+            &steering.grows
+        } else {
+            &steering.surges
+        };
+        self.turn_to(Moment::Compaction).await?;
+        self.arm(victim, Moment::Compaction, Some(usize::MAX))
+            .await?;
+        match more
+            .during(self.sprung(victim, Moment::Compaction, self.crashes.patience()))
+            .await?
+        {
+            None => Ok(()),
+            hit => {
+                self.crash(victim, Moment::Compaction, hit, Then::SERVE)
+                    .await
+            }
+        }
+    }
+}

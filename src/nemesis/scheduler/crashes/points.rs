@@ -1,0 +1,124 @@
+//! The crash points that servers have come to, by moment: pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::hosts::agent::files::{Call, Point, Site, Visited};
+use crate::nemesis::effects::crashes::Moment;
+
+/// A point is routine if a server came to it this often, and at least a tenth as often as to any other.
+const ROUTINE: u64 = 20;
+
+#[derive(Default)]
+pub(super) struct Known {
+    /// Whether followers came to it, and leaders.
+    pub roles: [bool; 2],
+    pub is_hit: bool,
+    /// How many traps have waited for it in vain.
+    pub misses: u8,
+}
+
+#[derive(Default)]
+pub(super) struct Points {
+    pub known: BTreeMap<(Moment, Site), Known>,
+    /// The last report of each node.
+    counts: BTreeMap<usize, BTreeMap<Site, u64>>,
+    routine: BTreeSet<Point>,
+    with_data: BTreeSet<String>,
+}
+
+impl Points {
+    /// Takes a report of a node that was in this moment since its last one. The first has the set-up, which does not count.
+    pub(super) fn take(&mut self, node: usize, (moment, leads): (Moment, bool), all: &[Visited]) {
+        let counts = all.iter().map(|one| (one.site.clone(), one.count));
+        let earlier = self.counts.insert(node, counts.collect());
+        let most = all.iter().map(|one| one.count).max().unwrap_or(0);
+        for Visited {
+            site,
+            count,
+            holds_data,
+        } in all
+        {
+            self.with_data
+                .extend(holds_data.then(|| site.point.file.clone()));
+            if earlier
+                .as_ref()
+                .is_some_and(|earlier| earlier.get(site) != Some(count))
+            {
+                self.see(moment, site, leads);
+                if moment == Moment::Load && *count >= ROUTINE.max(most / 10) {
+                    self.routine.insert(site.point.clone());
+                }
+            }
+        }
+    }
+
+    pub(super) fn see(&mut self, moment: Moment, site: &Site, leads: bool) -> &mut Known {
+        let known = self.known.entry((moment, site.clone())).or_default();
+        known.roles[usize::from(leads)] = true;
+        known
+    }
+
+    /// Every site that a server has come to, also in the set-up.
+    pub(super) fn sites(&self) -> BTreeSet<&Site> {
+        let reported = self.counts.values().flat_map(BTreeMap::keys);
+        reported
+            .chain(self.known.keys().map(|(_, site)| site))
+            .collect()
+    }
+
+    pub(super) fn is_routine(&self, site: &Site) -> bool {
+        self.routine.contains(&site.point)
+    }
+
+    pub(super) fn holds_data(&self, site: &Site) -> bool {
+        self.with_data.contains(&site.point.file)
+    }
+
+    pub(super) fn occurs(&self, moment: Moment, site: &Site) -> bool {
+        self.known.contains_key(&(moment, site.clone()))
+    }
+
+    /// Whether the call is there because of the moment. The load goes on in all of them, and a chain of crashes has starts.
+    pub(super) fn is_own(&self, moment: Moment, site: &Site) -> bool {
+        let others: &[Moment] = match moment {
+            Moment::Load | Moment::TornWrite => &[],
+            Moment::Recovery | Moment::Compaction => &[Moment::Load],
+            Moment::CatchUp => &[Moment::Load, Moment::Recovery],
+            Moment::Election => &[Moment::Load, Moment::Recovery, Moment::CatchUp],
+        };
+        !others.iter().any(|other| self.occurs(*other, site))
+            && (others.len() < 2 || !self.is_routine(site))
+    }
+
+    pub(super) fn of(&self, moment: Moment) -> impl Iterator<Item = (&Site, &Known)> {
+        self.known.iter().filter_map(move |((other, site), known)| {
+            (*other == moment && (known.is_hit || self.is_own(moment, site)))
+                .then_some((site, known))
+        })
+    }
+
+    /// The names of a moment's points, each with whether it was hit. Commits to one file are numbered, the hit ones first.
+    pub(super) fn named(&self, moment: Moment) -> Vec<(String, bool)> {
+        let mut points: BTreeMap<&Point, BTreeMap<u16, bool>> = BTreeMap::new();
+        for (site, known) in self.of(moment) {
+            *points
+                .entry(&site.point)
+                .or_default()
+                .entry(site.commit())
+                .or_default() |= known.is_hit;
+        }
+        let named = points.into_iter().flat_map(|(point, commits)| {
+            let hit = commits.values().filter(|is_hit| **is_hit).count();
+            (1..=commits.len()).map(move |number| (moment.name(point, number), number <= hit))
+        });
+        named.collect()
+    }
+
+    /// Whether a running server rolled, compacted or replaced a file.
+    pub(super) fn has_replaced_files(&self) -> bool {
+        self.known.keys().any(|(moment, site)| {
+            *moment != Moment::Recovery
+                && matches!(site.point.call, Call::Rename | Call::Remove | Call::Create)
+        })
+    }
+}

@@ -1,0 +1,318 @@
+//! One crash of an episode, and the start that follows it.
+
+use std::cell::Cell;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use rand::RngExt;
+
+use super::scene::{START_PATIENCES, Scene};
+use super::{Director, End, Part};
+use crate::hosts::agent::files::{self, Hit, Survival};
+use crate::nemesis::backend::Backend;
+use crate::nemesis::board::{Role, State};
+use crate::nemesis::effects::crashes::{Crash, Harm, Moment};
+use crate::nemesis::effects::{Effect, Outage};
+use crate::nemesis::fault::Fault;
+
+/// How long a server goes on after an I/O error.
+const AFTER_ERROR: Duration = Duration::from_millis(150);
+/// How long a trap stays set after the victim serves again.
+const AFTERMATH: Duration = Duration::from_millis(700);
+
+/// What follows a crash.
+#[derive(Clone, Copy)]
+pub(super) struct Then {
+    pub quorum: Quorum,
+    /// How many more times the victim may crash before it serves.
+    pub chain: usize,
+}
+
+/// The nodes beside which the victim starts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Quorum {
+    Stays,
+    /// The minority takes the place of the others.
+    Moves,
+    /// It did so earlier in the chain.
+    HasMoved,
+}
+
+impl Then {
+    pub(super) const SERVE: Self = Self {
+        quorum: Quorum::Moves,
+        chain: 0,
+    };
+    pub(super) const REJOIN: Self = Self {
+        quorum: Quorum::Stays,
+        chain: 0,
+    };
+}
+
+impl<B: Backend> Director<'_, B> {
+    pub(super) async fn arm(
+        &mut self,
+        victim: usize,
+        moment: Moment,
+        chain: Option<usize>,
+    ) -> Result<(), End> {
+        let trap = self.aim.trap(moment, self.doing[victim].1, chain);
+        Ok(files::arm(&self.scene.hosts.cluster.nodes[victim], trap).await?)
+    }
+
+    /// Waits for the trap, at most for `limit`.
+    pub(super) async fn sprung(
+        &mut self,
+        victim: usize,
+        moment: Moment,
+        limit: Duration,
+    ) -> Result<Option<Hit>, End> {
+        let hit = self
+            .scene
+            .sprung(victim, self.scene.within(limit, |_| false))
+            .await?;
+        self.learn(victim, moment, hit).await
+    }
+
+    /// Waits for the trap until the quorum takes writes, and the victim has started after the fault `down`.
+    pub(super) async fn sprung_before_service(
+        &mut self,
+        victim: usize,
+        moment: Moment,
+        down: Option<usize>,
+    ) -> Result<Option<Hit>, End> {
+        let (cut, patience, mut leader) = (self.cut_off(), self.crashes.patience(), None);
+        let (scene, is_stalled) = (&self.scene, Cell::new(false));
+        let serves = async {
+            is_stalled.set(!scene.await_quorum(&cut, down, patience, &mut leader).await);
+            if !is_stalled.get() {
+                scene
+                    .within(patience, |state| has_started(state, down))
+                    .await;
+                scene.within(AFTERMATH, |_| false).await;
+            }
+        };
+        let hit = scene.sprung(victim, serves).await?;
+        let hit = self.learn(victim, moment, hit).await?;
+        if hit.is_none() && is_stalled.get() {
+            self.give_up_quorum().await?;
+        }
+        Ok(hit)
+    }
+
+    /// Ends a trap of a catch-up that a chain will set again, so it has missed nothing.
+    pub(super) async fn sprung_at_once(&mut self, victim: usize) -> Result<Option<Hit>, End> {
+        match self.scene.sprung(victim, async {}).await? {
+            None => Ok(None),
+            hit => self.learn(victim, Moment::CatchUp, hit).await,
+        }
+    }
+
+    async fn learn(
+        &mut self,
+        victim: usize,
+        moment: Moment,
+        hit: Option<Hit>,
+    ) -> Result<Option<Hit>, End> {
+        if self.scene.goes_on().is_err() {
+            files::release(&self.scene.hosts.cluster.nodes[victim], false).await?;
+            return Err(End::Over);
+        }
+        self.aim
+            .learn(moment, self.doing[victim].1, hit.as_ref().map(Hit::site));
+        Ok(hit)
+    }
+
+    /// Steps 2 to 4. `hit` is where the victim is frozen.
+    pub(super) async fn crash(
+        &mut self,
+        victim: usize,
+        during: Moment,
+        hit: Option<Hit>,
+        then: Then,
+    ) -> Result<(), End> {
+        // The director changes while the parts of the scene run.
+        let scene = &Scene {
+            group: self.scene.group.clone(),
+            ..self.scene
+        };
+        let (life, node, by) = (
+            scene.life,
+            &scene.hosts.cluster.nodes[victim],
+            self.crashes.by,
+        );
+        // No call can fail without a point, and nothing can be undone without a file.
+        let has_no_files = self.aim.points.sites().is_empty();
+        let by = if hit.is_none() && (by == Harm::DiskError || has_no_files) {
+            Harm::Kill
+        } else {
+            by
+        };
+        if by == Harm::DiskError && scene.goes_on().is_ok() {
+            scene.hosts.may_exit(life.spot(victim, Role::Swaps)).await;
+            self.tally
+                .first_error_ms
+                .get_or_insert(life.stamp(life.board.now()));
+            files::release(node, true).await?;
+            life.board.sleep(AFTER_ERROR).await;
+        }
+        let mut crash = Crash {
+            fault_id: 0,
+            node: node.name.to_string(),
+            was_leader: self.leader == Some(victim),
+            by,
+            during,
+            at: hit,
+        };
+        let (entry, fault) = self.harm(&crash);
+        let rest = match then.quorum {
+            Quorum::Stays | Quorum::HasMoved => Vec::new(),
+            Quorum::Moves => self.rest(victim),
+        };
+        let (down, cut, counted) = tokio::join!(
+            scene.begin((entry, &fault), vec![victim], crash.to_string()),
+            scene.partition(rest.clone()),
+            self.count()
+        );
+        if crash.was_leader {
+            self.doing
+                .iter_mut()
+                .for_each(|doing| doing.0 = Moment::Election);
+        }
+        if !rest.is_empty() {
+            self.note_cut(&rest);
+        }
+        self.doing[victim].0 = if then.chain > 0 {
+            during
+        } else {
+            Moment::Recovery
+        };
+        let old = cut.and_then(|cut| self.cut.replace((cut, self.acknowledged())));
+        let prepared = if down.nodes.borrow().is_empty() {
+            // The load has ended first.
+            files::release(node, false)
+                .await
+                .map_err(End::from)
+                .and(Err(End::Over))
+        } else {
+            if by == Harm::DiskError {
+                scene.hosts.has_exited(victim).await;
+            }
+            crash.fault_id = down.id;
+            self.tally.crashes.push(crash);
+            match then.chain {
+                0 => counted,
+                chain => counted.and(self.arm(victim, during, Some(chain)).await),
+            }
+        };
+        let is_moved = old.is_some() || then.quorum == Quorum::HasMoved;
+        let start = async {
+            let begun = life.board.now();
+            tokio::join!(scene.heal(old.map(|(cut, _)| cut)), scene.end(&down));
+            life.board.now() - begun
+        };
+        // A server may not be ready before it has its peers, so nothing here waits for the start.
+        let serve = async {
+            prepared?;
+            life.shared.audit.asked.fetch_add(1, Ordering::Relaxed);
+            if then.chain > 0
+                && let Some(hit) = self
+                    .sprung_before_service(victim, during, Some(down.id))
+                    .await?
+            {
+                life.board
+                    .during_load(|state| !state.nodes[victim].is(Outage::Down))
+                    .await;
+                let has_time = !self.time_for_chain(during).is_zero();
+                let next = Then {
+                    quorum: if is_moved {
+                        Quorum::HasMoved
+                    } else {
+                        Quorum::Stays
+                    },
+                    chain: if has_time { then.chain - 1 } else { 0 },
+                };
+                Box::pin(self.crash(victim, during, Some(hit), next)).await?;
+            } else if is_moved {
+                self.audit().await?;
+            } else {
+                self.settle().await?;
+            }
+            let limit = self.crashes.patience() * START_PATIENCES / 2;
+            if !scene
+                .within(limit, |state| has_started(state, Some(down.id)))
+                .await
+            {
+                self.cut(Vec::new()).await?;
+            }
+            Ok(())
+        };
+        let (restart, served): (_, Result<(), End>) = tokio::join!(start, serve);
+        if then.chain == 0 {
+            self.restart = restart;
+        }
+        if down.has_stayed_down.get() {
+            // It may have needed a peer to start.
+            drop(self.cut(Vec::new()).await);
+            if !scene
+                .hosts
+                .start_again(&fault.effect, life.spot(victim, Role::Swaps))
+                .await?
+            {
+                self.tally.refused_torn = scene.hosts.was_torn(victim);
+                return Err(End::Over);
+            }
+            life.shared.has_lost_node.set(false);
+            return self.settle().await.map(drop);
+        }
+        served
+    }
+
+    /// The first power loss at a point keeps the names and loses the data, which exposes the most.
+    fn harm(&self, crash: &Crash) -> (usize, Fault) {
+        let (entry, template) = self.scene.template(match crash.by {
+            Harm::PowerLoss => Part::PowerLoss,
+            Harm::DiskError if self.scene.life.shared.survives_power_loss => Part::PowerLoss,
+            Harm::DiskError | Harm::Kill => Part::Kill,
+        });
+        let (mut fault, mut rng) = (template.clone(), self.scene.life.shared.rng.borrow_mut());
+        if let Effect::PowerLoss(loss) = &mut fault.effect {
+            let site = |crash: &Crash| crash.at.as_ref().map(Hit::site);
+            let is_first = crash.at.is_some()
+                && self
+                    .tally
+                    .crashes
+                    .iter()
+                    .all(|other| site(other) != site(crash));
+            loss.survival = Some(match rng.random_range(0..4) {
+                _ if crash.by == Harm::DiskError => Survival::Nothing,
+                _ if crash.during == Moment::TornWrite => Survival::Torn,
+                _ if is_first => Survival::Names,
+                0 | 1 => Survival::Nothing,
+                2 => Survival::Names,
+                _ => Survival::Random(rng.random()),
+            });
+        }
+        (entry, fault)
+    }
+
+    /// Step 4.
+    pub(super) async fn audit(&mut self) -> Result<(), End> {
+        let audit = &self.scene.life.shared.audit;
+        let asked = audit.asked.fetch_add(1, Ordering::Relaxed) + 1;
+        if self.settle().await? {
+            self.tally.coverage.through_victim += 1;
+            self.strikes = 0;
+        }
+        self.scene
+            .within(self.crashes.patience() / 12, |_| {
+                audit.done.load(Ordering::Relaxed) >= asked
+            })
+            .await;
+        self.scene.goes_on()
+    }
+}
+
+fn has_started(state: &State, down: Option<usize>) -> bool {
+    down.is_none_or(|id| !state.faults.contains_key(&id))
+}

@@ -1,0 +1,234 @@
+//! The loads, the times and the order of standard trials, from the measured pace of their system: pure.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::nemesis::effects::crashes::Moment;
+use crate::nemesis::effects::{Effect, Outage};
+use crate::settings::Span;
+use crate::systems::probe::Pace;
+use crate::trial::Scenario;
+use crate::trial::situation::Situation;
+
+/// The trials that have found the most bugs for their time. The first ones also measure a failover.
+const FIRST: [&str; 14] = [
+    "deposed-leader",
+    "split-brain",
+    "all-killed",
+    "power-loss",
+    "crash-points",
+    "power-points",
+    "far-behind",
+    "crash-recovery",
+    "power-recovery",
+    "contention",
+    "old-leader-returns",
+    "lagging-replica",
+    "large-values",
+    "io-errors",
+];
+/// A lighter load keeps two clients for each of three nodes.
+pub(super) const FEWEST_CLIENTS: u32 = 6;
+/// How long the labs may keep a core busy if they all start at once.
+const STARTS_PER_CORE: Duration = Duration::from_secs(15);
+/// A crash trial gets the time of this many starts of its cluster, within the limit.
+const STARTS: (u32, Duration) = (4, Duration::from_secs(90));
+
+/// What a campaign knows before its first run.
+#[derive(Default)]
+pub(crate) struct Budget {
+    /// By the name of the system.
+    pub paces: BTreeMap<String, Pace>,
+    /// What is left of `--time`.
+    pub time: Option<Duration>,
+}
+
+/// The lowest runs first.
+pub(super) fn rank(plan: &Scenario) -> usize {
+    let label = plan.label.as_ref().filter(|_| plan.policy().is_of_set);
+    let at = label.and_then(|label| FIRST.iter().position(|name| *name == label.fault));
+    at.unwrap_or(FIRST.len())
+}
+
+impl Budget {
+    pub(super) fn pace(&self, plan: &Scenario) -> Option<&Pace> {
+        self.paces.get(
+            &plan
+                .label
+                .as_ref()
+                .filter(|_| plan.policy().is_of_set)?
+                .mode,
+        )
+    }
+
+    /// With more labs than these, the start of one would starve the others.
+    pub(crate) fn most_labs(&self, cores: usize) -> Option<usize> {
+        let start = self.paces.values().map(|pace| pace.start_cpu).max()?;
+        let labs = (STARTS_PER_CORE.as_millis() * cores as u128).checked_div(start.as_millis())?;
+        usize::try_from(labs.max(1)).ok()
+    }
+
+    /// The trial at the pace of its system. `left` is what `--time` has left.
+    pub(super) fn fitted(&self, plan: &Scenario, left: Option<Duration>) -> Scenario {
+        let mut plan = plan.clone();
+        let Some(pace) = self.pace(&plan) else {
+            return plan;
+        };
+        fit_load(&mut plan, pace);
+        plan.load.recovery = Some(Span(plan.load.recovery().max(
+            match plan.system.is(|system| system.explore.recovery.is_some()) {
+                true => Duration::ZERO,
+                false => whole(pace.start * 3),
+            },
+        )));
+        for fault in &mut plan.faults {
+            if let Effect::Crashes(crashes) = &mut fault.effect {
+                let usual = crashes
+                    .longest()
+                    .max(whole(pace.start * STARTS.0).min(STARTS.1));
+                let longest = self.time.zip(left).map_or(usual, |(all, left)| {
+                    whole((all / 8).max(usual.min(all / 3)).min(left / 2))
+                });
+                crashes.time = Some(Span(crashes.time().min(longest)));
+                crashes.longest = crashes.longest.and(Some(Span(longest)));
+                crashes.patience = Some(Span(
+                    crashes
+                        .patience()
+                        .max(whole(pace.start / 2))
+                        .max(plan.load.timeout * 4),
+                ));
+                if let Some(load) = pace.load {
+                    crashes.behind = crashes
+                        .behind
+                        .map(|writes| writes.min(load.writes_per_s as usize * 30));
+                }
+                if crashes.during.contains(&Moment::Compaction) {
+                    plan.load.large_kb = pace.large_kb;
+                }
+                plan.load.time += longest;
+            }
+        }
+        plan
+    }
+
+    /// About how long a run takes.
+    pub(super) fn estimate(&self, plan: &Scenario, left: Option<Duration>) -> Duration {
+        let (start, plan) = (
+            self.pace(plan).map_or(Duration::ZERO, |pace| pace.start),
+            self.fitted(plan, left),
+        );
+        let faults = plan
+            .faults
+            .iter()
+            .map(|fault| match fault.effect.crashes() {
+                Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
+                None if fault.effect.nature().outage == Outage::Down => {
+                    Duration::from_secs(4) + start / 2
+                }
+                None => fault.lasts.min(Duration::from_secs(7)),
+            });
+        let load = if plan.ends_after_faults() {
+            faults.sum()
+        } else {
+            plan.load.time
+        };
+        // Most trials of a slow system share a cluster.
+        start.min(start / 4 + Duration::from_secs(6)) + load + Duration::from_secs(8)
+    }
+
+    /// The same for all of them.
+    pub(crate) fn total<'p>(
+        &self,
+        plans: impl Iterator<Item = &'p Scenario>,
+        labs: usize,
+    ) -> Duration {
+        let each = Vec::from_iter(plans.map(|plan| self.estimate(plan, self.time)));
+        let even = each.iter().sum::<Duration>() / u32::try_from(labs).unwrap_or(1);
+        each.into_iter().fold(even, Duration::max)
+    }
+}
+
+/// Half of what the healthy cluster took, since faults take nodes away. A read counts as a third of a write.
+fn fit_load(plan: &mut Scenario, pace: &Pace) {
+    let (Some(taken), load) = (pace.load, &mut plan.load) else {
+        return;
+    };
+    // Writes overlap only if they queue.
+    let percent = if plan.reach.contains(&Situation::Contention) && !taken.sheds {
+        200
+    } else {
+        50
+    };
+    let cost = 100 - u32::from(load.read_percent.unwrap_or(0)) * 2 / 3;
+    let most = (taken.writes_per_s.saturating_mul(percent) / cost).max(2);
+    if load.rate.is_some_and(|rate| rate > most) {
+        load.rate = Some(most);
+        load.clients = load.clients.min((most / 4).max(FEWEST_CLIENTS));
+        load.time = load.time.max(Duration::from_secs(100) / most);
+    }
+    // Each client may have to wait for all others, several times over.
+    load.timeout = load.timeout.max(
+        whole(Duration::from_secs(8) * load.clients / taken.writes_per_s)
+            .min(Duration::from_secs(8)),
+    );
+}
+
+fn whole(time: Duration) -> Duration {
+    Duration::from_secs(time.as_secs().max(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::suites::standard::{Standard, system};
+    use crate::systems::probe::pace::Throughput;
+
+    fn budget(start: u64, writes_per_s: u32, time: Option<u64>) -> Budget {
+        let (start, load) = (
+            Duration::from_secs(start),
+            Some(Throughput {
+                writes_per_s,
+                sheds: false,
+            }),
+        );
+        let pace = Pace {
+            start,
+            start_cpu: start * 2,
+            load,
+            large_kb: 60,
+        };
+        Budget {
+            paces: [("etcd".to_owned(), pace)].into(),
+            time: time.map(Duration::from_secs),
+        }
+    }
+
+    #[test]
+    fn every_trial_stays_valid_at_any_pace_and_a_slow_system_gets_less_load_and_more_time() {
+        let base = system("etcd".as_ref()).unwrap().unwrap();
+        let trials = Standard::of(&base, &["read", "write", "cas"], &[])
+            .unwrap()
+            .trials;
+        let trial = trials
+            .iter()
+            .find(|trial| trial.name == "etcd-crash-points")
+            .unwrap();
+        for (budget, labs, rate, [timeout, patience, longest]) in [
+            (budget(1, 2000, None), 15, 300, [1, 12, 60]),
+            (budget(60, 10, None), 1, 5, [4, 30, 90]),
+            (budget(1, 2000, Some(30)), 15, 300, [1, 12, 10]),
+            (budget(600, 1, Some(7200)), 1, 2, [8, 300, 900]),
+        ] {
+            for trial in &trials {
+                budget.fitted(trial, budget.time).validate().unwrap();
+            }
+            let Scenario { load, faults, .. } = budget.fitted(trial, budget.time);
+            let crashes = faults[0].effect.crashes().unwrap();
+            assert_eq!((budget.most_labs(2), load.rate), (Some(labs), Some(rate)));
+            assert_eq!(
+                [load.timeout, crashes.patience(), crashes.longest()].map(|time| time.as_secs()),
+                [timeout, patience, longest]
+            );
+        }
+    }
+}

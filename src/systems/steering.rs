@@ -1,0 +1,55 @@
+//! What a trial and its faults ask of the load.
+
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+
+#[derive(Debug, Default)]
+pub(crate) struct Steering {
+    /// The rate does not apply, so that a node falls far behind or a log fills up.
+    pub surges: Switch,
+    /// Compare-and-sets become plain writes. A later transaction can hide a torn one.
+    pub is_plain: Switch,
+    /// Nothing is invoked.
+    pub rests: Switch,
+    /// Large values are written.
+    pub grows: Switch,
+    /// As the keys of `[load]`.
+    pub cut_off_only_reads: Switch,
+    pub abandon_percent: Number,
+    pub large_kb: Number,
+    /// How many large values were acknowledged.
+    pub large_written: Number,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Switch(AtomicBool);
+
+impl Switch {
+    pub(crate) fn set(&self, is_on: bool) {
+        self.0.store(is_on, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_on(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// It is on until the work is done.
+    pub(crate) async fn during<T>(&self, work: impl Future<Output = T>) -> T {
+        self.set(true);
+        let done = work.await;
+        self.set(false);
+        done
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Number(AtomicU32);
+
+impl Number {
+    pub(crate) fn set(&self, number: u32) {
+        self.0.store(number, Ordering::Relaxed);
+    }
+
+    pub(crate) fn get(&self) -> u32 {
+        self.0.load(Ordering::Relaxed)
+    }
+}
