@@ -156,9 +156,14 @@ pub(crate) fn of_a_pass(all: &Coverage) -> String {
         Some(false) => " No file was ever replaced, so no compaction or snapshot was tested.",
         _ => "",
     };
+    let cuts = all
+        .elections
+        .map(|cuts| format!(" {cuts} elections were interrupted."))
+        .unwrap_or_default();
     match points {
+        0 if !cuts.is_empty() => cuts.trim().to_owned(),
         0 => NOT_TESTED.to_owned(),
-        _ => format!("{hit} of {points} crash points were hit{more}.{files}"),
+        _ => format!("{hit} of {points} crash points were hit{more}.{cuts}{files}"),
     }
 }
 

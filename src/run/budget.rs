@@ -11,7 +11,7 @@ use crate::trial::Scenario;
 use crate::trial::situation::Situation;
 
 /// The trials that have found the most bugs for their time. The first ones also measure a failover.
-const FIRST: [&str; 14] = [
+const FIRST: [&str; 15] = [
     "deposed-leader",
     "split-brain",
     "all-killed",
@@ -19,6 +19,7 @@ const FIRST: [&str; 14] = [
     "crash-points",
     "power-points",
     "far-behind",
+    "interrupted-elections",
     "crash-recovery",
     "power-recovery",
     "contention",
@@ -154,17 +155,20 @@ fn fit_load(plan: &mut Scenario, pace: &Pace) {
         return;
     };
     // Writes overlap only if they queue.
-    let percent = if plan.reach.contains(&Situation::Contention) && !taken.sheds {
-        200
-    } else {
-        50
+    let percent = match plan.reach.contains(&Situation::Contention) {
+        _ if taken.sheds => 25,
+        true => 200,
+        false => 50,
     };
     let cost = 100 - u32::from(load.read_percent.unwrap_or(0)) * 2 / 3;
     let most = (taken.writes_per_s.saturating_mul(percent) / cost).max(2);
     if load.rate.is_some_and(|rate| rate > most) {
         load.rate = Some(most);
         load.clients = load.clients.min((most / 4).max(FEWEST_CLIENTS));
-        load.time = load.time.max(Duration::from_secs(100) / most);
+        let operations = if load.abandon_percent > 0 { 1500 } else { 100 };
+        load.time = load
+            .time
+            .max(Duration::from_secs((operations / most).min(45).into()));
     }
     // Each client may have to wait for all others, several times over.
     load.timeout = load.timeout.max(

@@ -11,6 +11,7 @@ use super::{Effect, Injection, Kind, Nature, Row, row};
 use crate::hosts::agent::files::{Hit, Point, Side};
 use crate::nemesis::backend::Proof;
 use crate::nemesis::on_hosts::Site;
+use crate::report::words::many;
 use crate::settings::{self, Span};
 
 const PATIENCE: Duration = Duration::from_secs(12);
@@ -65,6 +66,8 @@ pub(crate) enum Moment {
     TornWrite,
     /// It takes large values or many overwrites, until it rolls or compacts its files.
     Compaction,
+    /// It votes. The election is cut there, and so are the next ones. It goes with no other moment.
+    Vote,
 }
 
 impl Moment {
@@ -74,7 +77,7 @@ impl Moment {
             Self::Load | Self::TornWrite | Self::Compaction => "",
             Self::Recovery => " in a start",
             Self::CatchUp => " in a catch-up",
-            Self::Election => " in an election",
+            Self::Election | Self::Vote => " in an election",
         };
         match commit {
             1 => format!("{point}{when}"),
@@ -118,6 +121,14 @@ impl Injection for Crashes {
         }
         if self.during.contains(&Moment::TornWrite) && self.by != Harm::PowerLoss {
             return Err("only a power loss tears a write; write by = \"power-loss\"".into());
+        }
+        if self.cuts_elections()
+            && (self.during.len() > 1
+                || self.by != Harm::Kill
+                || self.point.is_some()
+                || self.quorum == Some(false))
+        {
+            return Err("interrupted elections need a failover, and go with no other moment, by or point; write only during = [\"vote\"]".into());
         }
         if self.behind.is_some()
             && !(self.during.is_empty() || self.during.contains(&Moment::CatchUp))
@@ -176,6 +187,10 @@ impl Crashes {
     pub(crate) fn chains(&self, moment: Moment) -> bool {
         self.point.is_none()
             && (moment == Moment::Recovery || moment == Moment::CatchUp && self.behind.is_some())
+    }
+
+    pub(crate) fn cuts_elections(&self) -> bool {
+        self.during.contains(&Moment::Vote)
     }
 
     pub(crate) fn named(&self) -> Option<(Side, Point)> {
@@ -251,7 +266,7 @@ impl fmt::Display for Crash {
             Moment::Load | Moment::Compaction => "",
             Moment::Recovery => " while it started",
             Moment::CatchUp => " while it caught up",
-            Moment::Election => " during an election",
+            Moment::Election | Moment::Vote => " during an election",
             Moment::TornWrite => " in a write across two blocks",
         })
     }
@@ -276,6 +291,9 @@ pub(crate) struct Coverage {
     /// Whether the budget ended the episodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacked_time: bool,
+    /// How many elections were cut as intended, if that was tried.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub elections: Option<usize>,
 }
 
 impl Coverage {
@@ -285,6 +303,11 @@ impl Coverage {
         self.limits.extend(other.limits);
         self.replaces_files = self.replaces_files.max(other.replaces_files);
         self.lacked_time |= other.lacked_time;
+        self.elections = self
+            .elections
+            .into_iter()
+            .chain(other.elections)
+            .reduce(|one, other| one + other);
         self.episodes += other.episodes;
         self.through_victim += other.through_victim;
     }
@@ -292,6 +315,14 @@ impl Coverage {
 
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(cuts) = self.elections.filter(|_| self.points.is_empty()) {
+            return write!(
+                f,
+                "{} in {}",
+                many(cuts, "interrupted election"),
+                many(self.episodes, "chain")
+            );
+        }
         let (hit, all, episodes) = (self.hit.len(), self.points.len(), self.episodes);
         let plural = if episodes == 1 { "" } else { "s" };
         write!(
@@ -308,8 +339,20 @@ impl fmt::Display for Coverage {
 pub(crate) struct Tally {
     pub coverage: Coverage,
     pub crashes: Vec<Crash>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub elections: Vec<Election>,
     /// Whether a server did not start again after a write of it was torn.
     pub refused_torn: bool,
     /// When the first call failed, in milliseconds since the run began.
     pub first_error_ms: Option<u64>,
+}
+
+/// One step in a chain of interrupted elections.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Election {
+    pub chain: usize,
+    /// Since the run began.
+    pub at_ms: u64,
+    pub words: String,
 }

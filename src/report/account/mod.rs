@@ -74,6 +74,23 @@ pub(crate) fn is_told_by(claim: &str, violated: &[&str]) -> bool {
         || [linearizable, stale].contains(&claim) && violated.contains(&lost)
 }
 
+/// The chains of interrupted elections at the beginning and at the end of that time, one election to a step.
+fn chains(run: &Recorded, from: Nanos, to: Nanos) -> Vec<Step> {
+    let tally = crate::trial::evidence::Observed::of(&run.calls)
+        .and_then(|observed| observed.seen.at_points);
+    let all = tally.map(|tally| tally.elections).unwrap_or_default();
+    let chains = [from, to].map(|at| {
+        all.iter()
+            .rfind(|one| one.at_ms <= at / 1_000_000)
+            .map(|one| one.chain)
+    });
+    let told = all
+        .into_iter()
+        .filter(|one| chains.contains(&Some(one.chain)) && one.at_ms <= to / 1_000_000);
+    told.map(|one| Step::meanwhile(one.at_ms * 1_000_000, one.words))
+        .collect()
+}
+
 /// Causes come before their symptoms.
 fn rank(finding: &Finding) -> usize {
     let last = [
@@ -146,7 +163,9 @@ impl Account {
         between.extend(elections(run).filter(|step| (from..=to).contains(&step.at)));
         between.sort_by_key(|step| step.at);
         moments.extend(between.iter().rev().map(|step| step.at));
-        steps.extend(thinned(between));
+        let chain = chains(run, from, to);
+        let has_chain = !chain.is_empty();
+        steps.extend(if has_chain { chain } else { thinned(between) });
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding
             .argument
@@ -168,7 +187,7 @@ impl Account {
             },
             hint: faults
                 .suspect(&shape, from, to)
-                .filter(|_| finding.claim != Claim::FAILS_OVER),
+                .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain),
             steps,
             moments,
             key: key.map(str::to_owned),

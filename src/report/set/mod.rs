@@ -92,10 +92,10 @@ fn tested(run: &RunVerdict) -> Option<String> {
         .situations()
         .and_then(|all| all.failover_ms)
         .map(|ms| format!("failover in {:.1} s", ms as f64 / 1e3));
-    let points = run
-        .exposure()
-        .coverage
-        .map(|all| format!("{} of {} crash points", all.hit.len(), all.points.len()));
+    let points = run.exposure().coverage.map(|all| match all.elections {
+        Some(_) => all.to_string(),
+        None => format!("{} of {} crash points", all.hit.len(), all.points.len()),
+    });
     writes
         .into_iter()
         .chain(points.or(failover))

@@ -14,6 +14,7 @@ use crate::nemesis::scheduler::crashes::Audit;
 
 /// An audit reads this many of the keys that were changed last, and then older ones, each a sixth older than the one before.
 const NEWEST: usize = 16;
+const MOST_SKIPPED: usize = 200;
 
 pub(super) fn sometimes(
     workload: Box<dyn Generator>,
@@ -31,6 +32,7 @@ pub(super) fn sometimes(
             audited: 0,
             newest: VecDeque::new(),
             unread: VecDeque::new(),
+            sealed: Vec::new(),
         }),
     }
 }
@@ -46,6 +48,8 @@ struct Revisit {
     audited: usize,
     unread: VecDeque<Value>,
     newest: VecDeque<Value>,
+    /// The newest keys at the last crash. They get no more writes, which would hide a loss from the final reads.
+    sealed: Vec<Value>,
 }
 
 impl Revisit {
@@ -57,6 +61,7 @@ impl Revisit {
                 Some(age + age / 6 + ctx.rng.random_range(0..2))
             });
             let older = ages.map_while(|age| self.written.list.iter().nth_back(age));
+            self.sealed = self.newest.iter().cloned().collect();
             self.unread = self.newest.iter().chain(older).cloned().collect();
         }
         if self.unread.is_empty() {
@@ -106,6 +111,16 @@ impl Generator for Revisit {
                 );
             }
         }
+        for _ in 0..MOST_SKIPPED {
+            match self.workload.next(ctx) {
+                Next::Invoke(_, op)
+                    if matches!(op.f.as_str(), "write" | "cas")
+                        && op.key.as_ref().is_some_and(|key| self.sealed.contains(key)) => {}
+                next => return next,
+            }
+        }
+        // The workload does not move on to other keys.
+        self.sealed.clear();
         self.workload.next(ctx)
     }
 

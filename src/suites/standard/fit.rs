@@ -132,10 +132,16 @@ pub(super) fn faults(trial: &mut Scenario) {
         let first = facts
             .vary
             .iter()
+            // A snapshot would replace a log that an election has left wrong.
+            .filter(|_| {
+                trial.faults[0]
+                    .effect
+                    .crashes()
+                    .is_none_or(|crashes| !crashes.cuts_elections())
+            })
             .filter_map(|(name, values)| Some((name.clone(), values.first()?.clone())));
-        trial
-            .choose(first.collect())
-            .expect("the system file was checked");
+        let first = first.collect();
+        trial.choose(first).expect("the system file was checked");
     }
 }
 
@@ -182,7 +188,10 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
         .faults
         .iter()
         .filter_map(|fault| fault.effect.crashes())
-        .find(|crashes| crashes.behind.is_some());
+        .find(|crashes| crashes.behind.is_some() || crashes.cuts_elections());
+    if lags.is_some_and(|crashes| crashes.cuts_elections()) && !trial.system.has_leader() {
+        return Some("no leader is known".to_owned());
+    }
     if lags.is_some_and(|crashes| crashes.quorum == Some(false) || trial.data_count() < 3) {
         return Some("it needs three nodes that choose their quorum themselves".to_owned());
     }

@@ -99,6 +99,7 @@ impl Abandoner {
             programs.hang_up();
             // The response may have been there already.
             if let answer @ Answer::Ok(_) = asked.await {
+                *within = *within * 3 / 4;
                 return Some(answer);
             }
         }

@@ -6,6 +6,8 @@ use super::facts::Facts;
 use super::{Doubt, Severity};
 use crate::trial::situation::{Occurrence, Reach};
 
+pub(super) const NO_CUT: &str = "no election could be cut at a voter's write to a file";
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Gap {
     pub kind: GapKind,
@@ -48,7 +50,9 @@ fn inapplicable(facts: &Facts<'_>) -> Option<String> {
         let coverage = &facts.seen()?.at_points.as_ref()?.coverage;
         let has_quorums = crashes.quorum != Some(false)
             && facts.layout.groups().iter().all(|group| group.len() >= 3);
-        return if coverage.hit.is_empty() {
+        return if let Some(cuts) = coverage.elections {
+            (cuts == 0).then(|| NO_CUT.to_owned())
+        } else if coverage.hit.is_empty() {
             // The other trials must reach a crash point.
             Some("no write crossed a block boundary, so none could be torn".to_owned())
         } else {

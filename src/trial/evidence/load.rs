@@ -114,7 +114,10 @@ impl<'c> Outcomes<'c> {
                 access != Access::Writes && error == Some(ErrorKind::NotLeader)
             };
             let is_refused = calls.outcome[at] == Kind::Fail;
-            if meets_fault || is_refused && asks_followers && is_turned_away() {
+            let is_abandoned = calls.outcome[at] == Kind::Info
+                && calls.ops(call).1.and_then(|end| ErrorKind::of(&end))
+                    == Some(ErrorKind::Abandoned);
+            if meets_fault || is_abandoned || is_refused && asks_followers && is_turned_away() {
                 continue;
             }
             let (before, outside) = &mut tallies[f];

@@ -122,13 +122,19 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
     let mut entries = facts.calls.nemesis().iter();
     let said = entries.find_map(|op| op.value.get("untested")?.as_str());
     let tally = facts.seen().and_then(|seen| seen.at_points.as_ref());
-    let no_files = tally.filter(|tally| tally.coverage.points.is_empty()).map(
+    let no_files = tally.filter(|tally| tally.coverage.points.is_empty() && tally.coverage.elections.is_none()).map(
         |_| "no server was seen to change a file; if it has none, write explore.in-memory = true",
     );
     let is_abandoned = |(_, error)| ErrorKind::parse(error) == ErrorKind::Abandoned;
     let too_fast = (facts.plan.load.abandon_percent > 0 && !facts.calls.errors().any(is_abandoned))
         .then_some("every write had its response before its client could hang up");
-    said.or(no_files).or(too_fast).map(str::to_owned)
+    // A standard trial does not apply to such a system.
+    let no_cut = tally
+        .filter(|tally| tally.coverage.elections == Some(0) && !facts.plan.policy().is_chosen());
+    said.or(no_cut.map(|_| super::gaps::NO_CUT))
+        .or(no_files)
+        .or(too_fast)
+        .map(str::to_owned)
 }
 
 fn unfelt_partition(facts: &Facts<'_>) -> Option<String> {

@@ -232,7 +232,8 @@ impl<'c> Course<'c> {
             outages: outages(plan, layout, history, events, undone, end),
             read_at_end,
             coverage: super::Observed::of(history)
-                .and_then(|observed| Some(observed.seen.at_points?.coverage)),
+                .and_then(|observed| Some(observed.seen.at_points?.coverage))
+                .filter(|coverage| coverage.elections.is_none()),
         }
     }
 

@@ -211,7 +211,7 @@ impl<'a> Aim<'a> {
         let is_of_other_moment = |site: &Site| {
             let is_of_load = points.occurs(Moment::Load, site);
             match moment {
-                Moment::Load | Moment::TornWrite => false,
+                Moment::Load | Moment::TornWrite | Moment::Vote => false,
                 Moment::Compaction => is_of_load,
                 Moment::Recovery => has_own && is_of_load && points.is_routine(site),
                 Moment::CatchUp | Moment::Election => {

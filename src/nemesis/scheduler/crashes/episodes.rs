@@ -49,7 +49,7 @@ impl<B: Backend> Director<'_, B> {
                 )
                 .await
             }
-            (Moment::Load | Moment::Election, ..) => {
+            (Moment::Load | Moment::Election | Moment::Vote, ..) => {
                 self.arm(victim, Moment::Load, None).await?;
                 match self.sprung(victim, Moment::Load, self.window()).await? {
                     None if self.has_hit() => Ok(()),

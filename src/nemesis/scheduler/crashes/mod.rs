@@ -11,10 +11,12 @@
 //! Each partition and each crash is an ordinary occurrence, with its proofs in the history.
 
 mod aim;
+mod chains;
 mod episodes;
 mod points;
 mod scene;
 mod step;
+mod votes;
 
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
@@ -170,6 +172,10 @@ impl<B: Backend> Director<'_, B> {
     async fn episodes(&mut self) -> Result<(), End> {
         self.count().await?;
         self.settle().await?;
+        if self.crashes.cuts_elections() {
+            let ended = self.interrupt_elections().await;
+            return ended.and(self.release().await);
+        }
         self.turn_to(Moment::Load).await?;
         self.scene
             .within(SURVEY.min(self.crashes.time() / 4), |_| false)
@@ -232,6 +238,9 @@ impl<B: Backend> Director<'_, B> {
 
     /// A fault counts the points of its own moments, and of others in which it has hit one.
     fn conclude(mut self, moments: &[Moment]) -> Tally {
+        if self.crashes.cuts_elections() {
+            return self.tally;
+        }
         self.tally.coverage.lacked_time =
             self.crashes.longest.is_some() && self.elapsed() >= self.crashes.longest();
         let (points, coverage) = (&self.aim.points, &mut self.tally.coverage);

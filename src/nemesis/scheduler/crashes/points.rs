@@ -81,7 +81,7 @@ impl Points {
     /// Whether the call is there because of the moment. The load goes on in all of them, and a chain of crashes has starts.
     pub(super) fn is_own(&self, moment: Moment, site: &Site) -> bool {
         let others: &[Moment] = match moment {
-            Moment::Load | Moment::TornWrite => &[],
+            Moment::Load | Moment::TornWrite | Moment::Vote => &[],
             Moment::Recovery | Moment::Compaction => &[Moment::Load],
             Moment::CatchUp => &[Moment::Load, Moment::Recovery],
             Moment::Election => &[Moment::Load, Moment::Recovery, Moment::CatchUp],

@@ -28,6 +28,14 @@ pub(super) struct Scene<'a, B> {
 }
 
 impl<'a, B: Backend> Scene<'a, B> {
+    /// A copy, since the director changes while the parts of the scene run.
+    pub(super) fn again(&self) -> Self {
+        Self {
+            group: self.group.clone(),
+            ..*self
+        }
+    }
+
     pub(super) fn template(&self, part: Part) -> (usize, &'a Fault) {
         let faults = &self.life.shared.faults;
         let entry = faults.len() - part as usize;

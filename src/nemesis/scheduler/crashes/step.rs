@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 
-use super::scene::{START_PATIENCES, Scene};
+use super::scene::START_PATIENCES;
 use super::{Director, End, Part};
 use crate::hosts::agent::files::{self, Hit, Survival};
 use crate::nemesis::backend::Backend;
@@ -131,11 +131,7 @@ impl<B: Backend> Director<'_, B> {
         hit: Option<Hit>,
         then: Then,
     ) -> Result<(), End> {
-        // The director changes while the parts of the scene run.
-        let scene = &Scene {
-            group: self.scene.group.clone(),
-            ..self.scene
-        };
+        let scene = &self.scene.again();
         let (life, node, by) = (
             scene.life,
             &scene.hosts.cluster.nodes[victim],
@@ -252,20 +248,30 @@ impl<B: Backend> Director<'_, B> {
             self.restart = restart;
         }
         if down.has_stayed_down.get() {
-            // It may have needed a peer to start.
-            drop(self.cut(Vec::new()).await);
-            if !scene
-                .hosts
-                .start_again(&fault.effect, life.spot(victim, Role::Swaps))
-                .await?
-            {
-                self.tally.refused_torn = scene.hosts.was_torn(victim);
-                return Err(End::Over);
-            }
-            life.shared.has_lost_node.set(false);
-            return self.settle().await.map(drop);
+            return self.start_again(&fault.effect, &[victim]).await;
         }
         served
+    }
+
+    /// A node that did not start may have needed a peer for that.
+    pub(super) async fn start_again(
+        &mut self,
+        effect: &Effect,
+        nodes: &[usize],
+    ) -> Result<(), End> {
+        let (life, hosts) = (self.scene.life, self.scene.hosts);
+        drop(self.cut(Vec::new()).await);
+        for node in nodes {
+            if !hosts
+                .start_again(effect, life.spot(*node, Role::Swaps))
+                .await?
+            {
+                self.tally.refused_torn = hosts.was_torn(*node);
+                return Err(End::Over);
+            }
+        }
+        life.shared.has_lost_node.set(false);
+        self.settle().await.map(drop)
     }
 
     /// The first power loss at a point keeps the names and loses the data, which exposes the most.

@@ -41,7 +41,11 @@ pub(super) fn far_behind_without_power(trials: &[Scenario]) -> Option<Scenario> 
 
 impl Aim {
     pub(super) fn learn_points(&mut self, plan: &Scenario, verdict: &RunVerdict) {
-        let Some(coverage) = verdict.exposure().coverage else {
+        let Some(coverage) = verdict
+            .exposure()
+            .coverage
+            .filter(|coverage| coverage.elections.is_none())
+        else {
             return;
         };
         for (_, hit) in self
@@ -92,6 +96,9 @@ impl Swarm {
             crashes.quorum = crashes
                 .quorum
                 .or((self.aim.never_fails_over || !self.has("partition")).then_some(false));
+            if crashes.quorum == Some(false) {
+                crashes.during.retain(|moment| *moment != Moment::Vote);
+            }
         }
         // Maintenance has crash points of its own.
         if let Some(action) = self

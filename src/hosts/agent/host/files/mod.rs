@@ -154,7 +154,12 @@ impl Files {
                     has_emulated: self.has_emulated,
                 });
             }
-            Order::Arm(trap) => self.trap.arm(trap),
+            Order::Arm(trap) => {
+                if trap.thaws {
+                    self.thaw(false);
+                }
+                self.trap.arm(trap);
+            }
             Order::Await(limit) => return self.trap.report_to(reply, limit),
             Order::Release { fails } => self.release(fails),
             Order::Cut(survival) => {

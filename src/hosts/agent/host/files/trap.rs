@@ -15,6 +15,8 @@ const KILL_TIME: Duration = Duration::from_millis(500);
 pub(super) struct Trapper {
     pub sites: Sites,
     armed: Option<Trap>,
+    /// When that was set, or last let a call pass.
+    quiet_since: Option<Instant>,
     sprung: Option<Sprung>,
     /// Set when all servers have stopped.
     hit: Option<Hit>,
@@ -39,7 +41,7 @@ enum Phase {
 impl Trapper {
     pub(super) fn arm(&mut self, trap: Trap) {
         self.disarm();
-        self.armed = Some(trap);
+        (self.armed, self.quiet_since) = (Some(trap), Some(Instant::now()));
     }
 
     pub(super) fn disarm(&mut self) {
@@ -70,8 +72,16 @@ impl Trapper {
             return false;
         }
         let Some(trap) = self.armed.take_if(|trap| {
-            trap.at.iter().any(|at| (at.0, &at.1) == (side, point))
-                || trap.at_any.contains(&(side, point.call)) && !trap.except.contains(site)
+            let is_wanted = trap.at.iter().any(|at| (at.0, &at.1) == (side, point))
+                || trap.at_any.contains(&(side, point.call)) && !trap.except.contains(site);
+            let is_due = is_wanted
+                && self
+                    .quiet_since
+                    .replace(Instant::now())
+                    .is_none_or(|since| since.elapsed() >= trap.quiet);
+            let springs = is_due && trap.skip == 0;
+            trap.skip = trap.skip.saturating_sub(is_due.into());
+            springs
         }) else {
             return false;
         };

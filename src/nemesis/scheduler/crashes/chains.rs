@@ -1,0 +1,95 @@
+//! Which elections are interrupted, and how: pure.
+
+use rand::RngExt;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::{IndexedRandom, SliceRandom};
+
+/// Where an election is cut.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cut {
+    /// The vote reaches its candidate only after another node has served.
+    LateVote,
+    /// The candidate wins, and can send nothing.
+    DoomedLeader,
+    /// It wins, and replicates one batch.
+    OneBatch,
+}
+
+/// What happens before the leader is partitioned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Opening {
+    Plain,
+    /// A follower falls behind.
+    Lag,
+    /// The leader is killed, and started again at once.
+    Bounce,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Chain {
+    pub opening: Opening,
+    /// Each with whether the whole next quorum restarts after it.
+    pub cuts: Vec<(Cut, bool)>,
+}
+
+/// Four chains in a random order. Three have the shapes of known bugs: a stale reply, a forgotten vote and Raft's figure 8.
+pub(super) fn round(rng: &mut ChaCha8Rng) -> Vec<Chain> {
+    use Cut::{DoomedLeader, LateVote, OneBatch};
+    let known = [
+        vec![(LateVote, false)],
+        vec![(DoomedLeader, true)],
+        vec![(DoomedLeader, false), (OneBatch, false)],
+    ];
+    let mut all = Vec::from(known.map(|cuts| Chain {
+        opening: Opening::Plain,
+        cuts,
+    }));
+    all.push(Chain {
+        opening: if rng.random() {
+            Opening::Lag
+        } else {
+            Opening::Bounce
+        },
+        cuts: Vec::from_iter((0..4).filter_map(|_| {
+            Some((
+                *[LateVote, DoomedLeader, OneBatch].choose(rng)?,
+                rng.random_ratio(1, 3),
+            ))
+        })),
+    });
+    all.shuffle(rng);
+    all
+}
+
+/// The nodes to partition, so that a bare quorum is left: the last candidate, and then those that were in its quorum.
+pub(super) fn left_out(group: &[usize], candidate: usize, were_out: &[usize]) -> Vec<usize> {
+    let mut nodes = group.to_vec();
+    nodes.sort_by_key(|node| (*node != candidate, were_out.contains(node)));
+    nodes.truncate((group.len() - 1) / 2);
+    nodes.sort_unstable();
+    nodes
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::SeedableRng;
+
+    use super::*;
+
+    #[test]
+    fn each_election_of_a_chain_has_a_bare_quorum_with_all_who_missed_the_last() {
+        for seed in 0..100 {
+            let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+            let (group, mut out) = (Vec::from_iter(0..rng.random_range(3..8)), Vec::new());
+            for _ in round(rng).iter().flat_map(|chain| &chain.cuts) {
+                let quorum =
+                    Vec::from_iter(group.iter().copied().filter(|node| !out.contains(node)));
+                let candidate = *quorum.choose(rng).unwrap();
+                let next = left_out(&group, candidate, &out);
+                assert_eq!(group.len() - next.len(), group.len() / 2 + 1);
+                assert!(next.contains(&candidate) && next.iter().all(|node| !out.contains(node)));
+                out = next;
+            }
+        }
+    }
+}

@@ -1,0 +1,394 @@
+//! Interrupts elections between two messages, without knowing their protocol.
+//!
+//! A quorum without a leader writes nothing. The first node that writes again is the candidate, and the next one its voter.
+//! The voter is frozen at its write, so the partition is in force before its reply is sent.
+
+use std::cell::{Cell, RefCell};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::chains::{self, Chain, Cut, Opening};
+use super::scene::Scene;
+use super::{Director, End, Part};
+use crate::hosts::agent::files::{self, Call, Side, Trap};
+use crate::hosts::remote::{ask_all, on_all};
+use crate::nemesis::backend::Backend;
+use crate::nemesis::board::Stage;
+use crate::nemesis::effects::Effect;
+use crate::nemesis::effects::crashes::Election;
+use crate::nemesis::effects::network::{Direction, Partition};
+use crate::nemesis::fault::Fault;
+
+/// After this time without a write, the next one belongs to an election.
+const QUIET: Duration = Duration::from_millis(130);
+/// How long a message and the writes that it causes may take.
+const MESSAGE: Duration = Duration::from_millis(200);
+/// How often a cut is tried with one quorum. Votes can split, and candidates lose.
+const TRIES: usize = 6;
+/// After `time`, chains go on until this many cuts have landed.
+const ENOUGH: usize = 20;
+
+#[derive(Default)]
+struct Writers {
+    first: Option<usize>,
+    /// It is frozen.
+    second: Option<usize>,
+}
+
+/// How a try ended.
+enum Tried {
+    /// The candidate is partitioned.
+    Landed,
+    Again,
+    /// There is no election to interrupt any more.
+    Over,
+}
+
+impl<B: Backend> Director<'_, B> {
+    pub(super) async fn interrupt_elections(&mut self) -> Result<(), End> {
+        self.tally.coverage.elections = Some(0);
+        // How many writes a vote takes.
+        let mut vote = 1;
+        while self.scene.group.len() >= 3 {
+            let round = chains::round(&mut self.scene.life.shared.rng.borrow_mut());
+            for chain in round {
+                let landed = self.tally.coverage.elections.unwrap_or(0);
+                let limit = if landed < ENOUGH {
+                    self.crashes.longest()
+                } else {
+                    self.crashes.time()
+                };
+                if self.elapsed() >= limit || landed == 0 && self.tally.coverage.episodes >= 4 {
+                    return Ok(());
+                }
+                self.tally.coverage.episodes += 1;
+                Box::pin(self.follow(&chain, &mut vote)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn follow(&mut self, chain: &Chain, vote: &mut u64) -> Result<(), End> {
+        let shared = self.scene.life.shared;
+        let Some(leader) = self.leader else {
+            return self.settle().await.map(drop);
+        };
+        match chain.opening {
+            Opening::Plain => {}
+            Opening::Lag => {
+                self.cut(self.scene.minority(self.scene.others(&[leader])))
+                    .await?;
+                self.settle().await?;
+            }
+            Opening::Bounce => {
+                self.restart(vec![leader], &[], vote).await?;
+                self.settle().await?;
+            }
+        }
+        let leader = self.leader.unwrap_or(leader);
+        self.tell(format!("the leader {} was partitioned", self.name(leader)));
+        // It gets a backlog that it cannot commit.
+        shared
+            .directory
+            .steering
+            .surges
+            .during(self.leave_out(leader, true, &[]))
+            .await?;
+        Box::pin(self.interrupt(&chain.cuts, vote)).await?;
+        self.release().await?;
+        self.audit().await?;
+        if let Some(leader) = self.leader {
+            self.tell(format!("{} led, and took writes", self.name(leader)));
+        }
+        self.cut(Vec::new()).await?;
+        // Late messages arrive, and what they do is read.
+        self.scene.within(MESSAGE * 3, |_| false).await;
+        shared.audit.asked.fetch_add(1, Ordering::Relaxed);
+        self.settle().await.map(drop)
+    }
+
+    async fn interrupt(&mut self, cuts: &[(Cut, bool)], vote: &mut u64) -> Result<(), End> {
+        let Some(((cut, restarts), rest)) = cuts.split_first() else {
+            return Ok(());
+        };
+        for _ in 0..TRIES {
+            match Box::pin(self.try_cut(*cut, *restarts || !rest.is_empty(), vote)).await? {
+                Tried::Again => {}
+                Tried::Over => break,
+                Tried::Landed if !restarts => return Box::pin(self.interrupt(rest, vote)).await,
+                Tried::Landed => {
+                    let quorum = self.scene.others(&self.cut_off());
+                    return self.restart(quorum, rest, vote).await;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The traps of the quorum are set.
+    async fn try_cut(&mut self, cut: Cut, goes_on: bool, vote: &mut u64) -> Result<Tried, End> {
+        let (scene, out) = (&self.scene.again(), self.cut_off());
+        let (quorum, nodes, since) = (
+            scene.others(&out),
+            &scene.hosts.cluster.nodes,
+            scene.life.board.now(),
+        );
+        let serves = scene.within(self.crashes.patience(), |state| {
+            state.has_writes(&[scene.shard], since, &out)
+        });
+        let writers = scene.first_writers(&quorum, serves).await?;
+        scene.goes_on()?;
+        let Some(candidate) = writers.first else {
+            return Ok(Tried::Over);
+        };
+        let voters = Vec::from_iter(quorum.iter().copied().filter(|node| *node != candidate));
+        let mut voter = writers.second;
+        if let Some(node) = voter.filter(|_| cut == Cut::OneBatch) {
+            files::arm(
+                &nodes[node],
+                Trap {
+                    skip: *vote - 1,
+                    thaws: true,
+                    ..at_write()
+                },
+            )
+            .await?;
+            voter = files::sprung(&nodes[node], MESSAGE).await?.and(voter);
+        }
+        let Some(voter) = voter else {
+            return scene.await_candidates(&voters).await.map(|()| Tried::Again);
+        };
+        let (entry, template) = scene.template(Part::Partition);
+        let direction = (cut != Cut::LateVote).then_some(Direction::Out);
+        let fault = Fault {
+            effect: Effect::Partition(Partition {
+                direction,
+                ..Partition::default()
+            }),
+            ..template.clone()
+        };
+        let thaw = async {
+            let (before, released) = tokio::join!(
+                scene.writes_of(voter),
+                files::release(&nodes[candidate], false)
+            );
+            scene.until_applied().await;
+            scene.await_candidates(&voters).await?;
+            released?;
+            scene.within(MESSAGE / 2, |_| false).await;
+            let asked = [candidate];
+            let (after, leader) =
+                tokio::join!(scene.writes_of(voter), scene.life.backend.leader(&asked));
+            Ok::<_, End>((
+                after?.saturating_sub(before?) + 1,
+                leader.is_ok_and(|leader| leader.is_some()),
+            ))
+        };
+        let why = format!("{} wrote after {}", self.name(voter), self.name(candidate));
+        let (link, thawed) =
+            tokio::join!(biased; scene.begin((entry, &fault), vec![candidate], why), thaw);
+        let tried = async {
+            let (writes, leads) = thawed?;
+            if !leads && cut != Cut::LateVote {
+                return scene
+                    .await_candidates(&[candidate])
+                    .await
+                    .map(|()| Tried::Again);
+            }
+            if cut == Cut::DoomedLeader {
+                *vote = writes;
+            }
+            let (name, voter) = (self.name(candidate), self.name(voter));
+            self.tell(match cut {
+                Cut::LateVote if leads => {
+                    format!("{name} was made leader, and {voter}'s first reply was held up")
+                }
+                Cut::LateVote => {
+                    format!("{name} asked {voter} for its vote, and the reply was held up")
+                }
+                Cut::DoomedLeader => {
+                    format!("{name} won with {voter}, and could send nothing more")
+                }
+                Cut::OneBatch => format!("{name} won with {voter}, and replicated one batch to it"),
+            });
+            *self.tally.coverage.elections.get_or_insert(0) +=
+                usize::from(leads != (cut == Cut::LateVote));
+            if leads {
+                // Clients give it entries of its own, and read what it takes for committed.
+                scene.life.shared.directory.announce(candidate);
+            }
+            self.leave_out(candidate, goes_on, &voters).await?;
+            Ok(Tried::Landed)
+        }
+        .await;
+        scene.end(&link).await;
+        tried
+    }
+
+    /// Moves the partition to this node. With `traps`, the next election waits until it can be cut.
+    async fn leave_out(&mut self, node: usize, traps: bool, voters: &[usize]) -> Result<(), End> {
+        let (scene, were_out) = (&self.scene.again(), self.cut_off());
+        let out = chains::left_out(&scene.others(&[]), node, &were_out);
+        // A voter has its trap, and may be frozen in it.
+        let unarmed = scene.others(&[&out, voters].concat());
+        let arm = async {
+            scene.until_applied().await;
+            let nodes = &scene.hosts.cluster.nodes;
+            on_all(if traps { &out } else { &scene.group }, |node| {
+                files::release(&nodes[*node], false)
+            })
+            .await?;
+            scene
+                .await_candidates(if traps { &unarmed } else { &[] })
+                .await
+        };
+        let (cut, armed) = tokio::join!(biased; self.cut(out.clone()), arm);
+        cut.and(armed)
+    }
+
+    /// Kills these nodes, and starts them again. The chain goes on meanwhile, since they may not be ready without a leader.
+    async fn restart(
+        &mut self,
+        mut nodes: Vec<usize>,
+        cuts: &[(Cut, bool)],
+        vote: &mut u64,
+    ) -> Result<(), End> {
+        let scene = &self.scene.again();
+        nodes.sort_unstable();
+        let words = format!("{} restarted", scene.life.names(&nodes).join(" and "));
+        let kill = scene.template(Part::Kill);
+        let down = scene.begin(kill, nodes.clone(), words.clone()).await;
+        self.tell(words);
+        let armed = scene
+            .await_candidates(if cuts.is_empty() { &[] } else { &nodes })
+            .await;
+        let serve = async {
+            let done = match armed {
+                Ok(()) => Box::pin(self.interrupt(cuts, vote)).await,
+                failed => failed,
+            };
+            done.and(self.release().await)?;
+            if !scene
+                .within(self.crashes.patience(), |state| {
+                    !state.faults.contains_key(&down.id)
+                })
+                .await
+            {
+                self.cut(Vec::new()).await?;
+            }
+            Ok(())
+        };
+        let ((), served): ((), Result<(), End>) = tokio::join!(scene.end(&down), serve);
+        if down.has_stayed_down.get() {
+            return self.start_again(&kill.1.effect, &nodes).await;
+        }
+        served
+    }
+
+    pub(super) async fn release(&self) -> Result<(), End> {
+        let Scene { hosts, group, .. } = &self.scene;
+        on_all(group, |node| {
+            files::release(&hosts.cluster.nodes[*node], false)
+        })
+        .await?;
+        Ok(())
+    }
+
+    fn name(&self, node: usize) -> String {
+        self.scene.hosts.cluster.nodes[node].name.to_string()
+    }
+
+    fn tell(&mut self, words: String) {
+        let life = self.scene.life;
+        self.tally.elections.push(Election {
+            chain: self.tally.coverage.episodes,
+            at_ms: life.stamp(life.board.now()),
+            words,
+        });
+    }
+}
+
+fn at_write() -> Trap {
+    Trap {
+        at_any: vec![(Side::After, Call::Write)],
+        ..Trap::default()
+    }
+}
+
+impl<B: Backend> Scene<'_, B> {
+    /// Thaws these nodes, and has each freeze at its first write after a quiet time.
+    async fn await_candidates(&self, nodes: &[usize]) -> Result<(), End> {
+        let trap = Trap {
+            quiet: QUIET,
+            thaws: true,
+            ..at_write()
+        };
+        on_all(nodes, |node| {
+            files::arm(&self.hosts.cluster.nodes[*node], trap.clone())
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Thaws the first node that freezes before `wait` is over, and waits for one that answers it. The rest lose their traps.
+    async fn first_writers(&self, nodes: &[usize], wait: impl Future) -> Result<Writers, End> {
+        let (board, is_over, frozen) =
+            (self.life.board, Cell::new(false), RefCell::new(Vec::new()));
+        let all = ask_all(nodes, async |node| {
+            let hit = self.sprung(*node, board.until(|_| is_over.get())).await?;
+            board.change(|state| frozen.borrow_mut().extend(hit.map(|_| (*node, state.now))));
+            Ok::<_, End>(())
+        });
+        let first = async {
+            tokio::select! {
+                () = board.until(|_| !frozen.borrow().is_empty()) => {}
+                _ = wait => return Ok(Writers::default()),
+            }
+            let (first, at) = frozen.borrow()[0];
+            self.await_candidates(&[first]).await?;
+            let thawed = at + (board.now() - at) / 2;
+            self.within(MESSAGE, |_| frozen.borrow().len() > 1).await;
+            // One that froze earlier is a candidate too.
+            let second = frozen
+                .borrow()
+                .get(1)
+                .filter(|(_, at)| *at > thawed)
+                .map(|(node, _)| *node);
+            Ok(Writers {
+                first: Some(first),
+                second,
+            })
+        };
+        let (all, writers) = tokio::join!(all, async {
+            let writers = first.await;
+            board.change(|_| is_over.set(true));
+            writers
+        });
+        all.into_iter().collect::<Result<(), End>>().and(writers)
+    }
+
+    /// Waits until the part that has just begun is in force. Its proof takes longer.
+    async fn until_applied(&self) {
+        let id = self.life.shared.last_id.get();
+        self.life
+            .board
+            .during_load(|state| {
+                state
+                    .faults
+                    .get(&id)
+                    .is_none_or(|live| live.stage >= Stage::InForce)
+            })
+            .await;
+    }
+
+    async fn writes_of(&self, node: usize) -> Result<u64, End> {
+        let all = files::watched(&self.hosts.cluster.nodes[node])
+            .await?
+            .points
+            .into_iter();
+        Ok(all
+            .filter(|one| one.site.point.call == Call::Write)
+            .map(|one| one.count)
+            .sum())
+    }
+}
