@@ -6,6 +6,7 @@ mod support;
 mod conformance;
 mod crashes;
 mod databases;
+mod defaults;
 mod faults;
 mod fresh;
 mod installed;
