@@ -114,7 +114,12 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
         .into_iter()
         .next()
         .expect("a name has a trial");
-    crate::suites::standard::choose_options(&mut base).map_err(Refused::usage)?;
+    // A trial file has chosen its own.
+    if !std::path::Path::new(&args.what).is_file()
+        || crate::trial::read::is_system_file(args.what.as_ref())
+    {
+        crate::suites::standard::choose_options(&mut base).map_err(Refused::usage)?;
+    }
     args.options.apply(&mut base)?;
     super::options::choose(&args.against, &mut base.clone())?;
     base.faults.clear();

@@ -158,7 +158,12 @@ pub(crate) fn of_a_pass(all: &Coverage) -> String {
     };
     let cuts = all
         .elections
-        .map(|cuts| format!(" {cuts} elections were interrupted."))
+        .map(|cuts| {
+            format!(
+                " It had {}.",
+                super::words::many(cuts, "interrupted election")
+            )
+        })
         .unwrap_or_default();
     match points {
         0 if !cuts.is_empty() => cuts.trim().to_owned(),

@@ -291,6 +291,18 @@ fn fitted(
         .filter(|size| *size > 3 && Some(*size) > base.lab_size())
     {
         trial.resize(size);
+        // Random minorities may all miss the leader. These have every node once.
+        let names = &trial.node_names()[..trial.data_count()];
+        if trial
+            .system
+            .is(|system| system.roles.is_empty() && system.steps.shard.is_none())
+        {
+            let mut names = names.iter().cycle().cloned();
+            for fault in &mut trial.faults {
+                fault.target = Some(Target::Nodes(names.by_ref().take(2).collect()));
+                fault.reaction.except = None;
+            }
+        }
     }
     parts::hit_whole_nodes(&mut trial);
     trial.wait_for_failovers();

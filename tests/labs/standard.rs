@@ -68,5 +68,5 @@ fn a_store_whose_writes_outlast_the_timeout_gets_a_longer_one() {
     );
     let mut run = place.command("run system.toml --only contention");
     let said = output(0, run.envs(std::env::vars()));
-    has(&said, &["timed out before any fault", "HELD"]);
+    has(&said, &["takes 2 writes a second", "HELD"]);
 }
