@@ -1,7 +1,7 @@
 //! System calls that have no safe wrapper: ptrace, seccomp and packet sockets.
 #![expect(unsafe_code, reason = "each use says why it is sound")]
 
-use std::ffi::CString;
+use std::ffi::{CStr, CString};
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
@@ -288,6 +288,21 @@ impl Ipc {
             }
         };
     }
+}
+
+/// Whether no POSIX message queue has this name, which is without its slash.
+pub(super) fn lacks_queue(name: &CStr) -> bool {
+    // SAFETY: the name ends with a zero, and only the new descriptor is closed.
+    let opened = unsafe {
+        let queue = libc::syscall(libc::SYS_mq_open, name.as_ptr(), libc::O_RDONLY, 0, 0_u64);
+        check(queue).map(|()| libc::syscall(libc::SYS_close, queue))
+    };
+    opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+}
+
+pub(super) fn remove_queue(name: &CStr) {
+    // SAFETY: the name ends with a zero.
+    unsafe { libc::syscall(libc::SYS_mq_unlink, name.as_ptr()) };
 }
 
 /// Mounts one file over another, for this process and its descendants only.

@@ -100,6 +100,7 @@ const CALLS: &[Row] = &[
     ("shmget", SYS_shmget, Always, |_, _| Volatile::ipc(Ipc::Memory).map(Intent::Volatile)),
     ("semget", SYS_semget, Always, |_, _| Volatile::ipc(Ipc::Semaphores).map(Intent::Volatile)),
     ("msgget", SYS_msgget, Always, |_, _| Volatile::ipc(Ipc::Queue).map(Intent::Volatile)),
+    ("mq_open", SYS_mq_open, Flag(1, &[O_CREAT]), |c, [name, ..]| c.queue(name)),
 
     ("ioctl", SYS_ioctl, Among(1, CLONES), |c, [fd, ..]| Op::Unfollowed(c.opened(fd)?).into()),
     // See `rings` and `tmpfs`.

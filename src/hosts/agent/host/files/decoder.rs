@@ -1,6 +1,6 @@
 //! Reads the arguments of a call, and finds the files that they stand for.
 
-use std::ffi::OsString;
+use std::ffi::{CString, OsString};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::ops::Range;
@@ -13,7 +13,7 @@ use super::maps;
 use super::memory::Volatile;
 use super::names::Names;
 use super::op::{CWD, Mode, Op, Target, bits, descriptor, has};
-use crate::hosts::agent::host::sys::Tracee;
+use crate::hosts::agent::host::sys::{self, Tracee};
 
 /// What a call is about to do.
 #[expect(clippy::large_enum_variant, reason = "the large one is the usual one")]
@@ -265,6 +265,11 @@ impl Decoder<'_> {
         (self.word(address)? & 0xffff == bits(libc::AF_UNIX)).then_some(())?;
         let path = self.path_within(CWD, address + 2, (length & bits(-1)).checked_sub(2)?)?;
         self.volatile(path)
+    }
+
+    pub(super) fn queue(&self, name: u64) -> Decoded {
+        let name = CString::new(self.text(name, bits(libc::PATH_MAX))).ok()?;
+        sys::lacks_queue(&name).then_some(Intent::Volatile(Volatile::Queue(name)))
     }
 
     fn volatile(&self, path: PathBuf) -> Decoded {

@@ -1,11 +1,12 @@
 //! What a reboot removes. Only what traced processes have made is touched, since the host may have other work.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::CString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::journal::{Inode, inode, inode_at};
-use crate::hosts::agent::host::sys::Ipc;
+use crate::hosts::agent::host::sys::{self, Ipc};
 
 /// What a call is about to make.
 pub(super) enum Volatile {
@@ -13,6 +14,8 @@ pub(super) enum Volatile {
     File(Option<Inode>, PathBuf),
     /// With the ids that exist already.
     Ipc(Ipc, BTreeSet<i32>),
+    /// A POSIX message queue.
+    Queue(CString),
 }
 
 impl Volatile {
@@ -34,6 +37,7 @@ impl Volatile {
 pub(super) struct Memory {
     files: BTreeMap<PathBuf, Inode>,
     objects: Vec<(Ipc, i32)>,
+    queues: BTreeSet<CString>,
 }
 
 impl Memory {
@@ -47,6 +51,9 @@ impl Memory {
                     .filter(|new| Some(inode(new)) != old && !(is_of_step && new.is_dir()));
                 self.files.extend(new.map(|new| (path, inode(&new))));
             }
+            Volatile::Queue(name) => self
+                .queues
+                .extend((!sys::lacks_queue(&name)).then_some(name)),
             Volatile::Ipc(kind, known) => {
                 let id = i32::try_from(result).ok().filter(|id| !known.contains(id));
                 self.objects.extend(id.map(|id| (kind, id)));
@@ -63,6 +70,7 @@ impl Memory {
         self.objects
             .into_iter()
             .for_each(|(kind, id)| kind.remove(id));
+        self.queues.iter().for_each(|name| sys::remove_queue(name));
     }
 }
 

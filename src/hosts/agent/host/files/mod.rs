@@ -427,7 +427,7 @@ impl Files {
                 }
             }
             (Work::Memory(made), Ending::Returned(id)) => self.memory.add(made, id, is_of_step),
-            (Work::Memory(made @ Volatile::File(..)), Ending::Killed) => {
+            (Work::Memory(made @ (Volatile::File(..) | Volatile::Queue(_))), Ending::Killed) => {
                 self.memory.add(made, 0, is_of_step)
             }
             (Work::Ring(awaited), Ending::Returned(result)) => {

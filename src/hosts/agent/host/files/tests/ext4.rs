@@ -16,11 +16,12 @@ use super::*;
 use crate::hosts::lab::disk::MOUNT_OPTIONS;
 
 /// They leave nothing on a disk that the model follows. Other tests have them.
-const NOT_DRAWN: [&str; 7] = [
+const NOT_DRAWN: &[&str] = &[
     "bind",
     "shmget",
     "semget",
     "msgget",
+    "mq_open",
     "ioctl",
     "io_uring_setup",
     "io_uring_enter",

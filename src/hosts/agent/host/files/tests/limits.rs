@@ -41,6 +41,29 @@ fn a_reboot_removes_only_what_traced_processes_had_in_memory() {
 }
 
 #[test]
+fn a_reboot_removes_only_the_message_queues_that_traced_processes_made() {
+    let host = Host::new();
+    let names = ["own", "foreign"].map(|name| format!("schism-{}-{name}", std::process::id()));
+    let open = |name: &str| {
+        format!("import calls, os; calls.call('mq_open', b'{name}', os.O_CREAT, 0o600, 0)")
+    };
+    let mut untraced = host.command("/usr/bin/python3");
+    assert!(
+        untraced
+            .args(["-Bc", &open(&names[1])])
+            .status()
+            .unwrap()
+            .success()
+    );
+    names.iter().for_each(|name| host.python().run(&open(name)));
+    host.cut(Survival::Nothing);
+    let names = names.map(|name| std::ffi::CString::new(name).unwrap());
+    let are_gone = names.each_ref().map(|name| sys::lacks_queue(name));
+    names.iter().for_each(|name| sys::remove_queue(name));
+    assert_eq!(are_gone, [true, false]);
+}
+
+#[test]
 fn restored_files_keep_their_times_and_attributes() {
     let host = Host::new();
     let mut python = host.python();
