@@ -11,9 +11,9 @@ use rustix::fs::{SeekFrom, seek};
 pub(super) const BLOCK: u64 = 4096;
 pub(super) static ZEROS: [u8; 4096] = [0; 4096];
 pub(super) const WHOLE: Range<u64> = 0..1 << 62;
-/// So many blocks are read at once.
+/// The number of blocks in one read.
 const BATCH: usize = 32;
-/// Free memory is checked each time that so many blocks have been copied.
+/// The number of blocks copied between two checks of free memory.
 const CHECK_EVERY: usize = 32 << 10;
 const SPARED_KIB: u64 = 1 << 20;
 

@@ -13,6 +13,7 @@ use std::time::SystemTime;
 
 pub(super) use self::undo::Loss;
 use super::blocks::{self, BLOCK, Blocks, WHOLE, ZEROS, covered, touched};
+use super::extents::Extents;
 
 /// Numbers the calls of a node.
 pub(super) type Time = u64;
@@ -38,14 +39,17 @@ struct Change {
 /// What a block held before a change.
 enum Before {
     Bytes(Vec<u8>),
-    /// So many bytes of what it held afterwards, and then zeros. So an append needs no read.
+    /// The length of the prefix that the change kept; the rest was zeros. This saves a read at each append.
     Prefix(usize),
 }
 
-/// Any block of zeros is taken for one.
-const HOLE: Before = Before::Prefix(0);
-
 impl Before {
+    /// Zeros are a hole unless they were seen to be written.
+    fn new(bytes: Option<Vec<u8>>, is_written: bool) -> Self {
+        let bytes = bytes.or_else(|| is_written.then(|| ZEROS.to_vec()));
+        bytes.map_or(Self::Prefix(0), Self::Bytes)
+    }
+
     fn is_hole(&self) -> bool {
         matches!(self, Self::Prefix(0))
     }
@@ -67,6 +71,13 @@ pub(super) struct Renamed {
     pub size: Option<u64>,
 }
 
+/// What is remembered of a file that has nothing to lose.
+pub(super) struct Closed {
+    size: u64,
+    modified: SystemTime,
+    written: Extents,
+}
+
 pub(super) struct Content {
     /// Read-only, since a program that is open for writing cannot be run.
     pub file: File,
@@ -83,6 +94,8 @@ pub(super) struct Content {
     copy: Option<Blocks>,
     /// What the disk has of blocks whose sync failed. Linux takes them for clean until they are written again.
     dropped: Blocks,
+    /// The blocks that writes have allocated. `SEEK_DATA` cannot tell: a read can turn a hole into data for it.
+    written: Extents,
     /// Where calls of `fallocate` ended. ext4 can commit these as its size.
     pub allocated: Vec<u64>,
     /// Whether it has not had a name yet, as after `O_TMPFILE`.
@@ -95,8 +108,10 @@ pub(super) struct Content {
 }
 
 impl Content {
-    pub(super) fn new(file: File, path: PathBuf) -> io::Result<Self> {
+    pub(super) fn new(file: File, path: PathBuf, closed: Option<Closed>) -> io::Result<Self> {
         let now = file.metadata()?;
+        let closed =
+            closed.filter(|old| old.size == now.len() && Some(old.modified) == now.modified().ok());
         Ok(Self {
             file,
             path,
@@ -107,11 +122,28 @@ impl Content {
             dirty: BTreeMap::new(),
             copy: None,
             dropped: Blocks::new(),
+            written: closed.map(|old| old.written).unwrap_or_default(),
             awaits_name: now.nlink() == 0,
             is_flushed: false,
             allocated: Vec::new(),
             landed: 0,
             renamed: None,
+        })
+    }
+
+    /// Only durable allocations are remembered.
+    pub(super) fn close(mut self) -> Option<Closed> {
+        for (block, steps) in &self.dirty {
+            if steps.iter().any(|(_, before)| before.is_hole()) {
+                self.written.remove(*block..block + 1);
+            }
+        }
+        self.written.remove(covered(&(self.size..WHOLE.end)));
+        self.written.runs().next()?;
+        self.has_name().then_some(Closed {
+            size: self.size,
+            modified: self.modified,
+            written: self.written,
         })
     }
 
@@ -214,10 +246,15 @@ impl Content {
                         block,
                         Before::Prefix(blocks::before(old_size.min(range.start), block)),
                     ),
-                    false => push(block, old.remove(&block).map_or(HOLE, Before::Bytes)),
+                    false => push(
+                        block,
+                        Before::new(old.remove(&block), self.written.contains(block)),
+                    ),
                 }
             }
+            self.written.add(blocks.clone());
         } else {
+            self.written.remove(covered(&range));
             old.into_iter()
                 .for_each(|(block, bytes)| push(block, Before::Bytes(bytes)));
         }
@@ -263,7 +300,8 @@ impl Content {
             self.dirty
                 .entry(block)
                 .or_default()
-                .push((time, old.map_or(HOLE, Before::Bytes)));
+                .push((time, Before::new(old, self.written.contains(block))));
+            self.written.add(block..block + 1);
             self.dropped.remove(&block);
             changed.push(block);
         }
@@ -283,6 +321,9 @@ impl Content {
 
     /// Takes the file for durable as it is.
     pub(super) fn leave_alone(&mut self) {
+        if self.file.metadata().is_ok_and(|now| self.differs(&now)) {
+            self.written = Extents::default();
+        }
         drop(self.restamp());
         (self.changes, self.dirty, self.dropped) = Default::default();
         self.durable.0 = self.size;

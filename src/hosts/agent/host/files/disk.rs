@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::attributes;
 use super::blocks::{BLOCK, WHOLE, touched};
-use super::content::{Content, Kind, Renamed, Saved, Time};
+use super::content::{Closed, Content, Kind, Renamed, Saved, Time};
 use super::fate::Fate;
 use super::journal::{Entry, Inode, Logged, Named, Parents, inode, inode_at};
 use super::losses::Losses;
@@ -23,6 +23,7 @@ const WRITEBACK_EVERY: Duration = Duration::from_secs(1);
 /// With more saved bytes or open files than these, the oldest changes expire early.
 const MOST_SAVED: usize = 256 << 20;
 const MOST_FILES: usize = 2000;
+const MOST_CLOSED: usize = 20_000;
 const UNTRACED: &str = "a process that is not traced";
 
 /// A call that has begun.
@@ -71,6 +72,7 @@ pub(super) enum Ending {
 pub(super) struct Disk {
     now: Time,
     files: BTreeMap<Inode, Content>,
+    closed: BTreeMap<Inode, Closed>,
     /// What has not been committed, oldest first.
     journal: Vec<Logged>,
     committed: Time,
@@ -591,14 +593,36 @@ impl Disk {
     fn close_clean(&mut self) {
         let needed =
             BTreeSet::from_iter(self.journal.iter().flat_map(|logged| logged.entry.inodes()));
-        self.files.retain(|file, content| {
-            needed.contains(file)
+        for (file, content) in std::mem::take(&mut self.files) {
+            if needed.contains(&file)
                 || !content.is_clean() && (content.awaits_name || content.has_name())
-        });
+            {
+                self.files.insert(file, content);
+            } else {
+                self.closed
+                    .extend(content.close().map(|closed| (file, closed)));
+            }
+        }
+        while self.closed.len() > MOST_CLOSED {
+            self.closed.pop_first();
+        }
     }
 
     /// Leaves the files as a power loss could. Their writers must have ended. Without a fate it only tears last writes.
-    pub(super) fn cut(mut self, mut fate: Option<&mut dyn Fate>) -> io::Result<Losses> {
+    pub(super) fn cut(&mut self, fate: Option<&mut dyn Fate>) -> io::Result<Losses> {
+        let mut old = std::mem::take(self);
+        let losses = old.lose(fate)?;
+        self.closed = old.closed;
+        for mut content in old.files.into_values() {
+            content.restamp()?;
+            let file = inode(&content.file.metadata()?);
+            self.closed
+                .extend(content.close().map(|closed| (file, closed)));
+        }
+        Ok(losses)
+    }
+
+    fn lose(&mut self, mut fate: Option<&mut dyn Fate>) -> io::Result<Losses> {
         self.close_clean();
         for file in Vec::from_iter(self.files.keys().copied()) {
             let content = self.content(file)?;
@@ -630,7 +654,7 @@ impl Disk {
             };
             losses.add_writes(&content.path, loss);
         }
-        losses.unseen = self.unseen;
+        losses.unseen = std::mem::take(&mut self.unseen);
         Ok(losses)
     }
 
@@ -695,8 +719,9 @@ impl Disk {
                 } else {
                     &target.link
                 };
-                self.files
-                    .insert(file, Content::new(File::open(path)?, target.path.clone())?);
+                let closed = self.closed.remove(&file);
+                let content = Content::new(File::open(path)?, target.path.clone(), closed)?;
+                self.files.insert(file, content);
             }
             Some(known) if !known.differs(&target.metadata) => {}
             Some(known) if known.is_clean() && !self.needs_commit(file, &WHOLE, false) => {

@@ -8,6 +8,7 @@ mod calls;
 mod content;
 mod decoder;
 mod disk;
+mod extents;
 mod fate;
 mod journal;
 mod losses;
@@ -239,13 +240,11 @@ impl Files {
         std::mem::take(&mut self.memory).empty();
         self.rings = Rings::default();
         for (mut fate, reply) in self.cuts.drain(..) {
-            let (disk, blindness) = (std::mem::take(&mut self.disk), self.blindness.take());
-            let disk = if blindness.is_some() {
-                Disk::default()
-            } else {
-                disk
-            };
-            match disk.cut(fate.as_mut().map(|fate| &mut **fate as _)) {
+            let blindness = self.blindness.take();
+            if blindness.is_some() {
+                self.disk = Disk::default();
+            }
+            match self.disk.cut(fate.as_mut().map(|fate| &mut **fate as _)) {
                 Ok(losses) => {
                     let forgotten = losses.describe(&mut self.names);
                     reply.send(Forgotten {

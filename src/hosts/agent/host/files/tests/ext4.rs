@@ -160,7 +160,9 @@ fn the_model_can_make_each_state_that_ext4_shows() {
 
 /// Each rule that loses data, and whether only the manual pages permit it. `commit()` syncs another file.
 #[rustfmt::skip]
-const LOSSES: [(&str, bool); 20] = [
+const LOSSES: [(&str, bool); 22] = [
+    ("put('z', bytes(9000), then=fsync); rename('g', 'h'); put('z', b'x', 0, 5000, fdatasync)", false),
+    ("put('z', bytes(9000), then=fsync); m = mmap.mmap(open('z', 2), 0); rename('g', 'h'); m[0] = 120; m.flush()", false),
     ("put('f', b'x', 0); put('n', b'y'); commit()", false),
     ("put('n', b'x'); rename('n', 'h'); commit()", false),
     ("mkdir('m'); link('f', 'h'); unlink('g'); rmdir('e'); symlink('f', 's'); truncate('f', 4096)", false),

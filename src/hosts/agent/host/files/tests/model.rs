@@ -93,6 +93,31 @@ fn each_call_secures_what_it_does_on_ext4() {
 }
 
 #[test]
+fn an_overwrite_of_zeros_commits_names_only_if_it_allocates_also_after_a_reboot() {
+    let host = Host::new();
+    for (fill, commits) in [
+        ("write(f, bytes(8192)); fsync(f)", false),
+        ("write(f, bytes(8192)); fsync(f); pwrite(f, b'y', 0)", false),
+        ("posix_fallocate(f, 0, 8192); read(f, 8192); fsync(f)", true),
+        ("ftruncate(f, 8192); fsync(f); write(f, bytes(8192))", true),
+        (
+            "write(f, bytes(8192)); ftruncate(f, 0); ftruncate(f, 8192); fsync(f)",
+            true,
+        ),
+    ] {
+        shell(&host.data(), "rm -f ./*");
+        host.python()
+            .run(&format!("f = open('log', O_CREAT | 2); {fill}"));
+        host.cut(Survival::Nothing);
+        host.python()
+            .run("put('name', b''); put('log', b'x', 0, then=fdatasync)");
+        host.cut(Survival::Nothing);
+        assert!(host.read("log").unwrap().starts_with('x'));
+        assert_eq!(host.read("name").is_some(), commits, "{fill}");
+    }
+}
+
+#[test]
 fn an_append_tears_only_at_a_block_and_zeros_may_follow() {
     let host = Host::new();
     let outcomes = BTreeSet::from_iter((0..150).map(|seed| {
