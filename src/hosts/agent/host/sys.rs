@@ -1,8 +1,10 @@
-//! System calls that have no safe wrapper: ptrace, seccomp and packet sockets.
+//! System calls that have no safe wrapper: ptrace, seccomp, userfaultfd and packet sockets.
 #![expect(unsafe_code, reason = "each use says why it is sound")]
 
 use std::ffi::{CStr, CString};
+use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::os::unix::thread::JoinHandleExt;
@@ -11,6 +13,7 @@ use std::thread::JoinHandle;
 
 use rustix::mount::{MountPropagationFlags, mount_bind, mount_change};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
+use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 /// Where the second to the fifth argument of a system call are among the registers.
 const ARGUMENTS: [usize; 4] = if cfg!(target_arch = "x86_64") {
@@ -19,6 +22,9 @@ const ARGUMENTS: [usize; 4] = if cfg!(target_arch = "x86_64") {
     [1, 2, 3, 4]
 };
 const RESULT: usize = if cfg!(target_arch = "x86_64") { 10 } else { 0 };
+const RDI: usize = 14;
+const ORIG_RAX: usize = 15;
+const RIP: usize = 16;
 
 /// How a stopped thread goes on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,7 +180,6 @@ impl Tracee {
 
     /// Skips the call at which its filter has stopped it. The call returns this error.
     pub(super) fn fail_call(self, error: i32) -> io::Result<()> {
-        const ORIG_RAX: usize = 15;
         const ARM_SYSTEM_CALL: u64 = 0x404;
         let result = i64::from(-error).cast_unsigned();
         if cfg!(target_arch = "x86_64") {
@@ -199,6 +204,20 @@ impl Tracee {
 
     pub(super) fn set_result(self, value: u64) -> io::Result<()> {
         self.set_register(RESULT, value)
+    }
+
+    /// Replaces the call at which its filter has stopped it. Only for x86-64.
+    pub(super) fn divert(self, call: i64, argument: u64) -> io::Result<()> {
+        self.set_register(RDI, argument)?;
+        self.set_register(ORIG_RAX, call.cast_unsigned())
+    }
+
+    /// At the end of a [diverted](Self::divert) call, goes back to before the original one.
+    pub(super) fn rewind(self, to: &Position) -> io::Result<()> {
+        const SYSCALL_LENGTH: u64 = 2;
+        self.set_register(RDI, to.arguments[0])?;
+        self.set_register(RESULT, to.call.cast_unsigned())?;
+        self.set_register(RIP, to.instruction - SYSCALL_LENGTH)
     }
 
     fn set_register(self, index: usize, value: u64) -> io::Result<()> {
@@ -266,6 +285,93 @@ pub(super) fn filter_calls(command: &mut Command, filter: seccompiler::BpfProgra
     };
     // SAFETY: it makes only system calls, and does not allocate.
     unsafe { command.pre_exec(install) };
+}
+
+/// Write-protects pages of another process. The kernel lifts the protection at the first store, and stops no thread for it.
+pub(super) struct Protector {
+    faults: OwnedFd,
+    pagemap: File,
+}
+
+impl Protector {
+    /// `O_CLOEXEC` and `UFFD_USER_MODE_ONLY`, which needs no privilege.
+    pub(super) const FLAGS: u64 = 0x8_0001;
+
+    /// Takes a new userfaultfd of that process. Fails before Linux 6.7.
+    pub(super) fn new(process: i32, descriptor: i32) -> io::Result<Self> {
+        const UFFDIO_API: u64 = 0xc018_aa3f;
+        /// `WP_HUGETLBFS_SHMEM`, `WP_UNPOPULATED` and `WP_ASYNC`
+        const FEATURES: u64 = 1 << 12 | 1 << 13 | 1 << 15;
+        let id = Pid::from_raw(process).ok_or(io::ErrorKind::NotFound)?;
+        let owner = pidfd_open(id, PidfdFlags::empty())?;
+        let new = Self {
+            faults: pidfd_getfd(owner, descriptor, PidfdGetfdFlags::empty())?,
+            pagemap: File::open(format!("/proc/{process}/pagemap"))?,
+        };
+        new.ask(UFFDIO_API, [0xaa, FEATURES, 0, 0]).map(|()| new)
+    }
+
+    pub(super) fn register(&self, at: &Range<u64>) -> io::Result<()> {
+        const UFFDIO_REGISTER: u64 = 0xc020_aa00;
+        const MODE_WP: u64 = 2;
+        self.ask(UFFDIO_REGISTER, [at.start, at.end - at.start, MODE_WP, 0])
+    }
+
+    pub(super) fn protect(&self, at: &Range<u64>) -> io::Result<()> {
+        const UFFDIO_WRITEPROTECT: u64 = 0xc018_aa06;
+        const MODE_WP: u64 = 1;
+        self.ask(
+            UFFDIO_WRITEPROTECT,
+            [at.start, at.end - at.start, MODE_WP, 0],
+        )
+    }
+
+    fn ask(&self, request: u64, mut words: [u64; 4]) -> io::Result<()> {
+        // SAFETY: each request above uses at most four words, and no address in them is one of this process.
+        check(unsafe {
+            libc::syscall(
+                libc::SYS_ioctl,
+                self.faults.as_raw_fd(),
+                request,
+                &raw mut words,
+            )
+        })
+    }
+
+    /// The addresses that still have their protection.
+    pub(super) fn protected(&self, mut at: Range<u64>) -> io::Result<Vec<Range<u64>>> {
+        const PAGEMAP_SCAN: u64 = 0xc060_6610;
+        const CHECK_WPASYNC: u64 = 2;
+        const WRITTEN: u64 = 2;
+        /// A page without an entry may have been written and then evicted.
+        const PRESENT_OR_SWAPPED: u64 = 8 | 16;
+        let (mut all, mut runs) = (Vec::new(), [[0_u64; 3]; 256]);
+        while !at.is_empty() {
+            // `struct pm_scan_arg`. The second line is its masks: inverted, required, any of, returned.
+            #[rustfmt::skip]
+            let mut scan = [
+                96, CHECK_WPASYNC, at.start, at.end, 0, &raw mut runs as u64, runs.len() as u64, 0,
+                WRITTEN, WRITTEN, PRESENT_OR_SWAPPED, WRITTEN,
+            ];
+            // SAFETY: the kernel writes to `scan`, and to `runs` within the length given.
+            let count = unsafe {
+                libc::syscall(
+                    libc::SYS_ioctl,
+                    self.pagemap.as_raw_fd(),
+                    PAGEMAP_SCAN,
+                    &raw mut scan,
+                )
+            };
+            let count = usize::try_from(count).map_err(|_| io::Error::last_os_error())?;
+            all.extend(runs[..count].iter().map(|[start, end, _]| *start..*end));
+            at.start = if count == runs.len() {
+                runs[count - 1][1]
+            } else {
+                at.end
+            };
+        }
+        Ok(all)
+    }
 }
 
 /// The kinds of objects of System V.

@@ -59,6 +59,8 @@ const CALLS: &[Row] = &[
     ("mmap", SYS_mmap, Flag(3, &[MAP_SHARED]), |c, [_, _, how, flags, fd, _]| c.map(how, flags, fd)),
     ("mprotect", SYS_mprotect, Flag(2, &[PROT_WRITE]), |c, [at, n, ..]| c.protect(at, n)),
     ("pkey_mprotect", SYS_pkey_mprotect, Flag(2, &[PROT_WRITE]), |c, [at, n, ..]| c.protect(at, n)),
+    ("mremap", SYS_mremap, Always, |_, [at, ..]| Some(Intent::Remap(at))),
+    ("remap_file_pages", SYS_remap_file_pages, Always, |_, [at, ..]| Some(Intent::Remap(at))),
 
     ("fsync", SYS_fsync, Always, |c, [fd, ..]| c.sync(fd, false)),
     ("fdatasync", SYS_fdatasync, Always, |c, [fd, ..]| c.sync(fd, true)),

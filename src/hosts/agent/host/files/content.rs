@@ -291,12 +291,15 @@ impl Content {
     }
 
     /// Records what was stored through maps as one write. Returns its blocks.
-    pub(super) fn collect(&mut self, range: &Range<u64>, time: Time) -> io::Result<Vec<u64>> {
+    pub(super) fn collect(&mut self, suspects: &Extents, time: Time) -> io::Result<Vec<u64>> {
         let Some(copy) = &mut self.copy else {
             return Ok(Vec::new());
         };
-        let mut changed = Vec::new();
-        for (block, old) in blocks::refresh(&self.file, copy, touched(range))? {
+        let (mut changed, mut replaced) = (Vec::new(), Vec::new());
+        for run in suspects.runs() {
+            replaced.extend(blocks::refresh(&self.file, copy, run)?);
+        }
+        for (block, old) in replaced {
             self.dirty
                 .entry(block)
                 .or_default()

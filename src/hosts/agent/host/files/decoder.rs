@@ -26,6 +26,8 @@ pub(super) enum Intent {
     Volatile(Volatile),
     /// It maps a file for reading, and `mprotect` could make that writable.
     DormantMap,
+    /// It moves, resizes or copies the map at this address.
+    Remap(u64),
     /// It syncs something that cannot be found.
     Hidden,
 }
@@ -37,7 +39,7 @@ impl Intent {
             Self::One(op) => vec![(None, op)],
             Self::Several(ops) => ops.into_iter().map(|op| (None, op)).collect(),
             Self::Batch(ops) => ops.into_iter().map(|(at, op)| (Some(at), op)).collect(),
-            Self::Volatile(_) | Self::DormantMap | Self::Hidden => Vec::new(),
+            Self::Volatile(_) | Self::DormantMap | Self::Remap(_) | Self::Hidden => Vec::new(),
         }
     }
 }

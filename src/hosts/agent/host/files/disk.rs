@@ -12,10 +12,12 @@ use std::time::{Duration, Instant};
 use super::attributes;
 use super::blocks::{BLOCK, WHOLE, touched};
 use super::content::{Closed, Content, Kind, Renamed, Saved, Time};
+use super::extents::Extents;
 use super::fate::Fate;
 use super::journal::{Entry, Inode, Logged, Named, Parents, inode, inode_at};
 use super::losses::Losses;
 use super::op::{Mode, Op, Target, descriptor};
+use super::pages::Pages;
 
 /// Linux writes back what has been dirty for so long.
 const EXPIRY: Duration = Duration::from_secs(30);
@@ -82,6 +84,9 @@ pub(super) struct Disk {
     rewritten: BTreeMap<Inode, PathBuf>,
     /// Files that replaced others in the last commit, and when. ext4 has their data by the next one.
     landing: Vec<(Inode, Time)>,
+    pub pages: Pages,
+    /// The blocks that traced processes may have changed through maps when the power went.
+    last_suspects: BTreeMap<Inode, Extents>,
     mapped_by_steps: BTreeSet<Inode>,
     ages: VecDeque<(Instant, Time)>,
     maps_secured: Option<Instant>,
@@ -506,15 +511,39 @@ impl Disk {
             return Vec::new();
         };
         self.now += 1;
-        content.collect(range, self.now).unwrap_or_else(|error| {
-            self.give_up(file, format!("mmap ({error})"));
-            Vec::new()
-        })
+        let suspects = self.pages.take_suspects(file, &content.file, range);
+        content
+            .collect(&suspects, self.now)
+            .unwrap_or_else(|error| {
+                self.give_up(file, format!("mmap ({error})"));
+                Vec::new()
+            })
     }
 
     fn collect_all(&mut self) {
         for file in Vec::from_iter(self.files.keys().copied()) {
             self.collect(file, &WHOLE);
+        }
+    }
+
+    /// Page tables end with their processes, so this comes between stopping and killing them.
+    pub(super) fn read_pages(&mut self) {
+        let mut pages = std::mem::take(&mut self.pages);
+        for (file, content) in &self.files {
+            let suspects = pages.take_suspects(*file, &content.file, &WHOLE);
+            self.last_suspects.insert(*file, suspects);
+        }
+    }
+
+    /// Compares all of each map. A change that no page table shows may have been synced unseen, and must not be undone.
+    fn collect_last(&mut self) {
+        for file in Vec::from_iter(self.files.keys().copied()) {
+            let changed = self.collect(file, &WHOLE);
+            if let Some(suspects) = self.last_suspects.get(&file)
+                && !changed.iter().all(|block| suspects.contains(*block))
+            {
+                self.give_up(file, UNTRACED.to_owned());
+            }
         }
     }
 
@@ -599,6 +628,7 @@ impl Disk {
             {
                 self.files.insert(file, content);
             } else {
+                self.pages.forget(file);
                 self.closed
                     .extend(content.close().map(|closed| (file, closed)));
             }
@@ -632,7 +662,7 @@ impl Disk {
         }
         let mut losses = Losses::default();
         if let Some(fate) = &mut fate {
-            self.collect_all();
+            self.collect_last();
             let named = self
                 .journal
                 .iter()

@@ -16,6 +16,7 @@ mod maps;
 mod memory;
 mod names;
 mod op;
+mod pages;
 mod rings;
 mod servers;
 mod sites;
@@ -37,13 +38,14 @@ pub(super) use self::calls::filter;
 use self::decoder::{Decoder, Intent};
 use self::disk::{Begun, Disk, Ending};
 use self::fate::{Fate, Least};
+use self::journal::Inode;
 use self::memory::{Memory, Volatile};
 use self::names::Names;
 use self::op::Op;
 use self::rings::{Awaited, Rings, Touched};
 use self::servers::Servers;
 use self::trap::Trapper;
-use super::sys::Tracee;
+use super::sys::{Position, Protector, Tracee};
 use crate::hosts::agent::Response;
 use crate::hosts::agent::files::{Forgotten, Order, Side, Site, Survival, Uring, Watched};
 
@@ -83,13 +85,17 @@ enum Work {
     Disk(Vec<(Option<u64>, Begun)>),
     Memory(Volatile),
     Ring(Awaited),
+    Remap(Inode),
+    /// It makes a userfaultfd, and then this call of its own.
+    Diverted(Position),
     /// A sync of something that cannot be found.
     Hidden(&'static str),
 }
 
 impl Work {
     fn changes_files(&self) -> bool {
-        matches!(self, Self::Disk(all) if all.iter().any(|(_, begun)| !matches!(begun.op(), Op::Sync { .. } | Op::SyncAll(_))))
+        matches!(self, Self::Remap(_))
+            || matches!(self, Self::Disk(all) if all.iter().any(|(_, begun)| !matches!(begun.op(), Op::Sync { .. } | Op::SyncAll(_))))
     }
 }
 
@@ -128,6 +134,7 @@ impl Files {
                 self.release(false);
                 self.in_flight
                     .values_mut()
+                    .filter(|call| !matches!(call.work, Work::Diverted(_)))
                     .for_each(|call| call.work = Work::Disk(Vec::new()));
                 self.names = Names::new(scope);
                 (
@@ -164,7 +171,11 @@ impl Files {
             Order::Await(limit) => return self.trap.report_to(reply, limit),
             Order::Release { fails } => self.release(fails),
             Order::Cut(survival) => {
-                self.servers.kill_all();
+                if self.disk.pages.is_in_use() {
+                    self.has_changed = true;
+                } else {
+                    self.servers.kill_all();
+                }
                 let fate: Option<Box<dyn Fate>> = match survival {
                     Survival::Nothing => Some(Box::new(Least { keeps_names: false })),
                     Survival::Names => Some(Box::new(Least { keeps_names: true })),
@@ -211,6 +222,12 @@ impl Files {
         }
         self.trap.report();
         if !self.cuts.is_empty() {
+            if self.disk.pages.is_in_use() {
+                if self.has_changed || !are_still(self) {
+                    return;
+                }
+                self.disk.read_pages();
+            }
             return self.finish_cuts();
         }
         if self.trap.is_over() {
@@ -258,6 +275,9 @@ impl Files {
     }
 
     pub(super) fn on_start(&mut self, process: i32) {
+        if !self.servers.has(process) {
+            self.disk.pages.on_fork(process);
+        }
         self.servers.inherit(process);
     }
 
@@ -302,6 +322,7 @@ impl Files {
     fn forget(&mut self, thread: Tracee) {
         self.waiting.retain(|caller| caller.thread != thread);
         self.on_result(thread, None);
+        self.disk.pages.on_end(thread.0);
         self.trap.forget(thread);
     }
 
@@ -335,8 +356,21 @@ impl Files {
             Intent::Volatile(made) => return self.await_result(caller, None, Work::Memory(made)),
             Intent::Hidden => return self.await_result(caller, None, Work::Hidden(call)),
             Intent::DormantMap => return self.has_dormant_maps = true,
+            Intent::Remap(address) => {
+                if let Some(file) = self.disk.pages.file_at(process, address) {
+                    self.await_result(caller, None, Work::Remap(file));
+                }
+                return;
+            }
             intent => intent.ops(),
         };
+        if ops
+            .iter()
+            .any(|(_, op)| self.disk.pages.asks(process, thread.0, op))
+        {
+            drop(thread.divert(libc::SYS_userfaultfd, Protector::FLAGS));
+            return self.await_result(caller, None, Work::Diverted(at));
+        }
         let is_server = self.servers.is_server(process);
         let mut changes = ops
             .iter()
@@ -411,6 +445,9 @@ impl Files {
                     if let Some(site) = &point {
                         self.trap.sites.search(site, begun.op());
                     }
+                    if let Op::Map(file) = begun.op() {
+                        self.disk.pages.on_map(caller.process, file.inode());
+                    }
                     // A batch returns how many requests were taken.
                     let ending = match (position, ending) {
                         (Some(at), Ending::Returned(taken)) if at >= taken => Ending::Failed,
@@ -441,6 +478,13 @@ impl Files {
                 {
                     self.note_ring(touched);
                 }
+            }
+            (Work::Remap(file), _) => self.disk.pages.on_map(caller.process, file),
+            (Work::Diverted(at), Ending::Returned(_) | Ending::Failed) => {
+                if let Ending::Returned(descriptor) = ending {
+                    self.disk.pages.on_descriptor(caller.process, descriptor);
+                }
+                drop(thread.rewind(&at));
             }
             (Work::Hidden(call), Ending::Returned(_)) => {
                 self.blindness = Some(format!(

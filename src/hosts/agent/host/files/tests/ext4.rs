@@ -22,6 +22,8 @@ const NOT_DRAWN: &[&str] = &[
     "semget",
     "msgget",
     "mq_open",
+    "mremap",
+    "remap_file_pages",
     "ioctl",
     "io_uring_setup",
     "io_uring_enter",

@@ -4,6 +4,8 @@ mod databases;
 pub(super) mod ext4;
 mod limits;
 mod model;
+#[cfg(target_arch = "x86_64")]
+mod pages;
 mod traps;
 
 use std::collections::BTreeMap;
