@@ -40,6 +40,16 @@ impl Change {
         self.until = self.until.min(read(ClockId::Monotonic) + notice);
     }
 
+    /// When it was ordered, by the host's wall clock.
+    pub(super) fn began(&self) -> i64 {
+        read(ClockId::Realtime) - read(ClockId::Monotonic) + self.from - NOTICE
+    }
+
+    /// How far the wall clock is ahead now.
+    pub(super) fn wall_offset(&self) -> i64 {
+        self.offset(true, read(ClockId::Monotonic))
+    }
+
     pub(super) fn is_over(&self) -> bool {
         read(ClockId::Monotonic) >= self.until
     }
@@ -81,7 +91,7 @@ impl Change {
     }
 }
 
-fn read(clock: ClockId) -> i64 {
+pub(super) fn read(clock: ClockId) -> i64 {
     let time = clock_gettime(clock);
     time.tv_sec * SECOND + time.tv_nsec
 }

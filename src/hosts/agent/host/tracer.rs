@@ -12,7 +12,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::clock::Change;
-use super::files::{Files, Reply};
+use super::files::{Files, Reply, Stamp};
 use super::job::{MainProcess, Running};
 use super::sys::{self, Event, Resume, Tracee, Until};
 use super::syscalls;
@@ -130,6 +130,8 @@ struct Thread {
     held_until: Option<Instant>,
     /// An argument of its system call that was replaced, and the original.
     replaced: Option<(usize, u64)>,
+    /// The files that get the wrong time when its system call ends.
+    stamps: Vec<Stamp>,
 }
 
 impl Thread {
@@ -437,6 +439,7 @@ impl Tracer {
     fn handle(&mut self, id: Tracee, event: &Event) {
         let how = match event {
             Event::Exited { is_killed } => {
+                self.stamp(id);
                 self.threads.remove(&id);
                 // A main thread is reported last.
                 self.processes.remove(&id.0);
@@ -490,6 +493,7 @@ impl Tracer {
         let at = id.position()?;
         if !at.enters_syscall() {
             self.thread(id).restore(id);
+            self.stamp(id);
             self.files
                 .iter_mut()
                 .for_each(|files| files.on_result(id, at.result()));
@@ -517,8 +521,20 @@ impl Tracer {
             });
             self.outdate();
         }
+        self.thread(id).stamps = Stamp::all(id, &at, &change);
         self.thread(id).replaced = syscalls::correct_deadline(id, &at, &change)?;
         Ok(())
+    }
+
+    fn stamp(&mut self, id: Tracee) {
+        let thread = self.threads.get_mut(&id);
+        for stamp in thread
+            .into_iter()
+            .flat_map(|thread| thread.stamps.drain(..))
+        {
+            let offset = self.change.map_or(0, |change| change.wall_offset());
+            stamp.apply(offset, self.files.as_mut());
+        }
     }
 
     /// Takes a process one step towards being current, and then lets its threads go on.

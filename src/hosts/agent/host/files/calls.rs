@@ -11,7 +11,7 @@ use seccompiler::{
 use self::When::{Always, Among, Flag};
 use super::decoder::{Decoded, Decoder, Intent};
 use super::memory::Volatile;
-use super::op::{CWD, Op, bits, descriptor};
+use super::op::{CWD, Op, bits, descriptor, has};
 use crate::hosts::agent::host::sys::{Ipc, Position, Tracee};
 use crate::hosts::agent::host::syscalls::SYS_SYNC_FILE_RANGE;
 
@@ -187,6 +187,18 @@ pub(in super::super) fn filter() -> io::Result<BpfProgram> {
         }
     }
     Ok(program)
+}
+
+/// Whether the [`filter`] would stop a thread at this call.
+pub(super) fn is_reported(at: &Position) -> bool {
+    let argument = |index: u8| at.arguments[usize::from(index)] & bits(-1);
+    let row = table().find(|row| row.1 == at.call);
+    row.is_some_and(|row| match row.2 {
+        Always => true,
+        Flag(index, flags) => flags.iter().any(|flag| has(argument(index), *flag)),
+        Among(index, values) => values.iter().any(|value| argument(index) == bits(*value)),
+        When::SetsDirect => argument(1) == bits(F_SETFL) && has(argument(2), O_DIRECT),
+    })
 }
 
 /// Whether a call must wait while another changes a file. Writes to sockets and pipes need not.

@@ -105,6 +105,8 @@ pub(super) struct Content {
     /// ext4 would have saved the changes up to this time, though nothing promises that.
     pub landed: Time,
     pub renamed: Option<Renamed>,
+    /// The first change of its attributes that a power loss has undone.
+    pub attributes_undone: Option<Time>,
 }
 
 impl Content {
@@ -128,6 +130,7 @@ impl Content {
             allocated: Vec::new(),
             landed: 0,
             renamed: None,
+            attributes_undone: None,
         })
     }
 
@@ -200,6 +203,12 @@ impl Content {
         let now = self.file.metadata()?;
         (self.size, self.modified) = (now.len(), now.modified()?);
         Ok(())
+    }
+
+    pub(super) fn retime(&mut self, old: &Metadata, new: &Metadata) {
+        if old.modified().ok() == Some(self.modified) {
+            self.modified = new.modified().unwrap_or(self.modified);
+        }
     }
 
     pub(super) fn save(&self, kind: Kind, range: Range<u64>) -> io::Result<Saved> {

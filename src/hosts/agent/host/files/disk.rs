@@ -3,7 +3,7 @@
 //! Only a successful sync, or time, makes data durable. A file that the model cannot follow keeps its content, and is named.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fs::{self, File};
+use std::fs::{self, File, Metadata};
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -494,6 +494,13 @@ impl Disk {
         }
     }
 
+    /// A wrong clock has moved the time of a file, which is no unseen change.
+    pub(super) fn retime(&mut self, old: &Metadata, new: &Metadata) {
+        if let Some(content) = self.files.get_mut(&inode(old)) {
+            content.retime(old, new);
+        }
+    }
+
     /// Makes everything durable.
     pub(super) fn settle(&mut self) {
         self.unseen.retain(|_, by| by != UNTRACED);
@@ -703,6 +710,11 @@ impl Disk {
                 commit = logged.time;
                 self.journal.push(logged);
                 break;
+            }
+            if let Entry::Attributes(named) = &logged.entry
+                && let Some(content) = self.files.get_mut(&named.inode())
+            {
+                content.attributes_undone = Some(logged.time);
             }
             for (path, metadata) in &logged.parents {
                 drop(attributes::restore_times(path, metadata));

@@ -22,6 +22,7 @@ mod servers;
 mod sites;
 #[cfg(test)]
 mod tests;
+mod times;
 mod tmpfs;
 mod trap;
 
@@ -44,6 +45,7 @@ use self::names::Names;
 use self::op::Op;
 use self::rings::{Awaited, Rings, Touched};
 use self::servers::Servers;
+pub(super) use self::times::Stamp;
 use self::trap::Trapper;
 use super::sys::{Position, Protector, Tracee};
 use crate::hosts::agent::Response;

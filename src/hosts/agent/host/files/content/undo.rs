@@ -97,7 +97,9 @@ impl Content {
         file.set_len(size)?;
         // The time is in the journal.
         let undone = self.changes.iter().find(|change| change.time > commit);
-        file.set_modified(undone.map_or(modified, |change| change.old_modified.min(modified)))?;
+        let undone =
+            undone.filter(|change| self.attributes_undone.is_none_or(|time| change.time < time));
+        file.set_modified(undone.map_or(modified, |change| change.old_modified))?;
         Ok(loss)
     }
 

@@ -6,13 +6,14 @@ mod limits;
 mod model;
 #[cfg(target_arch = "x86_64")]
 mod pages;
+mod times;
 mod traps;
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Lines, Write};
 use std::path::{Path, PathBuf};
-use std::process::{ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
@@ -113,7 +114,7 @@ impl Host {
         command
     }
 
-    #[expect(clippy::zombie_processes, reason = "the tracer reaps it")]
+    /// The tracer reaps it.
     fn launch(&self, script: &str, is_step: bool) -> Program {
         let mut command = self.command("sh");
         command
@@ -125,11 +126,7 @@ impl Host {
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let mut program = Program {
-            id: child.id().cast_signed(),
-            input: child.stdin.take().unwrap(),
-            output: BufReader::new(child.stdout.take().unwrap()).lines(),
-        };
+        let mut program = Program::of(&mut child);
         self.order(Order::Follow {
             process: program.id,
             is_step,
@@ -178,6 +175,14 @@ impl Drop for Host {
 }
 
 impl Program {
+    fn of(child: &mut Child) -> Self {
+        Self {
+            id: child.id().cast_signed(),
+            input: child.stdin.take().unwrap(),
+            output: BufReader::new(child.stdout.take().unwrap()).lines(),
+        }
+    }
+
     fn send(&mut self, line: &str) {
         self.input
             .write_all(format!("{line}\n").as_bytes())
