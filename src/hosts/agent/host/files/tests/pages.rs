@@ -63,8 +63,7 @@ fn a_sync_secures_the_earlier_stores_of_a_process_that_goes_on_storing() {
 }
 
 #[test]
-#[ignore = "needs Linux 6.7, and no seccomp filter"]
-fn a_sync_reads_only_what_was_stored() {
+fn a_sync_reads_only_what_was_stored_where_the_kernel_can_tell() {
     let host = Host::new();
     let mut python = mapped(&host);
     let read = || -> u64 {
@@ -75,7 +74,11 @@ fn a_sync_reads_only_what_was_stored() {
     let before = read();
     python.run("for i in range(20): store(a + 9000 * i); fsync(f)");
     let bytes = read() - before;
-    assert!(bytes < 1 << 20, "{bytes}");
+    let release = shell(&host.data(), "uname -r");
+    let version = release.split('.').take(2).flat_map(str::parse::<u32>);
+    let can_tell =
+        version.ge([6, 7]) && procfs::field(python.id, "status", "Seccomp_filters").unwrap() == "1";
+    assert_eq!(bytes < 1 << 20, can_tell, "{bytes}");
 }
 
 #[test]
