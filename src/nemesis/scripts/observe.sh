@@ -35,6 +35,6 @@ uses_disk() {
     ls -l "/proc/$one/fd" 2>/dev/null | grep -v " [012] -> " | grep -qE " -> /(var/(lib|tmp)|home|root)/" && return 0
     output="$output $(readlink "/proc/$one/fd/1" "/proc/$one/fd/2")"
   done
-  find /var/lib /var/tmp /home /root -type f -newermt "-2 seconds" ! -path "/var/lib/schism/*" |
+  find /var/lib /var/tmp /home /root -type f -newerct "-2 seconds" ! -path "/var/lib/schism/*" |
     grep -vxF "$(printf "%s\n" $output)" | grep -q .
 }
