@@ -39,7 +39,7 @@ use crate::hosts::footprint::{self, Run};
 use crate::hosts::remote::{Command, on_all, quote};
 use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent, docker};
 use crate::nemesis::backend::Roles;
-use crate::nemesis::effects::Kind;
+use crate::nemesis::effects::{Kind, disk};
 use crate::nemesis::on_hosts::OnHosts;
 use crate::nemesis::scheduler::record;
 use crate::nemesis::witness::{Seen, Witness};
@@ -161,6 +161,7 @@ async fn record(
                 facts: BTreeMap::new(),
                 has_partitions: plan.has_fault(Kind::Partition),
                 has_disks: plan.needs_disks(),
+                keeps_tmp: plan.lab_disks,
                 moves_clocks: plan.has_fault(Kind::Clock),
                 shares_clock: plan.uses_lab() || plan.has_only_endpoints() || plan.in_docker(),
                 has_hosts: !plan.has_only_endpoints() && !plan.in_docker(),
@@ -304,6 +305,7 @@ struct HostTestbed {
     has_loss: bool,
     /// Whether hosts have disks, which can lose what was not synced.
     has_disks: bool,
+    keeps_tmp: bool,
     moves_clocks: bool,
     needs_agent: bool,
     /// Set if file calls are traced: the files that are left out.
@@ -348,6 +350,11 @@ impl Testbed for HostTestbed {
         }
         if self.has_hosts {
             self.facts = facts::of_all(nodes).await;
+        }
+        if self.keeps_tmp {
+            let keep = Command::shell(disk::keep_tmp()).as_root();
+            let kept = on_all(nodes, async |node| node.remote.run(&keep).await).await;
+            kept.map_err(DbError::from)?;
         }
         if self.needs_agent {
             on_all(nodes, agent::install).await?;

@@ -27,7 +27,9 @@ impl Scenario {
 
     /// Whether hosts need disks of their own, which only a lab has.
     pub(crate) fn needs_disks(&self) -> bool {
-        self.breaks_disks() || self.has_fault(Kind::PowerLoss) && !self.watches_files()
+        self.lab_disks
+            || self.breaks_disks()
+            || self.has_fault(Kind::PowerLoss) && !self.watches_files()
     }
 
     /// Whether its servers run under the tracer of file calls.
@@ -46,7 +48,19 @@ impl Scenario {
             Control::Shell(host) => host.via == Via::Ssh,
             Control::Endpoint(_) => false,
         });
-        has_shells && self.system.is(|system| system.deploy) && !self.breaks_disks()
+        has_shells
+            && self.system.is(|system| system.deploy)
+            && !self.breaks_disks()
+            && !self.lab_disks
+    }
+
+    /// The same trial with real disks in place of the tracer. Crash points cannot do without that.
+    pub(crate) fn on_real_disks(&self) -> Option<Self> {
+        let can = self.uses_lab() && self.watches_files() && !self.has_fault(Kind::Crashes);
+        can.then(|| Self {
+            lab_disks: true,
+            ..self.clone()
+        })
     }
 
     /// Whether a clock stays wrong. Only a server that starts under the tracer never sees the right time.
@@ -200,6 +214,9 @@ Kind::Crashes if is_reference => Some("the fault crashes is for systems that a f
             };
             if !self.faults.iter().all(may_meet) || fault.every.is_some() || fault.role.is_some() {
                 return Err("the fault crashes chooses its own nodes, partitions and repeats; remove every, role, and all other faults but action, slow and disk-slow".into());
+            }
+            if self.lab_disks {
+                return Err("the fault crashes needs the tracer, which real disks replace; remove lab.disks".into());
             }
             if self.system.described().is_some() && !self.can_watch_files() {
                 return Err(

@@ -109,6 +109,9 @@ pub(crate) struct Lab {
     pub nodes: Option<u8>,
     /// What its hosts have besides the machine's own software; left out, what the system needs.
     pub image: Option<Recipe>,
+    /// Whether a power loss cuts real ext4 disks, which also hold `/tmp`. It needs root.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub disks: bool,
 }
 
 /// How a trial or a command names a system.

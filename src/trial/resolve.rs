@@ -86,6 +86,7 @@ impl Scenario {
             nodes: members(file.hosts, lab, &system),
             system,
             lab_image: file.lab.image,
+            lab_disks: file.lab.disks,
             load: file.load,
             faults: file.faults,
             expect: file.expect,
@@ -152,6 +153,7 @@ impl Scenario {
             lab: Lab {
                 nodes: Some(self.lab_size().unwrap_or(LAB_NODES)),
                 image: self.lab_image.clone(),
+                disks: self.lab_disks,
             },
             hosts: self.hosts(&[]),
             ..TrialFile::new(&self.name, SystemWord::BuiltIn(self.system.kind()))

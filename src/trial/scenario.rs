@@ -39,6 +39,8 @@ pub(crate) struct Scenario {
     pub nodes: Vec<Member>,
     /// What the lab's hosts get in place of the system's image.
     pub lab_image: Option<Recipe>,
+    /// Whether real disks replace the tracer of files.
+    pub lab_disks: bool,
     pub load: Load,
     pub faults: Vec<Fault>,
     pub expect: BTreeMap<Claim, Expected>,

@@ -93,6 +93,9 @@ impl Scenario {
         self.load.validate()?;
         self.validate_roles()?;
         self.validate_faults()?;
+        if self.lab_disks && !self.uses_lab() {
+            return Err("lab.disks is for a lab on this machine; remove it, or the hosts".into());
+        }
         if self.needs_disks() && !self.uses_lab() {
             let why = "faults of power and disks are for a lab on this machine, not for hosts of your own";
             return Err(why.into());

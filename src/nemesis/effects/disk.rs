@@ -23,7 +23,7 @@ const FATAL: Nature = Nature {
 };
 
 /// Fields of a power loss in the history; see [`Forgotten`].
-const UNTESTED: &str = "untested";
+pub(crate) const UNTESTED: &str = "untested";
 pub(crate) const RENAMED_UNSYNCED: &str = "renamed-unsynced";
 pub(crate) const BEYOND_EXT4: &str = "beyond-ext4";
 
@@ -32,6 +32,23 @@ const NEWER: &str = "/var/lib/schism-newer";
 /// Made in memory just before the power goes.
 const IN_MEMORY: &str = "/run/schism-power";
 const PROBE: &str = "/var/lib/schism-probe";
+/// If it exists, it serves as `/tmp`.
+const KEPT_TMP: &str = "/var/tmp/schism-tmp";
+
+/// Puts `/tmp` of a lab's host on its disk. The tracer keeps synced files there, so its replacement must too.
+pub(crate) fn keep_tmp() -> String {
+    format!(
+        r#"set -e; mkdir -p -m 1777 {KEPT_TMP}
+        if [ ! /tmp -ef {KEPT_TMP} ]; then
+          for below in $(cut -d ' ' -f 5 /proc/self/mountinfo | sed -n 's|\\|\\0|g; s|^/tmp/||p'); do
+            below=$(printf %b "$below")
+            [ -d "/tmp/$below" ] || continue
+            mkdir -p "{KEPT_TMP}/$below"; mount -n --rbind "/tmp/$below" "{KEPT_TMP}/$below"
+          done
+          mount -n --rbind {KEPT_TMP} /tmp
+        fi"#
+    )
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PowerLoss {
@@ -257,6 +274,8 @@ async fn cut_power(site: &Site<'_>) -> Proof {
     site.spot.reboot(in_lab(site, lab::cut_power)).await?;
     // The hosts of a lab share the machine's kernel, and so would keep its boot id.
     site.run(&format!("[ ! -e {IN_MEMORY} ] && umask 022 && cat {FRESH_ID} >{REBOOTED} && mount -n --bind {REBOOTED} {BOOT_ID}"))
+        .await?;
+    site.run(&format!("if [ -d {KEPT_TMP} ]; then {}; fi", keep_tmp()))
         .await?;
     Ok("its disk took no more writes, and it began anew".into())
 }

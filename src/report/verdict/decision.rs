@@ -345,7 +345,9 @@ impl RunVerdict {
         tests.extend(outcome.gap.iter().map(|gap| {
             let word = match gap.kind {
                 GapKind::Inapplicable => Word::Skipped,
-                GapKind::Missed | GapKind::Unproven | GapKind::NodeDown => Word::Undecided,
+                GapKind::Missed | GapKind::Unfollowed | GapKind::Unproven | GapKind::NodeDown => {
+                    Word::Undecided
+                }
             };
             test("evidence", word, Found::Gap, gap.why.clone())
         }));
@@ -360,7 +362,7 @@ impl RunVerdict {
         let word = match kind {
             _ if self.exposure().unpromised.is_some() || has_allowed_crash => Word::Skipped,
             _ if terms.passes_undecided && has_decided => Word::Held,
-            Some(GapKind::Missed) => Word::NotTested,
+            Some(GapKind::Missed | GapKind::Unfollowed) => Word::NotTested,
             _ => Word::Undecided,
         };
         for test in tests {

@@ -1,12 +1,16 @@
 //! What follows a run that has ended: a repeat that may close its gap, or the control run of an undeclared fault.
 
 use std::path::Path;
+use std::sync::{Arc, mpsc};
 
+use super::station::{Event, Shape, Station, Work};
 use super::{Done, Job, Runner, RunnerError};
+use crate::hosts::doctor;
 use crate::report::html;
 use crate::run::episodes::Tenancy;
 use crate::run::write_verdict;
 use crate::store::{self, ATTEMPTS, CONTROL, StoreError};
+use crate::trial::evidence::GapKind;
 
 impl Runner<'_> {
     /// `was_crowded`: other labs overloaded the machine meanwhile.
@@ -19,7 +23,9 @@ impl Runner<'_> {
             // A search has other episodes.
             None => was_crowded && !job.plan.policy().is_drawn,
         };
-        if goes_on && deserves_repeat && done.verdict.has_only_gaps() {
+        if goes_on && let Some(job) = self.on_real_disks(&done) {
+            self.repeat(job)?;
+        } else if goes_on && deserves_repeat && done.verdict.has_only_gaps() {
             self.board.erase();
             tracing::warn!("{} decided nothing, and is repeated alone", job.plan.name);
             set_aside(&job.directory)?;
@@ -52,6 +58,48 @@ impl Runner<'_> {
             self.done.push_back(done);
         }
         Ok(())
+    }
+
+    /// The repeat of a run that found nothing, and whose power loss the tracer could not follow.
+    fn on_real_disks(&mut self, Done { job, verdict, .. }: &Done) -> Option<Job> {
+        let deserves_it = verdict.outcome().gap?.kind == GapKind::Unfollowed
+            && !verdict.has_symptoms()
+            && !job.plan.policy().is_drawn
+            && doctor::is_real_root();
+        let plan = job.plan.on_real_disks().filter(|_| deserves_it)?;
+        self.board.erase();
+        if let Err(error) = self.try_disks() {
+            tracing::warn!("{} cannot be repeated on real disks: {error}", plan.name);
+            return None;
+        }
+        tracing::warn!(
+            "{} could not be traced, and is repeated on real disks",
+            plan.name
+        );
+        Some(Job {
+            plan,
+            directory: job.directory.clone(),
+            tenancy: Tenancy::Own,
+            replayed: Vec::new(),
+        })
+    }
+
+    /// Root may lack loop devices, and a job whose lab does not boot would end all others.
+    fn try_disks(&self) -> Result<(), RunnerError> {
+        let shape = Shape {
+            nodes: 1,
+            disks: true,
+            layers: Vec::new(),
+        };
+        let (sender, events) = mpsc::channel();
+        let tell = Arc::new(move |event| drop(sender.send(event)));
+        let mut station = Station::open(Some(shape), &self.settings.context, tell)?;
+        station.begin(Work::Nothing);
+        match events.iter().find(|event| !matches!(event, Event::Log(_))) {
+            Some(Event::Met(_)) => Ok(()),
+            Some(Event::Ended(Err(error))) => Err(error),
+            _ => Err(RunnerError::NoLab("boot a lab".to_owned())),
+        }
     }
 }
 

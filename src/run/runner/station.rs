@@ -78,6 +78,8 @@ pub(super) enum Work {
     },
     /// The first contact with a scenario's system, and whether that measures its pace.
     Meet(Box<Scenario>, bool),
+    /// Only shows that the lab has booted.
+    Nothing,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -275,6 +277,10 @@ fn serve(lab: Vec<Host>, mut context: Context, work: &mpsc::Receiver<Work>, tell
                 directory,
                 tenancy,
             } => (plans, directory, tenancy),
+            Work::Nothing => {
+                tell(Event::Met(None));
+                continue;
+            }
             Work::Meet(plan, measures) => {
                 tell(Event::Met(episodes.meet(&plan, measures)));
                 continue;

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::Facts;
 use super::{Doubt, Severity};
+use crate::nemesis::effects::Kind;
+use crate::nemesis::effects::disk::UNTESTED;
 use crate::trial::situation::{Occurrence, Reach};
 
 pub(super) const NO_CUT: &str = "no election could be cut at a voter's write to a file";
@@ -19,6 +21,8 @@ pub(crate) struct Gap {
 pub(crate) enum GapKind {
     /// The trial's fault or situation did not occur.
     Missed,
+    /// The tracer could not undo all that a power loss would have.
+    Unfollowed,
     /// The run showed that it cannot occur in this system.
     Inapplicable,
     /// It occurred, and other evidence is missing.
@@ -31,7 +35,13 @@ pub(super) fn of(facts: &Facts<'_>, doubt: Option<&Doubt>) -> Option<Gap> {
     let (kind, why) = match doubt {
         Some(doubt) if doubt.severity != Severity::Partial => return None,
         Some(doubt) if doubt.cause == super::Cause::Untested => {
-            (GapKind::Missed, doubt.why.clone())
+            let mut faults = facts.calls.nemesis().iter();
+            match faults
+                .any(|op| op.f == Kind::PowerLoss.row().name && op.value.get(UNTESTED).is_some())
+            {
+                true => (GapKind::Unfollowed, doubt.why.clone()),
+                false => (GapKind::Missed, doubt.why.clone()),
+            }
         }
         _ if !facts.plan.policy().is_of_set => return None,
         Some(doubt) if facts.seen().is_some_and(|seen| !seen.crashes.is_empty()) => {

@@ -57,14 +57,55 @@ fn a_server_that_needs_more_than_tmpfs_runs_in_every_trial() {
     }
 }
 
+const LIMIT: &str = "schism cannot undo what io_uring does to files";
+
 #[test]
-fn a_server_that_needs_io_uring_runs_and_the_limit_is_named() {
+#[ignore = "needs root"]
+fn what_the_tracer_cannot_follow_is_repeated_on_real_disks() {
     has(
-        &run(2, "power-loss", "needs-uring"),
-        &[
-            "NOT TESTED",
-            "schism cannot undo what io_uring does to files",
-        ],
+        &run(0, "power-loss", "needs-uring"),
+        &["HELD", "is repeated on real disks"],
+    );
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_loss_on_real_disks_keeps_them_in_its_trial_and_its_control_run() {
+    let place = store();
+    place.file(
+        "system.toml",
+        &include_str!("system.toml").replace("[\"power-loss\"]", "[]"),
+    );
+    let said = output(
+        0,
+        &mut command(&place, "power-loss", "needs-uring+never-syncs"),
+    );
+    has(&said, &["OBSERVED"]);
+    let read =
+        |name: &str| std::fs::read_to_string(place.0.join("runs/latest").join(name)).unwrap();
+    assert_eq!(
+        ["attempts/1", ".", "control"]
+            .map(|run| read(&format!("{run}/plan.toml")).contains("disks = true")),
+        [false, true, true]
+    );
+    has(&read("attempts/1/verdict.json"), &[LIMIT]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn without_real_disks_the_limit_is_named() {
+    let place = store();
+    let script = "mount --bind /bin/false /usr/sbin/mkfs.ext4; exec \"$@\"";
+    let run = command(&place, "power-loss", "needs-uring");
+    let mut command = Command::new("unshare");
+    command
+        .args(["-m", "sh", "-ec", script, "sh"])
+        .arg(run.get_program())
+        .args(run.get_args());
+    let said = output(2, command.current_dir(&place.0));
+    has(
+        &Vec::from_iter(said.split_whitespace()).join(" "),
+        &["NOT TESTED", LIMIT, "cannot be repeated on real disks"],
     );
 }
 

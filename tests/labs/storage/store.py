@@ -12,6 +12,11 @@ habit, lock, libc = sys.argv[1], threading.Lock(), ctypes.CDLL(None)
 
 
 def replace(name: str, text: str) -> None:
+    if "never-syncs" in habit:
+        with open(name, "r+") as file:
+            file.write(text)
+            file.truncate()
+        return
     with open(f"{name}.new", "w") as file:
         file.write(text)
         file.flush()
@@ -23,13 +28,13 @@ def replace(name: str, text: str) -> None:
     os.close(directory)
 
 
-if habit == "renames-unsynced":
+if habit == "renames-unsynced" or "needs-uring" in habit:
     os.chdir("/tmp")
 if habit == "needs-reboot":
     Path("/run/store.lock").touch(exist_ok=False)
     Path("/dev/shm/store.lock").touch(exist_ok=False)
     Path(Path("/proc/sys/kernel/random/boot_id").read_text().strip()).touch(exist_ok=False)
-if habit == "needs-uring":
+if "needs-uring" in habit:
     # With IORING_SETUP_SQPOLL
     assert libc.syscall(425, 1, ctypes.create_string_buffer(bytes(8) + b"\2", 120)) >= 0
 if habit == "needs-disk":
