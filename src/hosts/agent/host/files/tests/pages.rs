@@ -78,7 +78,8 @@ fn a_sync_reads_only_what_was_stored_where_the_kernel_can_tell() {
     let version = release.split('.').take(2).flat_map(str::parse::<u32>);
     let can_tell =
         version.ge([6, 7]) && procfs::field(python.id, "status", "Seccomp_filters").unwrap() == "1";
-    assert_eq!(bytes < 1 << 20, can_tell, "{bytes}");
+    // All syncs together read less than the map once.
+    assert_eq!(bytes < 4 << 20, can_tell, "{bytes}");
 }
 
 #[test]
