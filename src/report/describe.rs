@@ -67,10 +67,9 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
     }
     let mut sentences = conditions::remarks(verdict);
     if verdict.word().passes() {
-        let coverage = verdict
-            .exposure()
-            .coverage
-            .filter(|all| !all.hit.is_empty() || all.elections > Some(0));
+        let coverage = verdict.exposure().coverage.filter(|all| {
+            !verdict.has_symptoms() && (!all.hit.is_empty() || all.elections > Some(0))
+        });
         sentences.extend(coverage.as_ref().map(super::crashes::of_a_pass));
         sentences.extend(conditions::of_a_pass(std::slice::from_ref(verdict)));
     }

@@ -11,7 +11,6 @@ use super::{Effect, Injection, Kind, Nature, Row, row};
 use crate::hosts::agent::files::{Hit, Point, Side};
 use crate::nemesis::backend::Proof;
 use crate::nemesis::on_hosts::Site;
-use crate::report::words::many;
 use crate::settings::{self, Span};
 
 const PATIENCE: Duration = Duration::from_secs(12);
@@ -316,12 +315,8 @@ impl Coverage {
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(cuts) = self.elections.filter(|_| self.points.is_empty()) {
-            return write!(
-                f,
-                "{} in {}",
-                many(cuts, "interrupted election"),
-                many(self.episodes, "chain")
-            );
+            let plural = if cuts == 1 { "" } else { "s" };
+            return write!(f, "{cuts} interrupted election{plural}");
         }
         let (hit, all, episodes) = (self.hit.len(), self.points.len(), self.episodes);
         let plural = if episodes == 1 { "" } else { "s" };

@@ -14,7 +14,7 @@ use crate::nemesis::effects::{Effect, Outage};
 use crate::nemesis::fault::{Fault, Trigger};
 
 /// The number of acknowledged writes that shows that a cluster works.
-const WRITES: usize = 10;
+pub(super) const WRITES: usize = 10;
 /// How long a load that ends after its faults waits for the trigger of the last one.
 const IDLE: Duration = Duration::from_secs(1);
 /// How long clients may take to find the new primary after a failover. Drivers look for it every 10 s.

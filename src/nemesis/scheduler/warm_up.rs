@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::{OVERRUN, Scheduler};
-use crate::trial::evidence::load::FEWEST_WRITES;
 
 /// How many writes must have been acknowledged, and how long ago the last of them.
 const WRITES: usize = 30;
@@ -52,7 +51,7 @@ impl Scheduler {
         state.writes.clear();
         // A fault at the very start is meant for what the load has just created.
         let writes = if warm_up.first < RECENT {
-            FEWEST_WRITES
+            super::pacing::WRITES
         } else {
             WRITES
         };

@@ -537,9 +537,16 @@ mod tests {
             }
         }
         let at_points = origins.extract_if(.., |origin| {
-            ["-points", "-recovery", "torn-writes"]
-                .iter()
-                .any(|end| origin.ends_with(end))
+            [
+                "-points",
+                "-recovery",
+                "torn-writes",
+                "far-behind",
+                "large-values",
+                "interrupted-elections",
+            ]
+            .iter()
+            .any(|end| origin.ends_with(end))
         });
         assert_eq!(at_points.count(), 80);
         assert_eq!(origins[..2], ["deposed-leader", "old-leader-returns"]);
@@ -564,7 +571,7 @@ mod tests {
             swarm.episode(&base, rng);
             swarm.origin.take()
         }));
-        for name in ["deposed-leader", "contention", "lagging-crash-recovery"] {
+        for name in ["deposed-leader", "contention", "far-behind"] {
             assert!(origins.contains(name), "{name} is not in {origins:?}");
         }
     }

@@ -217,7 +217,7 @@ fn a_fixed_primary_gets_no_failover_trial_unless_it_is_named() {
     let set = Standard::of(&base, &speaks, &[]).unwrap();
     let left_out = set.left_out.join("\n");
     assert!(
-        left_out.contains("repeated-elections are left out: the primary is fixed"),
+        left_out.contains("repeated-elections, deposed-reads are left out: the primary is fixed"),
         "{left_out}"
     );
     let mut faults = set.trials.iter().flat_map(|trial| &trial.faults);

@@ -23,6 +23,8 @@ use crate::nemesis::fault::Fault;
 const QUIET: Duration = Duration::from_millis(130);
 /// How long a message and the writes that it causes may take.
 const MESSAGE: Duration = Duration::from_millis(200);
+/// The longest wait for a late vote.
+const BACKOFF: Duration = Duration::from_secs(4);
 /// How often a cut is tried with one quorum. Votes can split, and candidates lose.
 const TRIES: usize = 6;
 /// After `time`, chains go on until this many cuts have landed.
@@ -33,6 +35,21 @@ struct Writers {
     first: Option<usize>,
     /// It is frozen.
     second: Option<usize>,
+}
+
+struct Learnt {
+    /// How many writes a vote takes.
+    vote: u64,
+    /// The last cut of this chain.
+    last: Option<Landed>,
+}
+
+#[derive(Clone, Copy)]
+struct Landed {
+    cut: Cut,
+    candidate: usize,
+    voter: usize,
+    at: Duration,
 }
 
 /// How a try ended.
@@ -47,8 +64,10 @@ enum Tried {
 impl<B: Backend> Director<'_, B> {
     pub(super) async fn interrupt_elections(&mut self) -> Result<(), End> {
         self.tally.coverage.elections = Some(0);
-        // How many writes a vote takes.
-        let mut vote = 1;
+        let mut learnt = Learnt {
+            vote: 1,
+            last: None,
+        };
         while self.scene.group.len() >= 3 {
             let round = chains::round(&mut self.scene.life.shared.rng.borrow_mut());
             for chain in round {
@@ -62,13 +81,13 @@ impl<B: Backend> Director<'_, B> {
                     return Ok(());
                 }
                 self.tally.coverage.episodes += 1;
-                Box::pin(self.follow(&chain, &mut vote)).await?;
+                Box::pin(self.follow(&chain, &mut learnt)).await?;
             }
         }
         Ok(())
     }
 
-    async fn follow(&mut self, chain: &Chain, vote: &mut u64) -> Result<(), End> {
+    async fn follow(&mut self, chain: &Chain, learnt: &mut Learnt) -> Result<(), End> {
         let shared = self.scene.life.shared;
         let Some(leader) = self.leader else {
             return self.settle().await.map(drop);
@@ -81,7 +100,7 @@ impl<B: Backend> Director<'_, B> {
                 self.settle().await?;
             }
             Opening::Bounce => {
-                self.restart(vec![leader], &[], vote).await?;
+                self.restart(vec![leader], &[], learnt).await?;
                 self.settle().await?;
             }
         }
@@ -94,31 +113,79 @@ impl<B: Backend> Director<'_, B> {
             .surges
             .during(self.leave_out(leader, true, &[]))
             .await?;
-        Box::pin(self.interrupt(&chain.cuts, vote)).await?;
+        Box::pin(self.interrupt(&chain.cuts, learnt)).await?;
         self.release().await?;
         self.audit().await?;
         if let Some(leader) = self.leader {
             self.tell(format!("{} led, and took writes", self.name(leader)));
         }
+        match learnt.last.take() {
+            Some(last) if last.cut == Cut::LateVote => self.deliver_vote(last).await?,
+            Some(last) if last.cut == Cut::OneBatch => self.read_at(last.candidate).await?,
+            _ => {}
+        }
         self.cut(Vec::new()).await?;
-        // Late messages arrive, and what they do is read.
+        // The node that returns may depose the leader.
         self.scene.within(MESSAGE * 3, |_| false).await;
         shared.audit.asked.fetch_add(1, Ordering::Relaxed);
         self.settle().await.map(drop)
     }
 
-    async fn interrupt(&mut self, cuts: &[(Cut, bool)], vote: &mut u64) -> Result<(), End> {
+    /// Heals the voter's link first, so that its reply arrives before any news of the others.
+    async fn deliver_vote(&mut self, last: Landed) -> Result<(), End> {
+        let scene = &self.scene.again();
+        let (entry, template) = scene.template(Part::Partition);
+        let mut fault = template.clone();
+        fault.effect.set_senders(
+            scene
+                .life
+                .names(&scene.others(&[last.candidate, last.voter])),
+        );
+        let words = format!(
+            "{} could hear {} again",
+            self.name(last.candidate),
+            self.name(last.voter)
+        );
+        let link = scene
+            .begin((entry, &fault), vec![last.candidate], words.clone())
+            .await;
+        let healed = self.cut(Vec::new()).await;
+        self.tell(words);
+        // TCP sends it again within as long as it has waited.
+        scene
+            .within((scene.life.board.now() - last.at).min(BACKOFF), |_| false)
+            .await;
+        scene.end(&link).await;
+        healed
+    }
+
+    /// What a node took for committed shows only while it leads. So the others fall behind, and then lose their leader.
+    async fn read_at(&mut self, node: usize) -> Result<(), End> {
+        let spared = Vec::from_iter(self.leader.into_iter().chain([node]));
+        self.cut(self.scene.minority(self.scene.others(&spared)))
+            .await?;
+        if self.settle().await? && self.leader != Some(node) {
+            self.cut(self.rest(node)).await?;
+        }
+        self.audit().await?;
+        if self.leader == Some(node) {
+            self.tell(format!("{} led again, and was read", self.name(node)));
+        }
+        Ok(())
+    }
+
+    async fn interrupt(&mut self, cuts: &[(Cut, bool)], learnt: &mut Learnt) -> Result<(), End> {
         let Some(((cut, restarts), rest)) = cuts.split_first() else {
             return Ok(());
         };
         for _ in 0..TRIES {
-            match Box::pin(self.try_cut(*cut, *restarts || !rest.is_empty(), vote)).await? {
+            match Box::pin(self.try_cut(*cut, *restarts || !rest.is_empty(), learnt)).await? {
                 Tried::Again => {}
                 Tried::Over => break,
-                Tried::Landed if !restarts => return Box::pin(self.interrupt(rest, vote)).await,
+                Tried::Landed if !restarts => return Box::pin(self.interrupt(rest, learnt)).await,
                 Tried::Landed => {
                     let quorum = self.scene.others(&self.cut_off());
-                    return self.restart(quorum, rest, vote).await;
+                    return self.restart(quorum, rest, learnt).await;
                 }
             }
         }
@@ -126,7 +193,12 @@ impl<B: Backend> Director<'_, B> {
     }
 
     /// The traps of the quorum are set.
-    async fn try_cut(&mut self, cut: Cut, goes_on: bool, vote: &mut u64) -> Result<Tried, End> {
+    async fn try_cut(
+        &mut self,
+        cut: Cut,
+        goes_on: bool,
+        learnt: &mut Learnt,
+    ) -> Result<Tried, End> {
         let (scene, out) = (&self.scene.again(), self.cut_off());
         let (quorum, nodes, since) = (
             scene.others(&out),
@@ -147,7 +219,7 @@ impl<B: Backend> Director<'_, B> {
             files::arm(
                 &nodes[node],
                 Trap {
-                    skip: *vote - 1,
+                    skip: learnt.vote - 1,
                     thaws: true,
                     ..at_write()
                 },
@@ -196,8 +268,14 @@ impl<B: Backend> Director<'_, B> {
                     .map(|()| Tried::Again);
             }
             if cut == Cut::DoomedLeader {
-                *vote = writes;
+                learnt.vote = writes;
             }
+            learnt.last = Some(Landed {
+                cut,
+                candidate,
+                voter,
+                at: scene.life.board.now(),
+            });
             let (name, voter) = (self.name(candidate), self.name(voter));
             self.tell(match cut {
                 Cut::LateVote if leads => {
@@ -251,7 +329,7 @@ impl<B: Backend> Director<'_, B> {
         &mut self,
         mut nodes: Vec<usize>,
         cuts: &[(Cut, bool)],
-        vote: &mut u64,
+        learnt: &mut Learnt,
     ) -> Result<(), End> {
         let scene = &self.scene.again();
         nodes.sort_unstable();
@@ -264,7 +342,7 @@ impl<B: Backend> Director<'_, B> {
             .await;
         let serve = async {
             let done = match armed {
-                Ok(()) => Box::pin(self.interrupt(cuts, vote)).await,
+                Ok(()) => Box::pin(self.interrupt(cuts, learnt)).await,
                 failed => failed,
             };
             done.and(self.release().await)?;

@@ -132,7 +132,8 @@ impl Sites {
     /// Looks for the clients' keys in what a call has written, ever more rarely.
     pub(super) fn search(&mut self, site: &Site, op: &Op) {
         let count = self.visits.get(site).map_or(0, |visits| visits.count);
-        if self.with_data.contains(&site.point.file) || count % (count / 16).next_power_of_two() > 0
+        if self.with_data.contains(&site.point.file)
+            || !count.is_multiple_of((count / 16).next_power_of_two())
         {
             return;
         }
