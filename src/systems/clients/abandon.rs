@@ -26,6 +26,8 @@ const WRITES: [&str; 10] = [
     "transfer",
 ];
 
+const REST: u32 = 6;
+
 /// One write at a time is abandoned, on connections that no other operation uses.
 pub(in crate::systems) struct Abandoner(Mutex<State>);
 
@@ -36,6 +38,8 @@ struct State {
     /// A process of the client program for these writes alone.
     programs: Option<Arc<Programs>>,
     link: Option<Link>,
+    /// How many writes it leaves alone, since a driver may take its time to connect again.
+    rests: u32,
 }
 
 impl Abandoner {
@@ -45,6 +49,7 @@ impl Abandoner {
             within: Duration::from_millis(10),
             programs: None,
             link: None,
+            rests: 0,
         }))
     }
 
@@ -66,7 +71,12 @@ impl Abandoner {
             within,
             programs,
             link,
+            rests,
         } = &mut *state;
+        if *rests > 0 {
+            *rests -= 1;
+            return None;
+        }
         if programs.is_none() {
             *programs = shared
                 .programs
@@ -84,14 +94,15 @@ impl Abandoner {
             // A request on a new connection would be abandoned before it is sent.
             let mut new = shared.fresh_link(programs.as_ref());
             let answer = new.ask(node, request, timeout).await;
-            *link = matches!(answer, Answer::Ok(_)).then_some(new);
+            *link = is_served(&answer).then_some(new);
+            *rests = if link.is_some() { 0 } else { REST };
             return Some(answer);
         };
         let mut asked = Box::pin(connected.ask(node, request, timeout));
         if let Ok(answer) = tokio::time::timeout(within.mul_f64(rng.random()), &mut asked).await {
             drop(asked);
             *within = *within * 3 / 4;
-            *link = matches!(answer, Answer::Ok(_)).then_some(connected);
+            *link = is_served(&answer).then_some(connected);
             return Some(answer);
         }
         *within = (*within * 9 / 8 + Duration::from_micros(50)).min(timeout / 2);
@@ -105,6 +116,11 @@ impl Abandoner {
         }
         Some(Answer::Unknown(ErrorKind::Abandoned.into()))
     }
+}
+
+fn is_served(answer: &Answer) -> bool {
+    matches!(answer, Answer::Ok(_))
+        || matches!(answer, Answer::Fail(error) if error.kind.is_conflict())
 }
 
 impl Drop for State {
