@@ -50,8 +50,16 @@ impl Exposure {
         });
         let (of_life, of_data): (Vec<_>, Vec<_>) =
             broken.partition(|claim| Claim::is_of_every_run(&claim.claim));
+        // What the file may excuse must not name the crash after which a node stayed down.
+        let may_be_excused = |claim: &String| {
+            !of_life.is_empty()
+                && plan
+                    .system
+                    .is(|system| system.exceptions().any(|(other, _)| other == claim))
+        };
         let findings = of_data
             .iter()
+            .filter(|claim| !may_be_excused(&claim.claim))
             .flat_map(|claim| &claim.findings)
             .filter_map(|id| verdict.finding(id));
         let spans =

@@ -479,9 +479,16 @@ impl Db for Operator {
             self.place_the_rest(data).await;
             if let Some(step) = &steps.before_final_reads {
                 let leader = &nodes[self.some_leader(data).await];
-                stage
+                let done = stage
                     .step("before-final-reads", Some(step), leader, None)
-                    .await?;
+                    .await;
+                // A node that is down is the finding, and may be why the step failed.
+                if !states
+                    .iter()
+                    .any(|state| matches!(state, Err(Unsettled::NotReady(_))))
+                {
+                    done?;
+                }
             }
             let word = |state: &Result<(), Unsettled>| match state {
                 Ok(()) if steps.settled.is_some() => Value::str("has settled"),

@@ -77,7 +77,7 @@ fn a_loss_between_two_calls_is_found_and_its_trial_repeats_it() {
 
 #[test]
 fn a_server_that_cannot_start_again_is_a_violation() {
-    let place = store("");
+    let place = store("steps.before-final-reads = 'curl -sf http://$ADDRESS:$PORT/any'");
     crashes(&place, "point = 'before write snapshot', during = ['load']");
     has(
         &run(&place, 1, "t.toml --options bug=writes-in-place"),

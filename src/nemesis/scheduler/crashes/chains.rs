@@ -32,12 +32,14 @@ pub(super) struct Chain {
     pub cuts: Vec<(Cut, bool)>,
 }
 
-/// Four chains in a random order. Three have the shapes of known bugs: a stale reply, a forgotten vote and Raft's figure 8.
+/// Five chains in a random order. Four have the shapes of known bugs: a stale reply, a forgotten vote and Raft's figure 8,
+/// which comes twice since both of its cuts must land.
 pub(super) fn round(rng: &mut ChaCha8Rng) -> Vec<Chain> {
     use Cut::{DoomedLeader, LateVote, OneBatch};
     let known = [
         vec![(LateVote, false)],
         vec![(DoomedLeader, true)],
+        vec![(DoomedLeader, false), (OneBatch, false)],
         vec![(DoomedLeader, false), (OneBatch, false)],
     ];
     let mut all = Vec::from(known.map(|cuts| Chain {

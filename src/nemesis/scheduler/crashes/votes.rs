@@ -26,7 +26,7 @@ const MESSAGE: Duration = Duration::from_millis(200);
 /// The longest wait for a late vote.
 const BACKOFF: Duration = Duration::from_secs(4);
 /// How often a cut is tried with one quorum. Votes can split, and candidates lose.
-const TRIES: usize = 6;
+const TRIES: usize = 14;
 /// After `time`, chains go on until this many cuts have landed.
 const ENOUGH: usize = 20;
 
@@ -42,6 +42,8 @@ struct Learnt {
     vote: u64,
     /// The last cut of this chain.
     last: Option<Landed>,
+    /// A candidate whose log is too old for this quorum.
+    loser: Option<usize>,
 }
 
 #[derive(Clone, Copy)]
@@ -67,6 +69,7 @@ impl<B: Backend> Director<'_, B> {
         let mut learnt = Learnt {
             vote: 1,
             last: None,
+            loser: None,
         };
         while self.scene.group.len() >= 3 {
             let round = chains::round(&mut self.scene.life.shared.rng.borrow_mut());
@@ -178,6 +181,7 @@ impl<B: Backend> Director<'_, B> {
         let Some(((cut, restarts), rest)) = cuts.split_first() else {
             return Ok(());
         };
+        learnt.loser = None;
         for _ in 0..TRIES {
             match Box::pin(self.try_cut(*cut, *restarts || !rest.is_empty(), learnt)).await? {
                 Tried::Again => {}
@@ -214,7 +218,7 @@ impl<B: Backend> Director<'_, B> {
             return Ok(Tried::Over);
         };
         let voters = Vec::from_iter(quorum.iter().copied().filter(|node| *node != candidate));
-        let mut voter = writers.second;
+        let mut voter = writers.second.filter(|_| learnt.loser != Some(candidate));
         if let Some(node) = voter.filter(|_| cut == Cut::OneBatch) {
             files::arm(
                 &nodes[node],
@@ -262,6 +266,10 @@ impl<B: Backend> Director<'_, B> {
         let tried = async {
             let (writes, leads) = thawed?;
             if !leads && cut != Cut::LateVote {
+                learnt.loser = learnt
+                    .last
+                    .map(|last| last.voter)
+                    .filter(|voter| *voter == candidate);
                 return scene
                     .await_candidates(&[candidate])
                     .await
