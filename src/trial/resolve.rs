@@ -9,6 +9,7 @@ use fixtures::config::Replication;
 use super::file::{Lab, SystemWord, TrialFile};
 use super::scenario::{Control, Member, Purpose, Subject};
 use super::{PlanError, Scenario, SystemName, read};
+use crate::hosts::image::Recipe;
 use crate::hosts::inventory::{self, Host, Via};
 use crate::secrets;
 use crate::settings::{self, Span, is_default};
@@ -78,6 +79,9 @@ impl Scenario {
             file.load.rate = file.load.rate.or(system.is_attached().then_some(RATE));
         }
         file.load.recovery = Some(Span(file.load.recovery()));
+        if let Some(image) = &mut file.lab.image {
+            find_image(image, path);
+        }
         let mut scenario = Self {
             name: file.name,
             seed: file.seed,
@@ -322,5 +326,25 @@ fn found_again(mut system: SystemFile, trial: &Path) -> SystemFile {
     {
         system.directory = beside;
     }
+    let of_roles = system.roles.iter_mut().map(|role| &mut role.image);
+    for image in of_roles.chain([&mut system.image, &mut system.client.drivers]) {
+        find_image(image, trial);
+    }
     system
+}
+
+/// A relative path is beside the trial, or else in the working directory.
+fn find_image(image: &mut Recipe, trial: &Path) {
+    for path in image
+        .directory
+        .iter_mut()
+        .chain(&mut image.program)
+        .filter(|path| path.is_relative())
+    {
+        if let Ok(beside) = std::path::absolute(trial.with_file_name(&*path))
+            && beside.exists()
+        {
+            *path = beside;
+        }
+    }
 }

@@ -106,3 +106,16 @@ fn an_archive_of_a_shipped_database_runs_without_the_senders_files() {
         &["HELD"],
     );
 }
+
+#[test]
+fn an_archive_finds_its_program_from_any_directory() {
+    let place = Place::new("pack-program");
+    place.file("t.toml", "name = 't'\nsystem = 'in-place/system.toml'\nload = { workload = 'register', time = '2s', clients = 2, rate = 50, timeout = '3s' }");
+    let system = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/tests/releases/f815ff6/systems/in-place"
+    );
+    let script =
+        format!("mkdir sender; cd sender; cp -r '{system}' ../t.toml .; schism run t.toml{SEND}");
+    has(&shell(&place, &script), &["system/server"]);
+}
