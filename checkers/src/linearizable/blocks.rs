@@ -236,15 +236,10 @@ struct Versions {
 }
 
 impl Versions {
-    /// What is found of the register; none if there is a contradiction.
+    /// What is found of the register; none if there is a contradiction, or a value repeats.
     fn judge(mut self, calls: &Calls, rows: &[Row]) -> Option<Finding> {
-        if !self.enliven() {
+        if !self.enliven() || self.has_repeated() {
             return None;
-        }
-        if let Some(repeated) = self.repeated() {
-            return Some(Finding::Search(format!(
-                "value number {repeated} may have been written more than once"
-            )));
         }
         if !agree(self.zones()?) {
             return None;
@@ -355,10 +350,10 @@ impl Versions {
         true
     }
 
-    /// A live value that more than one call may have written.
-    fn repeated(&self) -> Option<usize> {
+    /// Whether more than one call may have written a live value.
+    fn has_repeated(&self) -> bool {
         let twice = LIVE | REPEATED;
-        self.list.iter().position(|v| v.is & twice == twice)
+        self.list.iter().any(|v| v.is & twice == twice)
     }
 
     fn is_head(&self, place: u32) -> bool {

@@ -487,10 +487,18 @@ impl Group<'_> {
             places[*key as usize] = place;
         }
         let mut groups = vec![Vec::new(); keys.len()];
+        // Both kinds of register share a model, which takes a mismatch as evidence.
+        let is_lenient = self.kinds.list[self.place] == Known::Register;
+        let says_nothing = |call: u32| {
+            is_lenient
+                && self.calls.outcome[call as usize] == Kind::Fail
+                && self.calls.is_mismatch(call)
+        };
         let ignored = Ignored::of(self.calls);
         for call in 0..narrow(self.calls.len()) {
             let place = places[self.calls.key[call as usize] as usize];
             if !ignored.is(self.calls, call)
+                && !says_nothing(call)
                 && let Some(group) = groups.get_mut(place as usize)
             {
                 group.push(call);

@@ -48,22 +48,24 @@ struct Block {
 }
 
 /// All contradictions of a register that began with `initial`. There are none if it is
-/// linearizable, or if a value may have been written twice and nothing else contradicts.
+/// linearizable. Those that need a read of a repeated value are left to the search.
 ///
 /// **Cost**: O(n log n).
 pub(super) fn contradictions(calls: &Calls, rows: &[Row], initial: u32) -> Contradictions {
     let mut judge = Judge::new(calls, rows, initial);
     judge.unwritten_values();
-    let is_repeated = |(id, version): (usize, &Version)| {
-        judge.live[id] && version.writers + usize::from(id == 0) > 1
-    };
-    if !judge.versions.iter().enumerate().any(is_repeated) {
-        let blocks = judge.blocks();
-        for (one, other) in conflicts(&blocks) {
-            judge.report(|judge| judge.conflict(&blocks[one], &blocks[other]));
-        }
+    if !judge.live_ids().into_iter().any(|id| judge.is_repeated(id)) {
+        return judge.finish();
     }
-    judge.found
+    if judge.found.count > 0 {
+        return judge.found;
+    }
+    let (rows, copies) = judge.without_repeats();
+    Judge {
+        copies,
+        ..Judge::new(calls, &rows, initial)
+    }
+    .finish()
 }
 
 struct Judge<'a> {
@@ -75,6 +77,8 @@ struct Judge<'a> {
     ids: Local,
     /// By version: whether it certainly was there.
     live: Vec<bool>,
+    /// The values for which the numbers after those of the history stand.
+    copies: Vec<u32>,
     found: Contradictions,
 }
 
@@ -87,6 +91,7 @@ impl<'a> Judge<'a> {
             versions: Vec::new(),
             ids: Local::of(rows),
             live: Vec::new(),
+            copies: Vec::new(),
             found: Contradictions::default(),
         };
         judge.version(NIL);
@@ -95,6 +100,43 @@ impl<'a> Judge<'a> {
         }
         judge.find_live();
         judge
+    }
+
+    fn finish(mut self) -> Contradictions {
+        let blocks = self.blocks();
+        for (one, other) in conflicts(&blocks) {
+            self.report(|judge| judge.conflict(&blocks[one], &blocks[other]));
+        }
+        self.found
+    }
+
+    fn is_repeated(&self, id: usize) -> bool {
+        self.versions[id].writers + usize::from(id == 0) > 1
+    }
+
+    /// Rows that are linearizable if these are: nothing observes a repeated value, and each write of one has a
+    /// number of its own.
+    fn without_repeats(&self) -> (Vec<Row>, Vec<u32>) {
+        let (mut rows, mut copies) = (Vec::new(), Vec::new());
+        for mut row in self
+            .rows
+            .iter()
+            .copied()
+            .filter(|row| row.role != Role::IsNot)
+        {
+            if row.role == Role::Cas && self.is_repeated(self.id(row.b)) {
+                row.role = Role::Write;
+            }
+            if self.is_repeated(self.id(row.a)) {
+                if row.role == Role::Read {
+                    continue;
+                }
+                let copy = narrow(self.calls.values.len() + copies.len());
+                copies.push(std::mem::replace(&mut row.a, copy));
+            }
+            rows.push(row);
+        }
+        (rows, copies)
     }
 
     /// The number of the version with that value.
@@ -186,7 +228,8 @@ impl<'a> Judge<'a> {
     }
 
     fn word(&self, value: u32) -> String {
-        let value = swapped(value, self.initial);
+        let copy = (value as usize).checked_sub(self.calls.values.len());
+        let value = swapped(copy.map_or(value, |copy| self.copies[copy]), self.initial);
         self.calls.value(value).to_string()
     }
 

@@ -154,7 +154,13 @@ fn repeated_values_are_searched() {
     ] {
         let report = judge(text);
         assert_eq!(report.verdict, verdict, "{text}: {report:#?}");
-        assert_eq!(report.number("keys_by_frontier"), Some(1), "{text}");
+        // The stale values are unique.
+        let by = if verdict == Verdict::Held {
+            "keys_by_frontier"
+        } else {
+            "keys_by_blocks"
+        };
+        assert_eq!(report.number(by), Some(1), "{text}");
     }
 }
 

@@ -104,14 +104,20 @@ impl Shape {
             required[item.call as usize] |= item.is_required();
         }
         let useful = model.useful(&required);
-        let mut order: Vec<(Rank, bool, u32)> = Vec::with_capacity(items.len() * 2);
-        for (position, item) in (0..).zip(items) {
+        let deadlines = deadlines(model, items, &observes);
+        let mut order: Vec<(Rank, Edge, u32)> = Vec::with_capacity(items.len() * 2);
+        for ((position, item), deadline) in (0..).zip(items).zip(&deadlines) {
             let class = item.call as usize;
-            if item.is_required() {
-                order.push((item.begins, false, position));
-                order.push((item.ends, true, position));
+            if *deadline != NEVER {
+                let edge = if item.is_required() {
+                    Edge::Return
+                } else {
+                    Edge::Seen
+                };
+                order.push((item.begins, Edge::Start, position));
+                order.push((*deadline, edge, position));
             } else if !observes[class] && useful[class] {
-                order.push((item.begins, false, position));
+                order.push((item.begins, Edge::Start, position));
             }
         }
         // At equal times beginnings come first: such calls are concurrent.
@@ -123,9 +129,9 @@ impl Shape {
         let mut task_of = vec![NONE; items.len()];
         let mut free: Vec<u32> = Vec::new();
         let mut slots = 0;
-        for (_, is_end, item) in order {
+        for (_, edge, item) in order {
             let position = narrow(events.len());
-            if is_end {
+            if edge != Edge::Start {
                 let task = task_of[item as usize];
                 let done: &mut Task = &mut tasks[task as usize];
                 done.end = position;
@@ -134,7 +140,7 @@ impl Shape {
                 continue;
             }
             let class = items[item as usize].call;
-            let bit = if items[item as usize].is_required() {
+            let bit = if deadlines[item as usize] != NEVER {
                 free.pop().unwrap_or_else(|| {
                     slots += 1;
                     STATE_BITS + slots - 1
@@ -205,6 +211,55 @@ impl Shape {
         self.counters = bits(counters);
         self.guards = bits(guards);
     }
+}
+
+/// The ends of a call, in their order at equal times.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Edge {
+    Start,
+    Return,
+    /// Another call has returned that needed this one.
+    Seen,
+}
+
+/// By when each call has taken effect. One of unknown outcome that alone makes a state has done so when that state
+/// is first seen. It then gives its slot back, so configurations do not grow with the history.
+fn deadlines(model: &dyn AnyModel, items: &[Item], observes: &[bool]) -> Vec<Rank> {
+    let mut deadlines = Vec::from_iter(items.iter().map(|item| item.ends));
+    if !deadlines.contains(&NEVER) {
+        return deadlines;
+    }
+    let ends = model.ends();
+    let states = ends
+        .iter()
+        .flatten()
+        .flatten()
+        .max()
+        .map_or(1, |most| *most as usize + 1);
+    let (mut makers, mut seen) = (vec![0_u32; states], vec![NEVER; states]);
+    makers[0] = 1;
+    for item in items {
+        let [needs, makes] = ends[item.call as usize];
+        match makes {
+            _ if observes[item.call as usize] => {}
+            Some(state) => makers[state as usize] += 1,
+            None => return deadlines,
+        }
+        if let Some(state) = needs {
+            seen[state as usize] = seen[state as usize].min(item.ends);
+        }
+    }
+    for (item, deadline) in items.iter().zip(&mut deadlines) {
+        if let [_, Some(state)] = ends[item.call as usize]
+            && !item.is_required()
+            && !observes[item.call as usize]
+            && makers[state as usize] == 1
+            && seen[state as usize] >= item.begins
+        {
+            *deadline = seen[state as usize];
+        }
+    }
+    deadlines
 }
 
 /// A quick hash for tables of our own numbers and calls, which no attacker chooses.
