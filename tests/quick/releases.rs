@@ -125,7 +125,9 @@ fn verdicts_keep_their_fields() {
         for run in runs {
             let stored = serde_json::from_slice(&fs::read(run.join("verdict.json")).unwrap());
             let new = serde_json::from_slice(&schism(&run, "check . --format json").stdout);
-            let lost = &fields(&stored.unwrap(), "") - &fields(&new.unwrap(), "");
+            let mut lost = &fields(&stored.unwrap(), "") - &fields(&new.unwrap(), "");
+            // Which sessions are the worst is data.
+            lost.retain(|field| !field.contains(".by_session.worst."));
             assert!(lost.is_empty(), "{run:?}: {lost:#?}");
         }
     }

@@ -5,6 +5,7 @@
 //! | word | entry |
 //! |---|---|
 //! | `0:w1` `0:r` `0:c1,2` | process 0 begins to write 1, to read, to set 2 where 1 is expected |
+//! | `0:d` | begins to delete the register |
 //! | `0:a5` `0:rs` | begins to add 5 to a set, to read it whole |
 //! | `9:fr` `9:frs` `9:frc` | begins the final read of a register, of a set, of a counter |
 //! | `0:ok` `0:ok=3` `0:ok=nil` `0:ok=[1,2]` | ends well, with that result |
@@ -120,6 +121,7 @@ fn ending(verb: &str) -> Option<Kind> {
 fn beginning(verb: &str) -> (&'static str, Value, &'static str) {
     match verb {
         "r" => ("read", Value::Nil, "x"),
+        "d" => ("delete", Value::Nil, "x"),
         "rs" => ("read-set", Value::Nil, "s"),
         "fr" => ("final-read", Value::Nil, "x"),
         "frs" => ("final-read-set", Value::Nil, "s"),

@@ -7,6 +7,7 @@ use crate::calls::objects::{Object, ObjectKind, Typed, Unreadable};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NEVER, Rank};
 use crate::faults::{self, Event, Window};
+use crate::history::dictionary::NIL;
 use crate::history::{Nanos, Process, Value};
 use crate::linearizable::grouping::narrow;
 use crate::sorting::sort_by_number;
@@ -394,7 +395,7 @@ impl<'c> Ledger<'c> {
     /// Each acknowledged write of an object is undecided.
     pub(super) fn leave_open(&mut self, object: &Object<'_>, why: impl FnOnce() -> String) {
         self.why.get_or_insert_with(why);
-        for role in [Role::Write, Role::Cas, Role::Add] {
+        for role in [Role::Write, Role::Put, Role::Cas, Role::Delete, Role::Add] {
             for call in object
                 .with_role(role)
                 .filter(|call| self.calls.is_ok(*call))
@@ -502,10 +503,10 @@ impl<'c> Ledger<'c> {
             ledger: self,
             fate,
             key: self.calls.key[at],
-            value: if role == Role::Cas {
-                self.calls.second[at]
-            } else {
-                self.calls.argument[at]
+            value: match role {
+                Role::Cas => self.calls.second[at],
+                Role::Delete => NIL,
+                _ => self.calls.argument[at],
             },
             is_element: role == Role::Add,
             call: Some(call),

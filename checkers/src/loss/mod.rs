@@ -10,7 +10,7 @@
 //!
 //! | word | meaning |
 //! |---|---|
-//! | acknowledged | a write, compare-and-set or add that was acknowledged to the client |
+//! | acknowledged | a write, compare-and-set, delete or add that was acknowledged to the client |
 //! | present | some node has it |
 //! | replaced | no node has it, but some node has a value that may have replaced it, or its element was, or may have been, removed |
 //! | replaced later | of these: what is left began to be written after it had been acknowledged |
@@ -49,6 +49,7 @@
 
 mod csv;
 mod ledger;
+mod lineage;
 mod registers;
 mod sets;
 mod windows;
@@ -169,7 +170,12 @@ fn explain(ledger: &Ledger<'_>, row: &Row<'_>) -> Anomaly {
             ", written before it"
         };
         ops.extend(words(calls, &left.makers).1);
-        format!("{value} was acknowledged, but after recovery {instead}{age}.")
+        let what = if row.value() == Value::Nil {
+            "The delete"
+        } else {
+            &value
+        };
+        format!("{what} was acknowledged, but after recovery {instead}{age}.")
     });
     ops.extend(finals.iter().filter_map(|of| calls.end_index(of.call)));
     ops.sort_unstable();

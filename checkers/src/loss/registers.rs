@@ -2,9 +2,11 @@
 //!
 //! For a value, `a` is the earliest moment at which it can have taken effect and `f` one by
 //! which it certainly had (notation of Golab, Li and Shah, 2011). A missing value is lost if
-//! for each value that is left `f` comes before the start of its own write.
+//! for each value that is left `f` comes before the start of its own write, or compare-and-sets lead
+//! from that value to it. Only nil may be written often: it counts as the work of the delete that can come last.
 
 use super::ledger::{Fate, Final, Ledger, Left, Stray};
+use super::lineage::Lineage;
 use crate::by_key::narrow;
 use crate::calls::objects::{Object, Typed, Unreadable};
 use crate::calls::operations::RegisterOperation;
@@ -64,7 +66,37 @@ impl Versions<'_> {
     }
 
     fn get(&self, value: u32) -> &Version {
-        &self.list[self.slots[value as usize] as usize - 1]
+        &self.list[self.place(value)]
+    }
+
+    fn place(&self, value: u32) -> usize {
+        self.slots[value as usize] as usize - 1
+    }
+
+    /// Narrows the moments of each value by those of its relatives.
+    fn relate(&mut self, calls: &[Call]) -> Lineage {
+        let mut parents = Vec::new();
+        for call in calls.iter().filter(|call| call.outcome != Kind::Fail) {
+            if let RegisterOperation::Cas { old, new } = call.operation
+                && old != NIL
+                && self.get(old).writer.is_some()
+            {
+                parents.resize(self.list.len(), None);
+                parents[self.place(new)] = Some(self.place(old));
+            }
+        }
+        let lineage = Lineage::of(&parents);
+        let links = lineage
+            .order
+            .iter()
+            .filter_map(|place| Some((*place, parents[*place]?)));
+        for (place, parent) in links.clone() {
+            self.list[place].a = self.list[place].a.max(self.list[parent].a);
+        }
+        for (place, parent) in links.rev() {
+            self.list[parent].f = self.list[parent].f.min(self.list[place].f);
+        }
+        lineage
     }
 
     /// Whether no client needs to have written it.
@@ -91,12 +123,20 @@ impl Versions<'_> {
                     version.failed.get_or_insert(call.call);
                     continue;
                 }
+                if value == NIL {
+                    if call.ends > version.f {
+                        (version.f, version.writer) = (call.ends, Some(call.call));
+                    }
+                    version.a = call.begins;
+                    continue;
+                }
                 is_unique &= version.writer.is_none() && version.f != BEFORE;
                 version.writer.get_or_insert(call.call);
                 version.a = version.a.min(call.begins);
                 version.f = version.f.min(call.ends);
             }
-            if let Some(value) = call.operation.seen() {
+            // Nil does not show which delete was seen, if any.
+            if let Some(value) = call.operation.seen().filter(|value| *value != NIL) {
                 let version = self.of(value);
                 if call.ends < version.f && matches!(call.operation, RegisterOperation::Read(_)) {
                     version.seen = Some(call.call);
@@ -135,7 +175,8 @@ impl Ledger<'_> {
         };
         if versions.load(&calls) {
             self.hold(object, &finals, &mut versions);
-            self.judge_writes(object, &calls, finals, &versions);
+            let lineage = versions.relate(&calls);
+            self.judge_writes(object, &calls, finals, &versions, &lineage);
         } else {
             let key = self.calls.value(object.key);
             self.leave_open(object, || {
@@ -185,7 +226,19 @@ impl Ledger<'_> {
         calls: &[Call],
         finals: Vec<Final>,
         versions: &Versions<'_>,
+        lineage: &Lineage,
     ) {
+        let mut held = Vec::from_iter(versions.held());
+        held.sort_by_key(|version| std::cmp::Reverse(version.f));
+        let may_be_replaced = |call: &Call, value: u32| {
+            let from = if value == NIL {
+                call.begins
+            } else {
+                versions.get(value).a
+            };
+            let mut later = held.iter().take_while(|left| left.f >= from);
+            later.any(|left| !lineage.descends(versions.place(value), versions.place(left.value)))
+        };
         // The latest moment by which a value that is left had taken effect.
         let youngest = versions.held().map(|version| version.f).max();
         let newest = versions.held().filter(|version| version.a != NEVER);
@@ -201,7 +254,7 @@ impl Ledger<'_> {
                 Kind::Info if is_held => Fate::Recovered,
                 Kind::Info | Kind::Invoke | Kind::Fail => continue,
                 Kind::Ok if is_held => Fate::Present,
-                Kind::Ok if youngest.is_some_and(|youngest| youngest >= call.begins) => {
+                Kind::Ok if may_be_replaced(call, value) => {
                     if newest > call.ends {
                         Fate::Replaced
                     } else {

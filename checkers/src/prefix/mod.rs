@@ -52,7 +52,7 @@ impl ObjectChecker for Prefix {
         findings: &mut Findings,
     ) -> Result<(), Unreadable> {
         if is_register(object) {
-            if register.load(object)? {
+            if register.load(object)? && !register.has_deletes() {
                 one_order(object, register, findings);
                 shown.extend(gaps::shown(object.history, register));
                 register.report_siblings(object.history, findings);

@@ -3,10 +3,10 @@
 use super::atomicity::Stretch;
 use super::breakdown::Breakdown;
 use super::freshness::Freshness;
-use super::is_register;
 use super::k_atomicity::KAtomicity;
 use super::register::{Register, Seen};
 use super::visibility::Visibility;
+use super::{is_cas, is_register};
 use crate::calls::Calls;
 use crate::calls::objects::Object;
 use crate::{Budget, Report};
@@ -20,6 +20,8 @@ pub(crate) struct Measures {
     visibility: Visibility,
     stretch: Stretch,
     k: KAtomicity,
+    /// Visibility and atomicity need to know which write each read saw, so they leave out keys with deletes.
+    has_deletes: bool,
 }
 
 impl Measures {
@@ -33,12 +35,16 @@ impl Measures {
             self.freshness
                 .add(since, lag.versions_lo > 0, lag.versions_hi == 0);
         }
-        if is_register(object) {
+        if is_register(object) && !is_cas(calls, seen.call) {
             self.k.add_read(lag.versions_lo);
         }
     }
 
     pub(super) fn add_register(&mut self, calls: &Calls, register: &Register) {
+        if register.has_deletes() {
+            self.has_deletes = true;
+            return;
+        }
         let last_reads = register.last_reads(calls);
         self.visibility.add(calls, register, &last_reads);
         let stretch = Stretch::of(calls, register, &last_reads);
@@ -55,6 +61,7 @@ impl Measures {
         self.visibility.merge(other.visibility);
         self.stretch.merge(other.stretch);
         self.k.merge(other.k);
+        self.has_deletes |= other.has_deletes;
         self
     }
 
@@ -77,7 +84,10 @@ impl Measures {
         }
         report.figure("gamma_atomicity_us", self.stretch.gamma.div_ceil(1_000));
         report.figure("k_atomicity_at_least", self.k.at_least());
-        if is_complete && let Some(k) = self.k.exact(calls, budget) {
+        if is_complete
+            && !self.has_deletes
+            && let Some(k) = self.k.exact(calls, budget)
+        {
             report.figure("k_atomicity", k);
         }
     }

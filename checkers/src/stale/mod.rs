@@ -25,6 +25,7 @@ use crate::calls::objects::{Object, ObjectKind, Unreadable};
 use crate::calls::operations::Role;
 use crate::explain::duration;
 use crate::findings::{Findings, LISTED};
+use crate::history::dictionary::NIL;
 use crate::sorting::sort_by_number;
 use crate::{Budget, Report};
 
@@ -91,6 +92,10 @@ pub(crate) fn has_versions(object: &Object<'_>) -> bool {
 /// Whether it is judged as a register: an object with calls of several kinds may be one.
 pub(crate) fn is_register(object: &Object<'_>) -> bool {
     matches!(object.kind, ObjectKind::Register | ObjectKind::Mixed)
+}
+
+fn is_cas(history: &Calls, call: u32) -> bool {
+    history.objects().roles()[usize::from(history.f[call as usize])] == Role::Cas
 }
 
 /// What came of the reads of one object.
@@ -165,7 +170,7 @@ impl ObjectChecker for Stale {
         match judged {
             Judged::Done => {
                 if is_register(object) {
-                    let others = register.reads().count() - tally.reads;
+                    let others = register.observers().count() - tally.reads;
                     findings.count("reads_not_judged", others);
                     register.report_siblings(history, findings);
                     measures.add_register(history, register);
@@ -360,17 +365,25 @@ fn describe(object: &Object<'_>, register: &Register, seen: &Seen) -> (Vec<u32>,
         );
         return (proof, conclusion);
     }
-    let place = register.place(history.result(seen.call)).unwrap_or(0);
+    let at = seen.call as usize;
+    let (found, reader, verb) = match is_cas(history, seen.call) {
+        true => (history.argument[at], "compare-and-set", "found"),
+        false => (history.result(seen.call), "read", "returned"),
+    };
+    let place = register.source(found, history.ends[at]).unwrap_or(0);
     let Some(newer) = register.replacer(place) else {
         return (vec![seen.call], String::new());
     };
     let shown = register::proof(history, &register.versions[place]);
     let shown = shown.chain(register::proof(history, newer));
     let conclusion = format!(
-        "{} had taken effect, but a read that began {behind} later returned the older {}. It \
+        "{} had taken effect, but a {reader} that began {behind} later {verb} the older {}. It \
          was {} behind.",
-        history.value(newer.value),
-        history.value(history.result(seen.call)),
+        match newer.value {
+            NIL => "A delete".to_owned(),
+            value => history.value(value).to_string(),
+        },
+        history.value(found),
         match (versions, seen.lag.versions_hi) {
             (1, 1) => "1 version".to_owned(),
             (least, most) if least == most => format!("{least} versions"),

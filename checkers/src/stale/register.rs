@@ -3,6 +3,8 @@
 //! Every bound comes from two moments of each value: `a`, the earliest at which it can have
 //! taken effect, and `f`, one by which it certainly had. No `f` is before its `a`: a read that
 //! was over before the write of its value began shows nothing, and is not judged.
+//!
+//! Each delete makes a version of its own. A successful compare-and-set is also a read of what it expected.
 
 use super::Lag;
 use crate::by_key::narrow;
@@ -11,6 +13,7 @@ use crate::calls::operations::RegisterOperation;
 use crate::calls::{BEFORE, Calls, NEVER, Rank};
 use crate::findings::Findings;
 use crate::history::Kind;
+use crate::history::dictionary::NIL;
 use crate::sorting::sort_by_number;
 
 /// No call.
@@ -38,6 +41,10 @@ pub(crate) struct Version {
     pub(crate) older: u32,
     /// From this moment on another value may have replaced it.
     may_be_replaced: Rank,
+    /// The place of the value that its compare-and-set found.
+    parent: Option<u32>,
+    /// Of the values whose compare-and-sets found it, the place of that with the earliest `f`.
+    child: Option<u32>,
 }
 
 /// A read and how far it was behind.
@@ -63,6 +70,8 @@ pub(crate) struct Register {
     pub(crate) by_f: Vec<u32>,
     /// By number of a value: one more than its place.
     places: Vec<u32>,
+    /// For each delete: its `a`, and the place of the delete with the latest `f` so far.
+    deletes: Vec<(Rank, u32)>,
 }
 
 impl Register {
@@ -91,21 +100,37 @@ impl Register {
             self.places[version.value as usize] = 0;
         }
         self.places.resize(history.values.len(), 0);
+        self.deletes.clear();
         self.push(initial, BEFORE, BEFORE, NO_CALL);
         for call in calls.iter().filter(|call| call.outcome != Kind::Fail) {
             if let Some(value) = call.operation.written() {
-                if self.places[value as usize] != 0 {
+                if value == NIL {
+                    let latest = self.deletes.last().map(|(_, place)| *place);
+                    let latest =
+                        latest.filter(|place| self.versions[*place as usize].f > call.ends);
+                    self.deletes
+                        .push((call.begins, latest.unwrap_or(narrow(self.versions.len()))));
+                } else if self.places[value as usize] != 0 {
                     return false;
                 }
                 self.push(value, call.begins, call.ends, call.call);
             }
         }
+        for call in calls.iter().filter(|call| call.outcome != Kind::Fail) {
+            if let RegisterOperation::Cas { old, new } = call.operation
+                && old != new
+                && let Some(place) = self.place(new)
+            {
+                self.versions[place].parent = self.place(old).map(narrow);
+            }
+        }
         for call in calls.iter().filter(|call| call.outcome == Kind::Ok) {
-            if let Some(place) = call.operation.seen().and_then(|value| self.place(value)) {
-                let version = &mut self.versions[place];
-                if (version.a..version.f).contains(&call.ends) {
-                    (version.f, version.seen_by) = (call.ends, call.call);
-                }
+            let mut seen = call.operation.seen().and_then(|value| self.place(value));
+            while let Some(version) = seen.map(|place| &mut self.versions[place])
+                && (version.a..version.f).contains(&call.ends)
+            {
+                (version.f, version.seen_by) = (call.ends, call.call);
+                seen = version.parent.map(|place| place as usize);
             }
         }
         self.compare();
@@ -123,8 +148,12 @@ impl Register {
             replaced: NEVER,
             older: 0,
             may_be_replaced: NEVER,
+            parent: None,
+            child: None,
         });
-        self.places[value as usize] = narrow(self.versions.len());
+        if value != NIL || writer == NO_CALL {
+            self.places[value as usize] = narrow(self.versions.len());
+        }
     }
 
     /// Finds what is newer and what is older than each value.
@@ -147,6 +176,11 @@ impl Register {
             }
             let version = &mut versions[place as usize];
             (version.newer, version.replaced) = (narrow(newer), earliest[newer]);
+            if let Some(parent) = version.parent.map(|parent| &mut versions[parent as usize])
+                && parent.a <= f
+            {
+                parent.child.get_or_insert(place);
+            }
         }
         let (mut older, mut latest) = (0, None);
         for place in 0..count {
@@ -208,18 +242,45 @@ impl Register {
         (self.versions[place].a <= read.ends).then_some(place)
     }
 
+    pub(crate) fn has_deletes(&self) -> bool {
+        !self.deletes.is_empty()
+    }
+
+    /// The reads and successful compare-and-sets, each with the value that it found.
+    pub(super) fn observers(&self) -> impl Iterator<Item = (&Typed<RegisterOperation>, u32)> {
+        let done = self.calls.iter().filter(|call| call.outcome == Kind::Ok);
+        done.filter_map(|call| Some((call, call.operation.seen()?)))
+    }
+
+    /// The place of the freshest version that explains a value which was found by that moment.
+    pub(super) fn source(&self, value: u32, by: Rank) -> Option<usize> {
+        let deletes = if value == NIL { &self.deletes[..] } else { &[] };
+        match deletes[..deletes.partition_point(|(a, _)| *a <= by)].last() {
+            Some((_, place)) => Some(*place as usize),
+            None => self
+                .place(value)
+                .filter(|place| self.versions[*place].a <= by),
+        }
+    }
+
     /// Judges every read whose value some client may have written, in the order of their starts.
     pub(crate) fn judge(&self, history: &Calls, mut each: impl FnMut(Seen)) {
         let versions = &self.versions;
         let f = |at: usize| versions[self.by_f[at] as usize].f;
         let (mut effective, mut possible) = (0, 0);
         let mut counts = Counts::default();
-        for read in &self.calls {
-            let Some(place) = self.shown(read) else {
+        // The last delete that has certainly taken effect, or the initial value.
+        let mut deleted = 0;
+        for (read, value) in self.observers() {
+            let Some(place) = self.source(value, read.ends) else {
                 continue;
             };
             let i = read.begins;
             while effective < versions.len() && f(effective) < i {
+                let done = self.by_f[effective] as usize;
+                if versions[done].value == NIL {
+                    deleted = deleted.max(done);
+                }
                 effective += 1;
             }
             while possible < versions.len() && versions[possible].a < i {
@@ -227,15 +288,21 @@ impl Register {
             }
             let version = &versions[place];
             let since = |moment: Rank| history.time(i) - history.time(moment.min(i));
+            let swapped = version
+                .child
+                .map_or(NEVER, |child| versions[child as usize].f);
             let mut lag = Lag {
-                behind_lo: since(version.replaced),
-                behind_hi: since(version.may_be_replaced),
+                behind_lo: since(version.replaced.min(swapped)),
+                versions_lo: usize::from(swapped < i),
                 ..Lag::default()
             };
             if version.replaced < i {
                 counts.add(versions.len(), &self.by_f[..effective]);
                 lag.versions_lo = effective - counts.below(version.newer as usize);
             }
+            let place = if value == NIL { deleted } else { place };
+            let version = &versions[place];
+            lag.behind_hi = since(version.may_be_replaced);
             // What is certainly older began before `version.a`, and mostly before the read.
             let late = versions[..place].iter().skip(possible);
             let late = late.filter(|other| other.f < version.a).count();
@@ -254,7 +321,10 @@ impl Register {
     /// The certainly newer value that certainly took effect first.
     pub(crate) fn replacer(&self, place: usize) -> Option<&Version> {
         let newer = &self.versions[self.versions[place].newer as usize..];
-        newer.iter().min_by_key(|newer| newer.f)
+        let child = self.versions[place]
+            .child
+            .map(|child| &self.versions[child as usize]);
+        newer.iter().chain(child).min_by_key(|newer| newer.f)
     }
 }
 

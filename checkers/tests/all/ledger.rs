@@ -115,6 +115,22 @@ fn certain(calls: &[Made], value: &Value) -> Option<u64> {
     calls.iter().filter(shows).map(|call| call.ends + 1).min()
 }
 
+/// A write, the one whose value it found, and so on. In a ring it has no ancestors.
+fn ancestry<'m>(calls: &'m [Made], write: &'m Made) -> Vec<&'m Made> {
+    let parent = |call: &&Made| {
+        let old = call.argument.as_list()?.first();
+        calls
+            .iter()
+            .find(|other| other.kind != Kind::Fail && written(other).as_ref() == old)
+    };
+    let all = Vec::from_iter(std::iter::successors(Some(write), parent).take(calls.len() + 1));
+    if all.len() > calls.len() {
+        vec![write]
+    } else {
+        all
+    }
+}
+
 /// The fate of every write by the definitions, in the order of the calls, and the counts of
 /// duplicates and phantoms.
 fn defined(calls: &[Made], is_set: bool) -> (Vec<Option<Fate>>, usize, usize, usize) {
@@ -161,11 +177,30 @@ fn defined(calls: &[Made], is_set: bool) -> (Vec<Option<Fate>>, usize, usize, us
             });
         }
         // Lost if all that is left had taken effect before it began.
-        let older = |left: &Value| certain(calls, left).is_some_and(|at| at < call.begins + 1);
+        let from = |write| {
+            ancestry(calls, write)
+                .iter()
+                .map(|one| one.begins)
+                .max()
+                .unwrap_or(0)
+        };
+        let descends = |write, left: &Value| {
+            ancestry(calls, write)
+                .iter()
+                .any(|one| written(one).as_ref() == Some(left))
+        };
+        let older = |left: &Value| {
+            let heirs = calls
+                .iter()
+                .filter(|one| one.kind != Kind::Fail && descends(one, left));
+            let mut family = heirs.filter_map(written).chain([left.clone()]);
+            descends(call, left)
+                || family.any(|one| certain(calls, &one).is_some_and(|at| at <= from(call)))
+        };
         if everything.iter().all(older) {
             return Some(if settled { Fate::Lost } else { Fate::Undecided });
         }
-        let later = |left: &Value| writer(left, false).is_some_and(|w| w.begins > call.ends);
+        let later = |left: &Value| writer(left, false).is_some_and(|w| from(w) > call.ends);
         Some(if everything.iter().any(later) {
             Fate::Replaced
         } else {

@@ -17,6 +17,7 @@ mod prefix;
 mod queues;
 mod readers;
 mod readers_jepsen;
+mod register_orders;
 mod resolver;
 mod sessions;
 mod sets;
