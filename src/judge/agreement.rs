@@ -43,7 +43,16 @@ impl Check {
                 .iter()
                 .all(|one| one.verdicts == outcomes[0].verdicts)
         {
-            self.assess_alternatives(subject, reading, &shown, &mut outcomes);
+            let is_complete = self.assess_alternatives(subject, reading, &shown, &mut outcomes);
+            for report in shown
+                .reports
+                .iter_mut()
+                .filter(|one| !is_complete && one.verdict != Verdict::Undecided)
+            {
+                let why = "the time ran out before every reading was checked: raise --time, or name the key with --key";
+                *report = Report::undecided(&report.checker, why);
+                outcomes.clear();
+            }
         }
         agree(&mut shown, &outcomes, readings);
         if worst(&shown.reports) == Verdict::Undecided {
@@ -125,17 +134,27 @@ impl Check {
     }
 
     /// Adds the outcomes of the alternatives that change a verdict: of each one alone, or else of all together.
+    /// Returns whether there was time for all.
     fn assess_alternatives(
         &self,
         subject: &Subject<'_>,
         reading: &Reading,
         shown: &Assessment,
         outcomes: &mut Vec<Outcome>,
-    ) {
+    ) -> bool {
+        let is_late = || {
+            self.request
+                .time
+                .is_some_and(|time| subject.begun.elapsed() >= time)
+        };
         let own = outcomes[0].verdicts.clone();
         let matters = |one: &&Alternative| one.is_likely || own.contains(&Verdict::Violated);
         let open = Vec::from_iter(reading.alternatives.iter().filter(matters));
+        let is_open = !open.is_empty();
         let differing = |some: &[&Alternative]| {
+            if is_late() {
+                return None;
+            }
             let check = self.with(&others(some, reading));
             // A reading in which the file is no history is none.
             let (mut readings, _) = check.readings(subject.files).ok()?;
@@ -162,6 +181,9 @@ impl Check {
         if found.is_empty() && together.len() > 1 {
             found.extend(differing(&together).map(|verdicts| (together, verdicts)));
         }
+        if is_open && is_late() {
+            return false;
+        }
         let mut taken = Vec::from_iter(
             found
                 .iter()
@@ -184,6 +206,7 @@ impl Check {
                 verdicts,
             });
         }
+        true
     }
 }
 

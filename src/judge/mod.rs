@@ -141,6 +141,8 @@ pub(crate) struct Check {
     pub(crate) command: String,
     /// Those of its arguments that say how the history is read.
     pub(crate) flags: Vec<String>,
+    /// Whether the history comes with its trial.
+    pub(crate) has_plan: bool,
 }
 
 /// What one reading with one model shows.
@@ -229,7 +231,11 @@ impl Check {
                 unequal.clone(),
             )
         };
-        let mut result = self.judge(
+        let check = Self {
+            has_plan: true,
+            ..self.clone()
+        };
+        let mut result = check.judge(
             &plan,
             what,
             &files,
@@ -292,6 +298,12 @@ impl Check {
             if !is_asked && calls.has_phases() {
                 return (plan.check(calls, budget), budget.has_run_out());
             }
+            if self.has_plan && is_asked && is_built_in && self.request.model.is_none() {
+                return (
+                    plan.check_only(&self.request.claims, calls, budget),
+                    budget.has_run_out(),
+                );
+            }
             let mut reports = judged(&checkers, calls, budget);
             let violations = |reports: &[Report]| {
                 reports
@@ -313,6 +325,18 @@ impl Check {
             } else if !is_asked && evidence(calls).holds().is_err() {
                 // Its final reads disagree.
                 reports.extend(judged(&[Claim::CONVERGENCE.judge()], calls, budget));
+            }
+            if !is_asked {
+                let mut more = judged(
+                    &Claim::judges(&workload::of_final_reads(calls)),
+                    calls,
+                    budget,
+                );
+                more.retain(|one| {
+                    one.verdict == Verdict::Violated
+                        && reports.iter().all(|other| other.checker != one.checker)
+                });
+                reports.extend(more);
             }
             (reports, budget.has_run_out())
         });

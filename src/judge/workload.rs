@@ -55,6 +55,14 @@ impl Workload {
     }
 }
 
+/// The claims that judge what nodes hold in the end. Linearizability does not look at that.
+pub(super) fn of_final_reads(calls: &Calls) -> Vec<Claim> {
+    let has = |name| calls.function(name).is_some();
+    let loss = (has("final-read") || has("final-read-set")).then_some(Claim::NO_LOST_WRITES);
+    let counter = Claim::of_checker("pn-counter").filter(|_| has("final-read-counter"));
+    loss.into_iter().chain(counter).collect()
+}
+
 /// What a test of a log asks, as Jepsen's Kafka test does.
 const LOG: [&str; 8] = [
     "send",

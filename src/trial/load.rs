@@ -65,7 +65,7 @@ pub(crate) struct Load {
     /// With the workloads `register` and `mixed`: the percentage of operations that read an earlier key again.
     #[serde(skip_serializing_if = "is_default")]
     pub revisit_percent: u8,
-    /// With the workload `register`: the percentage of operations that delete a key. Only `linearizable` judges such keys.
+    /// With the workload `register`: the percentage of operations that delete a key.
     #[serde(skip_serializing_if = "is_default")]
     pub delete_percent: u8,
     /// The registers that get compare-and-sets. Default: `any`.

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 
 use super::state::{Read, State, versioned};
 use crate::calls::objects::ObjectKind;
+use crate::calls::operations::Role;
 use crate::history::dictionary::Interned;
 
 /// How much could have been contradicted, and two reads of each contradiction.
@@ -19,17 +20,17 @@ pub(super) struct Found {
 
 /// Finds reads that show the same thing and different contents.
 ///
-/// `reveal` gives for a result a number of what it shows, and the contents; `is_same` says whether
+/// `reveal` gives for a read a number of what it shows, and the contents; `is_same` says whether
 /// two results of one number show the same.
 fn contradictions(
     state: &State<'_>,
-    reveal: impl Fn(u32) -> Option<(u64, u32)>,
+    reveal: impl Fn(&Read) -> Option<(u64, u32)>,
     is_same: impl Fn(u32, u32) -> bool,
 ) -> Found {
     let mut found = Found::default();
     let mut first: HashMap<u64, (&Read, u32)> = HashMap::new();
     for read in state.all_reads() {
-        let Some((shown, contents)) = reveal(read.operation) else {
+        let Some((shown, contents)) = reveal(read) else {
             continue;
         };
         found.reads += 1;
@@ -73,15 +74,20 @@ pub(super) fn states(state: &State<'_>) -> Found {
     };
     contradictions(
         state,
-        |result| updates(result).map(|(updates, contents)| (sum(updates), contents)),
+        |read| updates(read.operation).map(|(updates, contents)| (sum(updates), contents)),
         |one, other| sorted(one) == sorted(other),
     )
 }
 
 /// Reads that show the same version with different contents.
 pub(super) fn versions(state: &State<'_>) -> Found {
-    let reveal = |result| {
-        let (version, value) = versioned(state.history, result)?;
+    // Many stores count from the start again after a delete.
+    if state.object.has_any(&[Role::Delete]) {
+        return Found::default();
+    }
+    let reveal = |read: &Read| {
+        let apart = || Some((*state.history.versions.get(&read.call)?, read.operation));
+        let (version, value) = versioned(state.history, read.operation).or_else(apart)?;
         Some((u64::from(version), value))
     };
     contradictions(state, reveal, |_, _| true)

@@ -321,7 +321,8 @@ impl<'a> Judge<'a> {
             } else {
                 0
             };
-            passed.note(from, place);
+            // A poll that finds another value at an offset has passed it too.
+            passed.note(from, place + u32::from(self.mixed.contains_key(&place)));
             if let Some(position) = position {
                 self.step(process, position, poll, place, same_call, findings);
             }
@@ -487,10 +488,10 @@ impl<'a> Judge<'a> {
             .collect()
     }
 
-    /// A poll that got beyond a place.
+    /// A poll that got to a place, or beyond it.
     fn beyond(&self, place: u32) -> Option<u32> {
         let beyond = |record: &&Record| {
-            record.value != SEEK && self.places.find(record.offset) > Some(place)
+            record.value != SEEK && self.places.find(record.offset) >= Some(place)
         };
         let found = self.logs.polls(self.log).iter().find(beyond);
         found.map(|record| record.call)

@@ -162,6 +162,7 @@ fn defined(calls: &[Made]) -> BTreeMap<&'static str, i64> {
                     Some(last) if goes_on => passed.push((last, offset)),
                     _ => {}
                 }
+                passed.push((offset - 1, offset + 1));
                 last = Some(offset);
             }
         }

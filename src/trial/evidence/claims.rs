@@ -1,17 +1,16 @@
 //! Chooses the claims of a run, checks them, and amends the reports by what only the run knows.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::compose::side_by_side;
-use checkers::history::{History, Nanos, Op, Process};
+use checkers::history::{History, Nanos, Op};
 use checkers::queue::Redelivering;
-use checkers::{Availability, Budget, Checker, Loss, Report, Stale, Verdict};
+use checkers::{Availability, Budget, Checker, Report, Verdict};
 
 use super::{Observed, Settling, eviction, shards};
 use crate::trial::Scenario;
-use crate::trial::claim::Claim;
+use crate::trial::claim::{Claim, Expected};
 
 struct Checked<'a> {
     plan: &'a Scenario,
@@ -20,9 +19,8 @@ struct Checked<'a> {
 }
 
 /// Each gets the reports on all claims.
-const AMENDMENTS: [fn(&Checked<'_>, &mut [Report]); 6] = [
+const AMENDMENTS: [fn(&Checked<'_>, &mut [Report]); 5] = [
     redelivered_messages,
-    deleted_keys,
     uncompared_replicas,
     equal_states,
     worst_shard,
@@ -71,6 +69,21 @@ impl Scenario {
         }
         // Convergence that nobody asked for is reported only if it is decided.
         reports.pop_if(|report| is_unasked && report.verdict == Verdict::Undecided);
+        reports
+    }
+
+    /// The reports on these claims alone, with the settings that they have in the run.
+    pub(crate) fn check_only(
+        &self,
+        claims: &[Claim],
+        calls: &Calls,
+        budget: &Budget,
+    ) -> Vec<Report> {
+        let mut plan = self.clone();
+        plan.expect
+            .extend(claims.iter().map(|claim| (*claim, Expected::Any)));
+        let mut reports = plan.check(calls, budget);
+        reports.retain(|report| claims.iter().any(|claim| is_on(report, *claim)));
         reports
     }
 
@@ -179,31 +192,6 @@ fn equal_states(run: &Checked<'_>, reports: &mut [Report]) {
     }
 }
 
-/// Lost writes and stale reads are counted by unique values, and a deleted key is absent twice. `linearizable` judges it.
-fn deleted_keys(run: &Checked<'_>, reports: &mut [Report]) {
-    if run.plan.load.delete_percent == 0 {
-        return;
-    }
-    let mut ops = events(run.calls);
-    let deleted: BTreeSet<_> = ops
-        .iter()
-        .filter(|op| op.f == "delete")
-        .map(|op| op.key.clone())
-        .collect();
-    ops.retain(|op| op.process == Process::Nemesis || !deleted.contains(&op.key));
-    let Ok(others) = History::new(ops).map(|history| Calls::of(&history)) else {
-        return;
-    };
-    for checker in [&Loss as &dyn Checker, &Stale::default()] {
-        if let Some(report) = reports
-            .iter_mut()
-            .find(|report| report.checker == checker.name())
-        {
-            *report = checker.judge(&others, &Budget::unlimited());
-        }
-    }
-}
-
 fn redelivered_messages(run: &Checked<'_>, reports: &mut [Report]) {
     if run.plan.system.is(|system| system.client.redelivers)
         && let Some(report) = reports
@@ -294,8 +282,7 @@ mod tests {
             let mut plan = Scenario::parse(trial, std::path::Path::new("t")).unwrap();
             plan.load.workload = "unique-ids".into();
             let claim: Claim = claim.parse().unwrap();
-            plan.expect
-                .insert(claim, crate::trial::claim::Expected::Held);
+            plan.expect.insert(claim, Expected::Held);
             let system = plan.system.described_mut().unwrap();
             system.client.forwards = history == FORWARDED;
             system.steps.state.get_or_insert_default();

@@ -147,3 +147,32 @@ fn long_histories_with_unknown_outcomes_take_little_search() {
         );
     }
 }
+
+#[test]
+fn deletes_and_unknown_writes_take_little_search() {
+    let place = Place::new("limit-deletes");
+    // More writes of unknown outcome than a configuration has bits.
+    let rows = (0..10_000).map(|n| format!("{},write,x,{n},{n}.1,{n}.2,info\n0,read,x,{n},{n}.3,{n}.4,ok\n0,delete,x,,{n}.5,{n}.6,ok\n0,read,x,,{n}.7,{n}.8,ok\n", n + 1));
+    place.file("h", &(HEADER.to_owned() + &String::from_iter(rows)));
+    let verdict: serde_json::Value =
+        serde_json::from_str(&place.run(0, "check h --time 10m --format json")).unwrap();
+    assert!(verdict["figures"]["linearizable"]["configurations"].as_u64() < Some(200_000));
+}
+
+#[test]
+fn other_readings_count_against_the_time() {
+    let place = Place::new("limit-readings");
+    let names = String::from_iter((0..300).map(|column| format!("c{column},")));
+    let rows = (0..2_000).map(|n| {
+        let (cells, f) = (
+            ["a,", "b,"][n / 2 % 2].repeat(300),
+            ["write", "read"][n % 2],
+        );
+        format!(
+            "{cells}1,{f},x,{},{n}.1,{n}.2,ok\n",
+            if n == 1_999 { 1 } else { n / 2 }
+        )
+    });
+    place.file("h", &(names + HEADER + &String::from_iter(rows)));
+    has(&place.run(2, "check h --time 1ms"), &["--time"]);
+}

@@ -52,6 +52,12 @@ fn each_case_has_its_exit_code() {
             "registers-begin-at-0.edn --claim serializable",
             "depends on a guessed initial value",
         ),
+        (
+            1,
+            "message-overwritten.jsonl",
+            "1 of 4 acknowledged messages",
+        ),
+        (1, "stale-read-among-deletes.jsonl.zst", "decided by blocks"),
         (3, "brace-missing-in-line-5.edn", "line 5"),
         (1, "calls-from-a-data-frame.jsonl", "latency_ms"),
         (1, "proof-leaves-out-the-write.edn", "ends in the state 2"),

@@ -353,7 +353,9 @@ fn damaged_histories_are_read_without_a_panic() {
     let (rng, mut read) = (&mut ChaCha8Rng::seed_from_u64(8), 0);
     let cases = std::fs::read_dir(format!("{}/tests/quick/check/cases", super::ROOT)).unwrap();
     let mut cases: Vec<Vec<u8>> = cases
-        .map(|file| std::fs::read(file.unwrap().path()).unwrap())
+        .map(|file| file.unwrap().path())
+        .filter(|path| path.is_file())
+        .map(|path| std::fs::read(path).unwrap())
         .collect();
     cases.retain(|case| case.len() < 2_000 && Format::detect(case).is_ok());
     cases.sort();

@@ -199,3 +199,51 @@ fn a_spent_budget_is_named() {
         &["--memory"],
     );
 }
+
+#[test]
+fn a_name_with_two_meanings_accuses_only_if_both_do() {
+    let place = Place::new("reading-homonyms");
+    for (code, history) in [
+        (2, "a,create,x,1 a,create,x,2 a,read,x,1"),
+        (1, "a,create,x,1 a,create,x,2 a,read,x,2 a,read,x,1"),
+        (2, "a,update,x,1 a,read,x, a,insert,x,2 a,read,x,2"),
+        (1, "a,insert,x,1 a,update,x,2 a,read,x,1"),
+        (2, "a,push,x,1 a,push,x,2 a,read,x,\"[2,1]\""),
+        (2, "a,put,,1 a,put,,2 b,get,,1 b,get,,2"),
+        (2, "a,publish,x,1 b,receive,x,1 c,receive,x,1"),
+        (1, "a,publish,x,1 b,receive,x,1 b,receive,x,1"),
+    ] {
+        place.file("h", &rows(&Vec::from_iter(history.split(' '))));
+        place.run(code, "check h");
+    }
+}
+
+#[test]
+fn no_advice_discards_what_a_write_replaced() {
+    let place = Place::new("reading-swaps");
+    for (first, code) in [("nil", 1), ("9", 2)] {
+        place.file(
+            "h",
+            &events(&[
+                ("write", "3", first),
+                ("write", "4", "3"),
+                ("write", "5", "3"),
+                ("read", "nil", "5"),
+            ]),
+        );
+        let text = place.run(code, "check h");
+        assert!(!text.contains("=ok"), "{text}");
+    }
+}
+
+#[test]
+fn a_lost_delete_violates_each_claim() {
+    let place = Place::new("reading-delete");
+    place.file("h", "client,f,key,value,node,start,end\n1,write,x,1,n1,1,2\n1,delete,x,,n1,3,4\n1,read,x,1,n1,5,6\n2,final-read,x,1,n1,7,8\n");
+    for claim in ["linearizable", "no-lost-writes", "no-stale-reads"] {
+        has(
+            &place.run(1, &format!("check h --claim {claim}")),
+            &["delete"],
+        );
+    }
+}

@@ -85,6 +85,9 @@ pub(super) fn find(reading: &mut Reading, given: &Given) {
         let counts = matches!(role, Increment | Decrement);
         if counts || !only(profile.answers, understood & !MAP) {
             let acknowledged = own().filter(|at| calls.outcome[*at] == Kind::Ok);
+            if matches!(role, Write | Put | Delete | Cas) {
+                doubts.old_values(calls, acknowledged.clone(), role);
+            }
             acknowledged.for_each(|at| doubts.result(calls, at, role, understood));
         }
         if !matches!(role, Add | Append | Enqueue | Push) {
@@ -213,6 +216,23 @@ impl Doubts {
             if parts(at).first().is_some_and(is_apart) {
                 let why = "adds several elements at once; record one operation for each";
                 self.add(calls, at, Some(calls.key[at]), why);
+            }
+        }
+    }
+
+    /// A result that may be the previous value is evidence, which `--as` would discard.
+    fn old_values(&mut self, calls: &Calls, own: impl Iterator<Item = usize>, role: Role) {
+        let written = super::writes::written(calls);
+        for at in own.filter(|at| !calls.is_echo(*at)) {
+            let result = calls.result[at];
+            let is_flag = only(shape(calls, result), ACKNOWLEDGEMENT)
+                || role == Role::Cas && number(calls, result) == Some(1);
+            if !is_flag && written.contains(&(calls.key[at], result)) {
+                let why = format!(
+                    "returns {}, which may be the value that it replaced; if so, record it as a cas from that value, and else without its result",
+                    crate::explain::short(&calls.value(result))
+                );
+                self.add(calls, at, Some(calls.key[at]), &why);
             }
         }
     }

@@ -124,6 +124,7 @@ impl Calls {
         keep(&mut self.outcome, kept);
         renumber(&mut self.lapsed, kept);
         renumber(&mut self.errors, kept);
+        renumber(&mut self.versions, kept);
         if self.has_crossed() {
             let crossed = (0..)
                 .zip(kept)

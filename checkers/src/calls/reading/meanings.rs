@@ -11,7 +11,7 @@ use super::shapes::{
     ACKNOWLEDGEMENT, COMPOSITE, LIST, MAP, NO, NOTHING, NUMBER, OTHER_LIST, PAIR, Profile, SCALAR,
     STEPS, Shapes, TEXT, YES, fields, items, only, shape,
 };
-use super::{Choice, Given, Reading, steps};
+use super::{Choice, Given, Reading, homonyms, steps};
 use crate::Verdict;
 use crate::by_key::narrow;
 use crate::calls::Calls;
@@ -112,6 +112,7 @@ const fn sure(meaning: &str) -> Candidate<'_> {
 
 pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
     set_aside(&mut reading, given);
+    homonyms::offer_queue(&mut reading, given);
     let names = reading.calls.fs.list().to_vec();
     let candidates: Vec<Vec<Candidate<'_>>> = (0..)
         .zip(&names)
@@ -130,7 +131,9 @@ pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
                 reading.unknown.push(name.to_string());
                 continue;
             };
-            let is_guess = candidate.is_guess && reading.profiles[f].effective > 0;
+            let is_open = u16::try_from(f)
+                .is_ok_and(|f| homonyms::is_open(&reading.calls, given, f, meaning));
+            let is_guess = (candidate.is_guess || is_open) && reading.profiles[f].effective > 0;
             let flag = Choice::As(name.to_string(), meaning.to_owned()).to_string();
             reading
                 .flags

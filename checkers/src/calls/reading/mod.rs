@@ -11,17 +11,20 @@
 //! | the shapes of each function | `shapes` |
 //! | a key inside the values | `keys` |
 //! | the meanings that shapes and `names` allow | `meanings` |
+//! | names with a second meaning | `homonyms` |
 //! | several keys in one call | `several` |
 //! | transactions | `steps` |
 //! | results inside records | `wrappers` |
 //! | errors, and words whose meaning is given | `outcomes` |
 //! | refusals, empty results, batches | `results` |
+//! | old values and versions that writes return | `writes` |
 //! | documents, balances | `values` |
 //! | what is left unexplained | `doubts` |
 
 mod choice;
 mod doubts;
 mod edit;
+mod homonyms;
 mod keys;
 mod meanings;
 pub(crate) mod names;
@@ -32,6 +35,7 @@ mod shapes;
 mod steps;
 mod values;
 mod wrappers;
+mod writes;
 
 use super::Calls;
 
@@ -138,6 +142,7 @@ impl Reading {
                 results::read(one, given)
             });
         let finished = all.map(|mut one| {
+            writes::read(&mut one, given);
             values::read(&mut one, given);
             doubts::find(&mut one, given);
             one.calls.values.forget_index();

@@ -156,7 +156,7 @@ pub(crate) fn is_circumstance(field: &str) -> bool {
         retries comment note debug index seq term epoch version revision consistency level final \
         hostname port ip addr peer member broker coordinator instance pod machine site backend via served \
         role request req rid trace span correlation op opid txid txn rev etag took rtt ms us ns bytes \
-        size phase fault nemesis conn connection pid tid";
+        size phase fault nemesis conn connection pid tid retried redirected forwarded hedged cached batched slow";
     is_one_of(WORDS, field) && !is_scope(field)
 }
 
@@ -210,6 +210,16 @@ pub(crate) fn absence(says: &impl Fn(&str) -> bool) -> Option<&'static str> {
 /// Whether a field of this name is likely to hold the value.
 pub(super) fn is_value(field: &str) -> bool {
     has("value val v data body payload", field)
+}
+
+/// Whether a field of this name holds the version of a value.
+pub(super) fn is_version(field: &str) -> bool {
+    is_one_of("version revision rev etag", field)
+}
+
+/// Whether a field of this name says which kind of response a record is.
+pub(super) fn is_tag(field: &str) -> bool {
+    has("type kind tag result", field)
 }
 
 /// Whether a word says that this operation was done, as `acquired` and `stored` do.

@@ -7,6 +7,7 @@ use super::shapes::{
     shape, text,
 };
 use super::{Given, Reading, names};
+use crate::by_key::narrow;
 use crate::calls::functions::{Access, Function};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NO_VALUE};
@@ -22,6 +23,9 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
             (Role::Read | Role::Get, _) => {
                 records(reading, given, f, &["write", "put", "cas", "append"])
             }
+            (Role::FinalRead, _) if has_versions(&reading.calls, f) => {
+                records(reading, given, f, &["write", "put", "cas"])
+            }
             (Role::Dequeue | Role::Pop, _) => records(reading, given, f, &["enqueue", "push"]),
             (Role::Transaction | Role::Generate | Role::Send | Role::Other, _) => None,
             (role, Access::Writes) => flags(reading, f, role).or_else(|| counts(reading, f, role)),
@@ -33,6 +37,30 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
             reading.survey();
         }
     }
+}
+
+fn has_versions(calls: &Calls, f: u16) -> bool {
+    let mut own = calls
+        .of_function(f)
+        .into_iter()
+        .filter(|at| !calls.is_echo(*at));
+    own.any(|at| calls.part(calls.result[at], "version").is_some())
+}
+
+/// Whether a record only confirms a write: by a tag, the value that was written, or the version that it made.
+fn confirms(calls: &Calls, record: &[[u32; 2]], written: u32) -> bool {
+    let name = |field: &[u32; 2]| text(calls, field[0]).unwrap_or_default();
+    let affirms = |field: &[u32; 2]| {
+        let word = text(calls, field[1]);
+        names::is_tag(name(field))
+            && word.is_some_and(|word| names::is_success(word, "write") || word.ends_with("_ok"))
+            || names::is_value(name(field)) && field[1] == written
+            || names::is_version(name(field))
+                && (number(calls, field[1]) > Some(0) || word.is_some_and(|word| !word.is_empty()))
+    };
+    let is_aside =
+        |field: &[u32; 2]| names::is_circumstance(name(field)) || names::is_key(name(field));
+    record.iter().any(affirms) && record.iter().all(|field| affirms(field) || is_aside(field))
 }
 
 /// The acknowledged calls of a function that neither repeat their argument nor give it only now.
@@ -141,6 +169,12 @@ fn records(reading: &mut Reading, given: &Given, f: u16, writers: &[&str]) -> Op
             let why = "returns a record with an unknown status, or without a value; say what it means with --as";
             reading.doubts.add(calls, at, Some(calls.key[at]), why);
         }
+        if let Some(version) = calls
+            .part(calls.result[at], "version")
+            .filter(|version| *version != NIL && value.is_some())
+        {
+            calls.versions.insert(narrow(at), version);
+        }
         calls.result[at] = value.unwrap_or(NIL);
     }
     Some(phrase)
@@ -206,6 +240,16 @@ fn flags(reading: &mut Reading, f: u16, role: Role) -> Option<String> {
                     true => Some(TRUE),
                     false => (word != TRUE).then_some(word),
                 })
+            }
+            // A refused condition may return the present version too.
+            _ if !is_lock
+                && confirms(calls, all, asked)
+                && (role != Role::Cas
+                    || all
+                        .iter()
+                        .any(|one| text(calls, one[0]).is_some_and(names::is_tag))) =>
+            {
+                Some(TRUE)
             }
             _ => (shape(calls, result) == MAP && all.iter().all(is_blank)).then_some(NIL),
         };

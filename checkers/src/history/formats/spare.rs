@@ -195,7 +195,13 @@ impl Spare {
                     .any(|all| all.get(*f) == Some(&None))
             };
             let conditional = denied.iter().copied().find(|f| is_conditional(f));
-            let is_likely = column.is_telling || denied.iter().all(varies);
+            // A flag that is set on some reads and not on others says how an operation ran.
+            let mut of_reads = column.denials.values().filter(|all| {
+                all.iter()
+                    .any(|(f, denial)| names::reads(f) && denial.is_none())
+            });
+            let is_manner = conditional.is_none() && of_reads.nth(1).is_some();
+            let is_likely = column.is_telling || denied.iter().all(varies) && !is_manner;
             inferred.successes.push(name.clone());
             inferred.alternatives.push(Alternative::new(
                 field("none"),

@@ -362,7 +362,7 @@ impl Layout {
         let field = late
             .into_iter()
             .find(|field| self.wants(*field) && may_be(name, *field));
-        if field.is_some() || self.columns.len() < 2 * Sample::COLUMNS {
+        if field.is_some() || self.columns.len() <= position + 2 * Sample::COLUMNS {
             self.columns.push((name.to_owned(), field));
         }
         field
@@ -653,13 +653,31 @@ impl Layout {
         let Some(fs) = self.place(Field::F).map(|f| &sample.columns[f].cells) else {
             return;
         };
-        let is_cas = |row| {
+        let is_cas = |row: &usize| {
             fs.get(row)
                 .is_some_and(|f| names::of_function(f) == Hint::Means(&["cas"]))
         };
         let mut own = self.free(sample);
+        // An empty column says that all expect an absent key, unless the expected values are elsewhere.
+        let values = self
+            .place(Field::Value)
+            .map(|value| &sample.columns[value].cells);
+        let is_single = |cell: &String| {
+            !cell.is_empty()
+                && cell
+                    .chars()
+                    .all(|c| c.is_alphanumeric() || "-_.".contains(c))
+        };
+        let mut swaps = fs.keys().filter(|row| is_cas(row)).peekable();
+        let only_creates = swaps.peek().is_some()
+            && swaps.all(|row| values.is_none_or(|cells| cells.get(row).is_none_or(is_single)))
+            && own
+                .iter()
+                .all(|(_, one)| one.cells.is_empty() || !names::is_expected(&one.name));
         own.retain(|(_, one)| {
-            !one.cells.is_empty() && one.cells.keys().all(is_cas) && !one.is_mostly(is_status)
+            (!one.cells.is_empty() || only_creates && names::is_expected(&one.name))
+                && one.cells.keys().all(is_cas)
+                && !one.is_mostly(is_status)
         });
         let (expected, new): (Vec<_>, Vec<_>) = own
             .into_iter()
