@@ -91,6 +91,8 @@ checkers! {
     "strong-session-serializable" => Isolation::of(Level::StrongSessionSerializable),
     "strict-serializable" => Isolation::of(Level::StrictSerializable),
     "isolation" => Isolation::default(),
+    "invariants" => crate::survival::Own("invariants"),
+    "assertions" => crate::survival::Own("assertions"),
     "no-crash" => NoCrash,
     "recovers" => Recovers,
     "fails-over" => crate::survival::FailsOver,

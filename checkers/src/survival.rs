@@ -144,3 +144,19 @@ impl Checker for Recovers {
         report
     }
 }
+
+/// The invariants of a system file, or the assertions in a server. Only a run asks those, so the harness decides.
+pub(crate) struct Own(pub(crate) &'static str);
+
+impl Checker for Own {
+    fn name(&self) -> &str {
+        self.0
+    }
+
+    fn judge(&self, _: &Calls, _: &Budget) -> Report {
+        Report::undecided(
+            self.0,
+            format!("it needs a run of a system that has {}", self.0),
+        )
+    }
+}

@@ -130,7 +130,7 @@ fn on_hosts(
         let is_named = |claim| {
             args.claim.map_or(
                 trial.expect.is_empty()
-                    || trial.expect.contains_key(&claim)
+                    || trial.expected(claim).is_some()
                     || Claim::OF_EVERY_RUN.contains(&claim),
                 |asked| asked == claim,
             )

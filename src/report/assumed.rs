@@ -22,6 +22,7 @@ impl Assumed {
         let claims = plan.expect.iter().filter(|(claim, expected)| {
             **expected == Expected::Held
                 && **claim != Claim::CONVERGENCE
+                && !Claim::is_own(claim.checker())
                 && !Claim::is_of_every_run(claim.checker())
         });
         is_assumed.then(|| Self {

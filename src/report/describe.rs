@@ -27,6 +27,7 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
         .crash
         .map(|crash| format!(" It showed after {crash}."));
     let mut text = crash.unwrap_or_default();
+    text.extend(super::assertions::unreached([verdict]).map(|sentence| format!(" {sentence}")));
     text.extend(verdict.uncaught().map(|uncaught| format!(" {uncaught}")));
     if let Some(condition) = verdict.guesses().condition() {
         text += &format!(" The verdict {condition}.");

@@ -2,6 +2,7 @@
 
 pub(crate) mod account;
 pub(crate) mod anomaly;
+mod assertions;
 pub(crate) mod assumed;
 pub(crate) mod campaign;
 pub(crate) mod catalogue;

@@ -484,6 +484,11 @@ impl RunVerdict {
         verdict.add_section(super::assumed::Assumed::of(plan));
         verdict.add_section(super::unsynced::Unsynced::of(calls, &verdict));
         verdict.add_section(super::remedy::Remedy::of(plan, calls, &verdict));
+        verdict.add_section(
+            plan.system
+                .described()
+                .and_then(|_| super::assertions::Reached::of(calls)),
+        );
         verdict.add_section(evidence.situations);
         verdict.add_section(super::crashes::Exposure::of(plan, calls, &verdict));
         if plan.system.described().is_some() || evidence.gap.is_some() {
@@ -593,6 +598,7 @@ impl RunVerdict {
         let unsynced = self.section::<super::unsynced::Unsynced>();
         let kept = ROW_METRICS.map(Metric::path);
         let uncaught = self.uncaught();
+        let reached = self.section::<super::assertions::Reached>();
         self.figures.retain(|checker, figures| {
             if let Value::Object(figures) = figures {
                 figures.retain(|name, _| kept.contains(&(checker, name)));
@@ -602,6 +608,7 @@ impl RunVerdict {
         self.add_section(outcome);
         self.add_section(terms);
         self.add_section(uncaught);
+        self.add_section(reached);
         self.add_section(situations);
         self.add_section(exposure);
         self.add_section(losses);
@@ -779,7 +786,7 @@ impl RunVerdict {
     }
 
     fn add_claim(&mut self, plan: &Scenario, claim: Claim, report: &Report) {
-        let expected = plan.expect.get(&claim).copied();
+        let expected = plan.expected(claim);
         // What refutes several levels of isolation is one finding.
         let mut ids = Vec::new();
         for anomaly in &report.anomalies {

@@ -173,7 +173,15 @@ impl Episodes {
                 .claim(claim)
                 .is_some_and(|of| of.verdict != Verdict::Violated)
         });
-        if !has_survived || verdict.unrecovered().is_some() || verdict.recovery.equal == Some(false)
+        // A broken invariant or a failed assertion would stay so.
+        let is_spoilt = verdict
+            .findings
+            .iter()
+            .any(|finding| Claim::is_own(&finding.claim));
+        if is_spoilt
+            || !has_survived
+            || verdict.unrecovered().is_some()
+            || verdict.recovery.equal == Some(false)
         {
             self.wipe();
         }

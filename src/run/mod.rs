@@ -103,6 +103,7 @@ async fn record(
     context: &Context,
     (run, tenure, earlier_keys): (Run, Tenure, Keys),
 ) -> Result<Record, StoreError> {
+    let plan = &plan.fitted_to_batches();
     store::write_file(&directory.join(PLAN), plan.to_toml().as_bytes())?;
     let mut recorder = Recorder::new(Some(Journal::create(&directory.join(HISTORY))?));
     let mut display = Display::new(context.progress, &plan.name, context.relay.clone());

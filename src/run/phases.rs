@@ -300,6 +300,10 @@ impl<T: Observable> Phases<'_, T> {
         self.note("heal", Value::Nil);
         let healed = self.heal().await?;
         self.note("heal", healed);
+        let inspector = self.testbed.directory().notebook.inspector();
+        if let Some(inspector) = &inspector {
+            inspector.end_load().await;
+        }
         self.begin("recover");
         let healed_at = self.testbed.world().now();
         // A load that reached nothing leaves nothing to wait for.
@@ -362,6 +366,18 @@ impl<T: Observable> Phases<'_, T> {
             if !writes.lapses.is_empty() {
                 writes.after_ms = (self.now() - healed_at) / 1_000_000;
             }
+        }
+        if let Some(inspector) = &inspector {
+            inspector
+                .conclude(
+                    if has_lost_node || !writes.succeeded {
+                        Duration::ZERO
+                    } else {
+                        patience.limit()
+                    },
+                    self.stop,
+                )
+                .await;
         }
         self.note_evidence(Observed {
             settling: Some(settling),
@@ -462,6 +478,9 @@ impl<T: Observable> Phases<'_, T> {
         observed.failovers = notebook
             .failover_bound()
             .map(|_| notebook.failovers().clone());
+        if let Some(inspector) = notebook.inspector() {
+            observed.own = inspector.inspection().await;
+        }
         observed.layout = Some(self.layout()).filter(|layout| !layout.is_plain());
         let value = serde_json::from_value(settings::to_data(&observed));
         self.note(EVIDENCE, value.expect("evidence has no fractions"));

@@ -56,6 +56,15 @@ impl Promises {
                     )
                 })?;
         }
+        if asked.is_empty()
+            && let Some(system) = base
+                .system
+                .described()
+                .filter(|system| system.load.is_some())
+        {
+            claims.retain(|_| system.has_client());
+            claims.extend((!system.invariants.is_empty()).then_some(Claim::INVARIANTS));
+        }
         for (claim, _) in base
             .system
             .described()

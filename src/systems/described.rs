@@ -286,6 +286,7 @@ impl SystemFile {
 
             programs,
             left: Default::default(),
+            inspector: OnceLock::new(),
             evictions: Default::default(),
             servers: Default::default(),
             trouble,

@@ -12,6 +12,7 @@ pub(crate) mod description;
 pub(crate) mod error;
 mod host;
 mod http;
+pub(crate) mod inspection;
 pub(crate) mod layout;
 pub(crate) mod notebook;
 mod operator;

@@ -1,11 +1,13 @@
 //! What clients and the operator see of a run besides its history, on the run's clock.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant, SystemTime};
 
 use checkers::history::{Op, Process, Value};
 use serde::{Deserialize, Serialize};
+
+use super::operator::inspector::Inspector;
 
 /// The file of a run with its [`LogTimes`].
 pub(crate) const LOG_TIMES: &str = "log-times.json";
@@ -20,6 +22,7 @@ pub(crate) struct Notebook {
     /// The nodes that faults have taken away, and since when.
     away: Mutex<(Vec<usize>, u64)>,
     failovers: Mutex<Failovers>,
+    pub(super) inspector: OnceLock<Weak<Inspector>>,
     responses: Mutex<VecDeque<Received>>,
 }
 
@@ -98,6 +101,11 @@ impl Notebook {
 
     pub(crate) fn opening(&self) -> Option<&Opening> {
         self.opening.get()
+    }
+
+    /// None of the reference nodes.
+    pub(crate) fn inspector(&self) -> Option<Arc<Inspector>> {
+        self.inspector.get()?.upgrade()
     }
 
     pub(crate) fn failover_bound(&self) -> Option<Duration> {

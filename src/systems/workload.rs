@@ -111,6 +111,7 @@ static TABLE: &[Properties] = &[
     row("ranges",         Objects::Opaque,           &[Search],           RACES, FEW_KEYS),
     row("counter",        Objects::Counters,         &[Standard],         RACES, FEW_KEYS),
     row("convergence",    Objects::Deletable,        &[Standard, Search], RACES, FEW_KEYS),
+    row("command",        Objects::Opaque,           &[Standard, Search], ALL, FEW_KEYS),
     row("bank",           Objects::Accounts,         &[Contended],        RACES, FEW_KEYS),
     row("lock",           Objects::Opaque,           &[Contended],        RACES, FEW_KEYS),
     row("mixed",          Objects::RegistersAndSets, &[],                 RACES, FEW_KEYS),

@@ -50,6 +50,10 @@ impl Claim {
     pub(crate) const FAILS_OVER: Self = Self::of("fails-over");
     /// All replicas are equal in the end.
     pub(crate) const CONVERGENCE: Self = Self::of("convergence");
+    /// The invariants of the system file hold.
+    pub(crate) const INVARIANTS: Self = Self::of("invariants");
+    /// No assertion inside a server fails.
+    pub(crate) const ASSERTIONS: Self = Self::of("assertions");
     /// Every run checks these, and a violation fails it unless the trial names the claim.
     pub(crate) const OF_EVERY_RUN: [Self; 2] = [Self::NO_CRASH, Self::RECOVERS];
 
@@ -59,6 +63,11 @@ impl Claim {
             .iter()
             .chain([&Self::FAILS_OVER])
             .any(|claim| claim.checker == name)
+    }
+
+    /// Whether the system itself states the claim of that name. It must then hold, unless the trial says otherwise.
+    pub(crate) fn is_own(name: &str) -> bool {
+        [Self::INVARIANTS.checker, Self::ASSERTIONS.checker].contains(&name)
     }
 
     const fn of(checker: &'static str) -> Self {
@@ -181,6 +190,8 @@ impl Claim {
 const MEASURES: &[(&str, &str, &str)] = &[
     ("leases", "renewals", "renewal"),
     ("watch", "events", "delivered event"),
+    ("invariants", "answers", "answer"),
+    ("assertions", "evaluated", "assertion"),
     ("no-crash", "nodes", "node"),
     ("recovers", "attempts", "write"),
     ("fails-over", "failovers", "failover"),

@@ -109,6 +109,21 @@ pub(crate) fn files_of(own: &SystemFile) -> BTreeSet<PathBuf> {
         files.extend(beside.into_iter().flat_map(entries).filter(is_source));
         files.extend(named.is_file().then_some(named));
     }
+    files.extend(
+        entries(directory)
+            .into_iter()
+            .filter(|file| own.own_commands().next().is_some() && is_source(file)),
+    );
+    // A generator reads scripts and settings of any kind.
+    let named = own
+        .own_commands()
+        .flat_map(|command| command.split(|c: char| c.is_whitespace() || "=@<'\";()".contains(c)));
+    files.extend(
+        named
+            .filter(|word| !word.starts_with(['/', '.']) || word.starts_with("./"))
+            .map(|word| directory.join(word))
+            .filter(|file| file.is_file()),
+    );
     let steps = Vec::from_iter(roles.iter().map(|role| settings::to_data(&role.steps)));
     let steps = steps
         .iter()

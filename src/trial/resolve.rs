@@ -7,12 +7,14 @@ use std::time::Duration;
 use fixtures::config::Replication;
 
 use super::file::{Lab, SystemWord, TrialFile};
+use super::load::Load;
 use super::scenario::{Control, Member, Purpose, Subject};
 use super::{PlanError, Scenario, SystemName, read};
 use crate::hosts::image::Recipe;
 use crate::hosts::inventory::{self, Host, Via};
 use crate::secrets;
 use crate::settings::{self, Span, is_default};
+use crate::systems::description::own::COMMAND;
 use crate::systems::description::{SystemFile, Word};
 
 const LAB_NODES: u8 = 5;
@@ -77,6 +79,11 @@ impl Scenario {
         if !matches!(file.system, SystemWord::BuiltIn(_)) {
             file.load.recovery.get_or_insert(Span(RECOVERY));
             file.load.rate = file.load.rate.or(system.is_attached().then_some(RATE));
+        }
+        if system.is(SystemFile::has_only_generator)
+            && file.load.workload == Load::default().workload
+        {
+            file.load.workload = COMMAND.into();
         }
         file.load.recovery = Some(Span(file.load.recovery()));
         if let Some(image) = &mut file.lab.image {
@@ -289,7 +296,7 @@ fn locate(system: &mut SystemFile, file: &Path) -> Result<Vec<Host>, String> {
         .and_then(|group| group.compose.clone())
     {
         hosts.extend(system.take_containers()?);
-        if !system.has_client() {
+        if !system.has_client() && system.load.is_none() {
             return Err(format!(
                 "no database that schism knows answers on port {}; `schism init DIRECTORY --from {}` writes a system file that needs only its client",
                 system.port,

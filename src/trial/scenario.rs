@@ -168,7 +168,11 @@ impl Subject {
             Self::Reference(mode) => reference::operations(mode),
             Self::Described(system) => system.client.described(),
         };
-        chosen.unwrap_or_else(|| self.kind().operations().to_vec())
+        let chosen = chosen.unwrap_or_else(|| self.kind().operations().to_vec());
+        match self.described() {
+            Some(system) => system.with_batches(chosen),
+            None => chosen,
+        }
     }
 
     /// Its options, as the verdict records them.
@@ -211,7 +215,7 @@ impl Scenario {
     /// The operations of its clients. A program is started to ask it.
     pub(crate) async fn speaks(&self, nodes: &[Node]) -> Result<Vec<&'static str>, DbError> {
         match self.system.described() {
-            Some(system) => system.speaks(nodes).await,
+            Some(system) => Ok(system.with_batches(system.speaks(nodes).await?)),
             None => Ok(self.system.operations()),
         }
     }
@@ -265,6 +269,7 @@ impl Scenario {
         let checked = report.flatten().into_iter();
         checked
             .filter_map(|report| Claim::of_checker(&report.checker))
+            .chain(self.claim_of_batches())
             .collect()
     }
 

@@ -13,6 +13,7 @@ mod installed;
 mod lab;
 mod newcomer;
 mod oracle;
+mod own_rules;
 mod own_system;
 mod parallel;
 mod places;

@@ -33,6 +33,8 @@ const TABLES: &[(&str, &str, &str)] = &[
     (SYSTEM, "Probing", "`[probe]`"),
     (SYSTEM, "Exploring", "`[explore]`"),
     (SYSTEM, "Workaround", "`[[explore.workarounds]]`"),
+    (SYSTEM, "Generator", "`[load]`"),
+    (SYSTEM, "Invariant", "`[invariant.NAME]`"),
     (SYSTEM, "Client", "`[client]`"),
     (SYSTEM, "Sql", "`[client.sql]`"),
     (SYSTEM, "Transaction", "`[client.sql.txn]`"),

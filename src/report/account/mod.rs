@@ -152,7 +152,7 @@ impl Account {
             .clone()
             .min()
             .zip(times.max())
-            .unwrap_or((0, run.length()));
+            .unwrap_or((0, finding.noticed(&run.calls).unwrap_or(run.length())));
         // What came after a write was first missed did not lose it.
         let to = if let Shape::Lost { miss, .. } = &shape {
             miss.ended

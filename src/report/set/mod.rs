@@ -293,6 +293,9 @@ impl<'a> Set<'a> {
                 said.push(remarks);
             }
         }
+        all.extend(super::assertions::unreached(
+            self.rows.iter().map(|row| row.run),
+        ));
         all.extend(
             [uncaught, failover, points, self.omitted.clone()]
                 .into_iter()

@@ -134,6 +134,11 @@ impl Run<'_> {
             at_ms,
             ..Symptom::default()
         };
+        if Claim::is_own(claim) {
+            return findings
+                .map(|finding| at(finding.noticed(calls).map(|time| time / MS)))
+                .collect();
+        }
         let in_the_end = self.excuse(&at(None));
         let (mut all, early): (Vec<_>, Vec<_>) = findings
             .map(|finding| at(shown_ms(finding, calls)))
@@ -203,6 +208,14 @@ impl Run<'_> {
         let down = std::collections::BTreeSet::from_iter(nodes).len();
         symptom.claim == Claim::RECOVERS && down * 2 >= self.plan.data_count()
             || symptom.claim == Claim::CONVERGENCE && symptom.suspicion.is_some() && down > 0
+    }
+}
+
+impl Finding {
+    /// Of a broken invariant or a failed assertion: the time of the last event before it was noticed.
+    pub(in crate::report) fn noticed(&self, calls: &Calls) -> Option<u64> {
+        let index = self.ops.first().filter(|_| Claim::is_own(&self.claim))?;
+        Some(calls.nemesis().iter().find(|op| op.index == *index)?.time)
     }
 }
 

@@ -45,6 +45,10 @@ impl Section for super::decision::Terms {
     const NAME: &str = "terms";
 }
 
+impl Section for crate::report::assertions::Reached {
+    const NAME: &str = "reached";
+}
+
 impl Section for Layout {
     const NAME: &str = "layout";
 }

@@ -96,7 +96,7 @@ impl Signature {
         promises: &Promises,
     ) -> Vec<Self> {
         let mut all = Self::all(verdict);
-        all.retain(|one| promises.0.contains(&one.claim));
+        all.retain(|one| promises.0.contains(&one.claim) || Claim::is_own(one.claim.checker()));
         // An attached system that does not recover gets no repeat.
         if all
             .iter()

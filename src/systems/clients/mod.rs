@@ -19,7 +19,7 @@ pub(crate) mod statements;
 pub(crate) mod template;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use checkers::history::Value;
@@ -33,10 +33,12 @@ use crate::systems::clients::program::{Programs, Seat};
 use crate::systems::clients::request::{Names, Request};
 use crate::systems::clients::template::Target;
 use crate::systems::description::SystemFile;
+use crate::systems::description::own::BATCH;
 use crate::systems::description::roles::Role;
 use crate::systems::error::{ErrorKind, OpError};
 use crate::systems::http::https;
 use crate::systems::notebook::Response;
+use crate::systems::operator::inspector::Inspector;
 use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
 
 /// Stands for the node of a final read that any node may have served.
@@ -95,6 +97,8 @@ pub(super) struct Shared {
     /// By node: its last count of evicted keys, and how far that has risen during the run.
     pub(super) evictions: Mutex<BTreeMap<String, (u64, u64)>>,
     pub(super) servers: Mutex<servers::Servers>,
+    /// It runs the batches of a load generator.
+    pub(super) inspector: OnceLock<Weak<Inspector>>,
     /// Why the run must end, if it must.
     pub(super) trouble: Arc<OnceLock<String>>,
 }
@@ -136,6 +140,7 @@ impl Shared {
                     .map(|_| redis::Link::default())
                     .collect(),
             ),
+            (None, client) if client.http.is_none() => Way::None,
             (None, _) => Way::Http(Box::new(exchange::Session {
                 client: https(&self.targets[0].access.tls)
                     .build()
@@ -162,6 +167,8 @@ pub(super) struct Link {
 }
 
 enum Way {
+    /// The file has only a load generator.
+    None,
     Program(Seat),
     Http(Box<exchange::Session>),
     Sql(Vec<Option<sql::Link>>),
@@ -170,6 +177,14 @@ enum Way {
 
 impl Link {
     async fn send(&mut self, node: usize, request: &Request, timeout: Duration) -> Answer {
+        if request.f == BATCH
+            && let Some(inspector) = self.shared.inspector.get().and_then(Weak::upgrade)
+        {
+            return match inspector.batch(node, timeout).await {
+                Ok(()) => Answer::Ok(Value::Nil),
+                Err(why) => Answer::Unknown(OpError::other(why)),
+            };
+        }
         if let Err(error) = self.note(request) {
             return Answer::Fail(OpError::other(format!("cannot record its key: {error}")));
         }
@@ -196,6 +211,7 @@ impl Link {
                     .ask(&mut links[node], target, request, timeout)
                     .await
             }
+            (Way::None, ..) => Answer::Fail(ErrorKind::Undescribed.with(request.f)),
             _ => unreachable!("the way is that of the options"),
         };
         if let Answer::Fail(OpError { text: why, .. })

@@ -10,6 +10,7 @@ use workloads::generator::Invocation;
 
 use super::Answer;
 use crate::systems::arguments::{self, unknown};
+use crate::systems::description::own::BATCH;
 use crate::systems::error::{ErrorKind, OpError};
 use crate::systems::shards::Shards;
 use crate::systems::workload::Objects;
@@ -146,7 +147,7 @@ impl Names {
             "final-read-set" => "read-set",
             word => word,
         };
-        let known = OPERATIONS.iter().find(|f| **f == word);
+        let known = OPERATIONS.iter().chain([&BATCH]).find(|f| **f == word);
         let mut request = Request {
             f: known.ok_or_else(|| unknown(op))?,
             key: op.key.as_ref().map(|key| self.long(key)).transpose()?,

@@ -8,13 +8,14 @@ use checkers::history::Value;
 use super::program::{Programs, Seat};
 use super::request::Request;
 use super::{Answer, Link, Shared, Way};
+use crate::systems::description::own::BATCH;
 use crate::systems::shards::pinned;
 
 impl Shared {
     /// A write of the workload, to a key that the load does not use.
     pub(in crate::systems) fn scratch_write(&self, shard: usize) -> Option<Request> {
         let operations = workloads::find(self.names.workload)?.operations;
-        let f = ["write", "add", "enqueue", "send", "increment", "txn"]
+        let f = ["write", "add", "enqueue", "send", "increment", "txn", BATCH]
             .into_iter()
             .find(|f| operations.contains(f))?;
         let name = match self.names.shards.members() {
@@ -36,6 +37,7 @@ impl Shared {
                     Value::Int(1),
                 ])]),
             ),
+            BATCH => (None, Value::Nil),
             _ => (Some(key), Value::Int(1)),
         };
         Some(Request {

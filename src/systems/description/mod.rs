@@ -3,6 +3,7 @@
 mod facts;
 mod like;
 mod named;
+pub(crate) mod own;
 pub(crate) mod peers;
 pub(crate) mod process;
 mod promises;
@@ -44,7 +45,7 @@ pub(crate) const READ_THE_LEADER: &str =
 /// A system of the user's own: how to steer its nodes, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-#[schemars(title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["name", "client", "localhost"]}, {"required": ["hosts"]}]))]
+#[schemars(title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["name", "client", "localhost"]}, {"required": ["name", "load"]}, {"required": ["hosts"]}]))]
 pub(crate) struct SystemFile {
     /// What reports call it.
     pub name: String,
@@ -126,6 +127,11 @@ pub(crate) struct SystemFile {
     pub roles: Vec<Role>,
     /// How its clients work.
     pub client: Client,
+    /// Its own load generator. With one, it needs no client.
+    pub load: Option<own::Generator>,
+    /// Its own rules, by name. Every run checks them, as the claim `invariants`.
+    #[serde(rename = "invariant", skip_serializing_if = "BTreeMap::is_empty")]
+    pub invariants: BTreeMap<String, own::Invariant>,
     /// Set by schism: the directory of this file, where clients and local steps start.
     #[serde(skip_serializing_if = "is_empty")]
     pub directory: PathBuf,
@@ -445,6 +451,7 @@ impl SystemFile {
             ));
         }
         self.check_client()?;
+        self.check_own()?;
         self.check_roles()?;
         self.check_peers()?;
         self.check_facts()
@@ -458,9 +465,9 @@ impl SystemFile {
             client.sql.is_some(),
             client.redis.is_some(),
         ];
-        if ways.iter().filter(|way| **way).count() != 1 {
+        if ways.iter().filter(|way| **way).count() != 1 && !self.has_only_generator() {
             return Err(
-                "[client] needs one of program = [\"python3\", \"client.py\"], http, sql, redis and like"
+                "[client] needs one of program = [\"python3\", \"client.py\"], http, sql, redis and like; or name a load generator as load.run"
                     .into(),
             );
         }

@@ -5,6 +5,7 @@ mod clean_up;
 mod clocks;
 mod forming;
 mod fresh;
+pub(crate) mod inspector;
 mod logs;
 mod members;
 mod pace;
@@ -60,6 +61,7 @@ pub(super) struct Operator {
     pub(super) seed: u64,
     shared: Arc<Shared>,
     directory: Arc<Directory>,
+    inspector: Arc<inspector::Inspector>,
     version: OnceLock<String>,
     /// The nodes that said their role when last asked; for a leader, what else the step said.
     roles: Arc<Mutex<BTreeMap<String, Option<String>>>>,
@@ -135,6 +137,7 @@ impl Operator {
         let mut controls = Vec::from_iter(stages.flat_map(|stage| stage.controls()));
         controls.sort_by_key(|control| control.stage.role().name != shared.options.data_role());
         Self {
+            inspector: inspector::Inspector::new(controls[0].stage.clone(), nodes, &directory),
             has_containers: nodes.iter().any(|node| node.docker.is_some()),
             controls,
             speaks: Mutex::new(
@@ -377,7 +380,7 @@ impl Db for Operator {
             let workload = workloads::find(self.shared.names.workload);
             let asked = workload.map_or(&[][..], |workload| workload.operations);
             // These are asked for only if the load says so, or can be left out.
-            let optional = ["cas", "decrement", "drain"];
+            let optional = options.with_batches(vec!["cas", "decrement", "drain"]);
             let lacks = |f: &&&str| !optional.contains(f) && !speaks.iter().any(|word| word == *f);
             if let Some(f) = asked.iter().find(lacks) {
                 let possible = workloads::WORKLOADS.iter().filter(|other| {
@@ -417,6 +420,9 @@ impl Db for Operator {
             if self.shared.options.deploy && node.is_taken && files::is_watched(node).await? {
                 self.stage().is_watched.store(true, Ordering::Relaxed);
             }
+            if self.starts_cluster() {
+                self.inspector.clear_assertions(node).await?;
+            }
             self.begin_logs(node).await?;
             self.name_processes(node).await
         })
@@ -432,7 +438,7 @@ impl Db for Operator {
                 let large = Arc::clone(&self.shared).write_large(Arc::clone(&self.directory));
                 held(&self.watches).push(tokio::spawn(large));
             }
-            Ok(())
+            self.inspect().await
         })
     }
 

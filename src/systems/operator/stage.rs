@@ -313,6 +313,7 @@ impl Stage {
         });
         let set = variables.chain(groups).chain(own);
         set.map(|(name, value)| format!("export {name}={}\n", quote(&value)))
+            .chain((self.shared.options.deploy && node.is_taken).then(super::inspector::export))
             .collect()
     }
 
@@ -358,6 +359,8 @@ impl Stage {
         let mut text = self.variables(node, leader);
         if !step.here {
             text += &self.surroundings(node);
+        } else {
+            text += "unset ANTITHESIS_SDK_LOCAL_OUTPUT\n";
         }
         text += &step.run;
         let limit = step.timeout.unwrap_or(limit);

@@ -47,7 +47,7 @@ impl SystemFile {
             || self.is_unpacked()
             || client.like.is_some()
             || self.is_by_url();
-        !is_shipped && !client.chooses && client.through.is_none()
+        !is_shipped && self.has_client() && !client.chooses && client.through.is_none()
     }
 
     /// Sets the keys that the file left out; returns them as lines of it.

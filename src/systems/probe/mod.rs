@@ -358,6 +358,20 @@ struct Probe<'a> {
 
 impl Probe<'_> {
     async fn run(&mut self, network: &dyn Network) -> Result<(), DbError> {
+        // The cluster would not have got ready otherwise.
+        let options = &self.shared.options;
+        if options.load.is_some() {
+            self.say(Mark::Fine, "a batch of the load succeeds");
+        }
+        for name in options.invariants.keys() {
+            self.say(
+                Mark::Fine,
+                format!("the invariant {name} holds without faults"),
+            );
+        }
+        if options.has_only_generator() {
+            return Ok(());
+        }
         if self.needs_contact && !self.understands_responses().await {
             return Ok(());
         }

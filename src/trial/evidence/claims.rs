@@ -62,6 +62,14 @@ impl Scenario {
             reports.retain(|report| !is_on(report, Claim::FAILS_OVER));
             reports.push(failover);
         }
+        for own in run
+            .observed
+            .iter()
+            .flat_map(|observed| super::own::reports(self, calls, observed))
+        {
+            reports.retain(|report| report.checker != own.checker);
+            reports.push(own);
+        }
         let is_unasked = convergence.is_some();
         reports.extend(convergence);
         for amend in AMENDMENTS {

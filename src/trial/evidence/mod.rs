@@ -12,6 +12,7 @@ mod facts;
 mod failover;
 mod gaps;
 pub(crate) mod load;
+mod own;
 mod planned;
 pub(crate) mod replicas;
 mod rules;
@@ -56,6 +57,8 @@ pub(crate) struct Observed {
     pub seen: Seen,
     pub settling: Option<Settling>,
     pub writes: Option<Writes>,
+    #[serde(skip_serializing_if = "settings::is_default")]
+    pub own: crate::systems::inspection::Inspection,
     /// None unless the run tests failover.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failovers: Option<crate::systems::notebook::Failovers>,

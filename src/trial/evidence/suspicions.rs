@@ -5,7 +5,8 @@ use crate::trial::claim::Claim;
 
 type Suspicion = (Claim, fn(&Facts<'_>) -> Option<String>);
 
-const SUSPICIONS: [Suspicion; 4] = [
+const SUSPICIONS: [Suspicion; 5] = [
+    (Claim::INVARIANTS, super::own::unclear_invariant),
     (Claim::RECOVERS, unrecovered),
     (Claim::RECOVERS, still_failing),
     (Claim::FAILS_OVER, no_failover),

@@ -127,6 +127,11 @@ const CASES: &[Case] = &[
         run.set("evidence", "layout", json!({"nodes": ["n1", "n6"], "data": 2, "shards": [[0], [1]]}));
         run.set("partition", "groups", json!([["n6"], ["n1"]]));
     }),
+    (Cause::IdleGenerator, Severity::Partial, |run| {
+        run.plan.system = Scenario::of_named("etcd").unwrap().system;
+        run.plan.system.described_mut().unwrap().load = crate::settings::read("run = 'bench'").ok();
+        run.set("evidence", "own.batches", json!({"ok": 50, "last-ms": 900}));
+    }),
     (Cause::Unsettled, Severity::Partial, |run| run.set("evidence", "settling.stable", json!(false))),
     (Cause::Unsettled, Severity::Partial, |run| run.set("evidence", "settling.leaders", json!(["n3", "n4"]))),
     (Cause::Unsettled, Severity::Partial, |run| run.set("evidence", "settling.unready", json!({"n1": "down"}))),
