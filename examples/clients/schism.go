@@ -41,7 +41,11 @@ type Op struct {
 	Final     bool            `json:"final"`
 	MustLead  bool            `json:"must_lead"`
 	TimeoutMS int             `json:"timeout_ms"`
+	raw       *string
 }
+
+// Attach keeps the server's raw response, which findings show.
+func (op Op) Attach(response string) { *op.raw = response }
 
 // Conn is a connection of one client to one node. It does one operation at a time.
 type Conn interface {
@@ -54,6 +58,7 @@ type answer struct {
 	Type  string `json:"type"`
 	Value any    `json:"value,omitempty"`
 	Error string `json:"error,omitempty"`
+	Raw   string `json:"raw,omitempty"`
 }
 
 // refusal has a leader, which is null where nobody knows it.
@@ -62,6 +67,7 @@ type refusal struct {
 	Type   string  `json:"type"`
 	Error  string  `json:"error"`
 	Leader *string `json:"leader"`
+	Raw    string  `json:"raw,omitempty"`
 }
 
 // Local names the reads that Do makes local if Op.Final is set. Nil means all of them.
@@ -106,21 +112,22 @@ func Serve(speaks []string, open func(Node) (Conn, error)) error {
 				}
 				links[op.Node], link = opened, opened
 			}
+			op.raw = new(string)
 			value, err := link.Do(op)
 			var refused NotLeader
 			switch {
 			case err == nil:
-				say(answer{ID: op.ID, Type: "ok", Value: value})
+				say(answer{ID: op.ID, Type: "ok", Value: value, Raw: *op.raw})
 			case errors.As(err, &refused):
-				message := refusal{ID: op.ID, Type: "fail", Error: err.Error()}
+				message := refusal{ID: op.ID, Type: "fail", Error: err.Error(), Raw: *op.raw}
 				if refused.Leader != "" {
 					message.Leader = &refused.Leader
 				}
 				say(message)
 			case errors.Is(err, ErrFail):
-				say(answer{ID: op.ID, Type: "fail", Error: err.Error()})
+				say(answer{ID: op.ID, Type: "fail", Error: err.Error(), Raw: *op.raw})
 			default:
-				say(answer{ID: op.ID, Type: "info", Error: err.Error()})
+				say(answer{ID: op.ID, Type: "info", Error: err.Error(), Raw: *op.raw})
 				link.Close() // who knows in which state it is
 				delete(links, op.Node)
 			}

@@ -5,7 +5,7 @@
 //     speaks: ["read", "write", "cas"],
 //     local: [],                                    // the reads that act() makes local if op.final
 //     open: async (node) => connection,             // an error: it did not happen
-//     act: async (connection, op) => result,        // op.f, op.key, op.value
+//     act: async (connection, op) => result,        // op.f, op.key, op.value; op.attach(rawResponse)
 //     close: (connection) => {},
 //   });
 //
@@ -14,7 +14,7 @@
 import { createInterface } from "node:readline";
 
 /** @typedef {{ name: string, address: string, port: number, vars: Record<string, string> }} Node */
-/** @typedef {{ f: string, key: string | null, value: any, node: string, final?: boolean, must_lead?: boolean, timeout_ms: number }} Op */
+/** @typedef {{ f: string, key: string | null, value: any, node: string, final?: boolean, must_lead?: boolean, timeout_ms: number, attach: (response: any) => void }} Op */
 
 /** The operation certainly did not happen, and never will. */
 export class Fail extends Error {}
@@ -54,15 +54,17 @@ export function serve({ speaks, local, open, act, close = () => {} }) {
   const invoke = async (op) => {
     if (!clients.has(op.client)) clients.set(op.client, new Map());
     const links = clients.get(op.client);
+    let raw;
+    op.attach = (response) => (raw = response);
     try {
-      say({ id: op.id, type: "ok", value: await answer(links, op) });
+      say({ id: op.id, type: "ok", value: await answer(links, op), raw });
     } catch (error) {
       if (error instanceof NotLeader) {
-        say({ id: op.id, type: "fail", error: error.message, leader: error.leader });
+        say({ id: op.id, raw, type: "fail", error: error.message, leader: error.leader });
       } else if (error instanceof Fail) {
-        say({ id: op.id, type: "fail", error: error.message });
+        say({ id: op.id, raw, type: "fail", error: error.message });
       } else {
-        say({ id: op.id, type: "info", error: String(error?.message ?? error) });
+        say({ id: op.id, raw, type: "info", error: String(error?.message ?? error) });
         const link = links.get(op.node); // who knows in which state it is
         links.delete(op.node);
         if (link !== undefined) close(link);

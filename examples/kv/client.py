@@ -16,6 +16,7 @@ class Client:
         answer = self.answers.readline()
         if not answer:
             raise ConnectionError("connection lost")
+        schism.attach(answer)
         answer = json.loads(answer)
         if "leader" in answer:
             raise schism.NotLeader()

@@ -49,6 +49,8 @@ enum ClientKind {
     Python,
     Go,
     Javascript,
+    Rust,
+    Java,
     Http,
     Sql,
     Redis,
@@ -74,6 +76,14 @@ impl ClientKind {
             }
             Self::Javascript => {
                 "[client]\nprogram = [\"node\", \"client.mjs\"]     # started beside this file\n"
+            }
+            Self::Rust => {
+                "[client]                         # cargo build\n\
+                 program = [\"target/debug/client\"]\n"
+            }
+            Self::Java => {
+                "[client]                         # javac Client.java Schism.java\n\
+                 program = [\"sh\", \"-c\", \"exec java -cp .:$CLASSPATH Client\"]\n"
             }
             Self::Http => include_str!("init/http.toml"),
             Self::Sql => include_str!("init/sql.toml"),
@@ -103,6 +113,21 @@ impl ClientKind {
                 (
                     "schism.mjs",
                     include_str!("../../examples/clients/schism.mjs"),
+                ),
+            ],
+            Self::Rust => &[
+                ("client.rs", include_str!("init/client.rs.txt")),
+                (
+                    "schism.rs",
+                    include_str!("../../examples/clients/schism.rs"),
+                ),
+                ("Cargo.toml", include_str!("init/manifest.toml")),
+            ],
+            Self::Java => &[
+                ("Client.java", include_str!("init/Client.java")),
+                (
+                    "Schism.java",
+                    include_str!("../../examples/clients/Schism.java"),
                 ),
             ],
             Self::Http | Self::Sql | Self::Redis => &[],

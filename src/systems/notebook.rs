@@ -74,7 +74,7 @@ pub(crate) struct Fresh {
 pub(crate) struct Response {
     /// The node that was asked. It may have forwarded the request.
     pub node: Arc<str>,
-    /// Only HTTP has more to say than the history.
+    /// Of HTTP, or what a program has attached.
     pub raw: Option<String>,
 }
 

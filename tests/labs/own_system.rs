@@ -42,6 +42,7 @@ fn a_small_store_loses_what_had_not_reached_the_others() {
     let place = Place::new("own-kv");
     let said = run_example(&place, &examples().join("kv/trial.toml"));
     has(&said, &["kv", "OBSERVED, as expected"]);
+    has_raw_responses(&place);
     let log = place.0.join("runs/latest/nodes/n1/log");
     assert!(log.exists(), "the run keeps the logs that the file names");
 }
@@ -64,6 +65,53 @@ fn clients_in_go_and_javascript_find_the_same() {
         place.file("kv/kv.toml", &system.replace(client, program));
         run_example(&place, &kv.join("trial.toml"));
     }
+}
+
+/// Builds what `init` writes, and then the example's client in its place.
+fn passes_probe(language: &str, client: &str, build: &str) {
+    let place = Place::new(language);
+    copy_kv(&place);
+    place.run(0, &format!("init db --client {language}"));
+    let script = format!(
+"{build}; cp ../kv/{client} ../kv/kvd.py ../kv/trial.toml .; {build}
+        {{ echo \"probe.outage = '1s'\"; sed '/^.client/,$d' ../kv/kv.toml; sed -n '/^.client/,$p' system.toml; }} >kv.toml
+        '{SCHISM}' probe kv.toml");
+    let said = output(
+        0,
+        Command::new("sh")
+            .args(["-ec", &script])
+            .current_dir(place.0.join("db")),
+    );
+    has(&said, &["each takes effect once: write, cas"]);
+    run_example(&place, &place.0.join("db/trial.toml"));
+    has_raw_responses(&place);
+}
+
+fn has_raw_responses(place: &Place) {
+    let responses = std::fs::read_to_string(place.0.join("runs/latest/responses.json"));
+    has(
+        &responses.expect("the run has findings"),
+        &[r#"{\"value\":"#],
+    );
+}
+
+#[test]
+fn an_async_client_in_rust_passes_probe() {
+    let build = concat!(
+        "cargo add tokio -F rt-multi-thread,net,io-util; t='",
+        env!("CARGO_TARGET_TMPDIR"),
+        "/programs'; cargo build --target-dir \"$t\"; ln -sfn \"$t\" target"
+    );
+    passes_probe("rust", "client.rs", build);
+}
+
+#[test]
+fn a_client_in_java_passes_probe() {
+    passes_probe(
+        "java",
+        "Client.java",
+        "javac -Xlint:all -Werror Client.java Schism.java",
+    );
 }
 
 #[test]

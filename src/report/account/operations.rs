@@ -288,7 +288,9 @@ impl Shape {
         };
         for op in all {
             if let Some(Response { node, raw }) = responses.get(&op.index) {
-                op.node.get_or_insert_with(|| node.to_string());
+                if **node != *ANY_NODE {
+                    op.node.get_or_insert_with(|| node.to_string());
+                }
                 op.response.clone_from(raw);
             }
         }

@@ -9,6 +9,11 @@ use crate::secrets::scrub;
 /// This many characters of a body are kept.
 const KEPT: usize = 200;
 
+/// The start of a response, without secrets.
+pub(super) fn kept(response: &Json) -> String {
+    String::from_iter(scrub(plain(response).trim()).chars().take(KEPT))
+}
+
 /// An HTTP client, and its last exchange if that had a response.
 pub(crate) struct Session {
     pub client: reqwest::Client,
@@ -31,7 +36,7 @@ impl Exchange {
 
     /// The status and the start of the body, without secrets.
     pub(crate) fn response(&self) -> String {
-        let body = String::from_iter(scrub(plain(&self.body).trim()).chars().take(KEPT));
+        let body = kept(&self.body);
         format!("{} {body}", self.status).trim_end().to_owned()
     }
 

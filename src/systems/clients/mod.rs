@@ -240,6 +240,13 @@ impl Link {
         }
     }
 
+    fn raw_response(&self) -> Option<String> {
+        match &self.way {
+            Way::Program(seat) => seat.raw.as_ref().map(exchange::kept),
+            _ => self.exchange().map(exchange::Exchange::response),
+        }
+    }
+
     /// The node that got the last request to this one, after redirections; none if it is not of the cluster.
     pub(super) fn reached(&self, node: usize) -> Option<usize> {
         let Way::Redis(links) = &self.way else {
@@ -354,10 +361,17 @@ impl Client for OwnClient {
         };
         drop(waiting);
         let shared = &self.link.shared;
-        if !shared.options.client.chooses {
+        let (raw, chooses) = (self.link.raw_response(), shared.options.client.chooses);
+        if !chooses || raw.is_some() {
+            let asked = shared.targets[proxy.unwrap_or(node)].name.as_str();
             let response = Response {
-                node: shared.targets[proxy.unwrap_or(node)].name.as_str().into(),
-                raw: self.link.exchange().map(exchange::Exchange::response),
+                node: if chooses && !request.is_final {
+                    ANY_NODE
+                } else {
+                    asked
+                }
+                .into(),
+                raw,
             };
             self.directory
                 .notebook

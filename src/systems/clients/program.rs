@@ -91,6 +91,9 @@ struct Line {
     value: Value,
     #[serde(default)]
     error: Option<String>,
+    /// What the server sent.
+    #[serde(default)]
+    raw: Option<serde_json::Value>,
     /// There and null: another node leads, nobody knows which.
     #[serde(default, deserialize_with = "present")]
     leader: Option<Option<String>>,
@@ -168,7 +171,7 @@ struct Process {
 
 #[derive(Default)]
 struct Waiting {
-    answers: BTreeMap<u64, oneshot::Sender<Answer>>,
+    answers: BTreeMap<u64, oneshot::Sender<(Answer, Option<serde_json::Value>)>>,
     /// Why it answers no more.
     ended: Option<String>,
 }
@@ -525,11 +528,12 @@ impl Process {
             .is_ok()
     }
 
-    fn answered(&self, line: Line) {
+    fn answered(&self, mut line: Line) {
+        let raw = line.raw.take();
         let waiter = lock(&self.waiting).answers.remove(&line.id);
         // A client that hung has no receiver any more; its seat is free again.
         if let Some(waiter) = waiter
-            && waiter.send(line.answer()).is_err()
+            && waiter.send((line.answer(), raw)).is_err()
         {
             self.hanging.fetch_sub(1, Ordering::Relaxed);
             self.taken.fetch_sub(1, Ordering::Relaxed);
@@ -539,7 +543,7 @@ impl Process {
     fn end(&self, why: String) {
         let mut waiting = lock(&self.waiting);
         for waiter in std::mem::take(&mut waiting.answers).into_values() {
-            drop(waiter.send(Answer::Unknown(OpError::parse(why.clone()))));
+            drop(waiter.send((Answer::Unknown(OpError::parse(why.clone())), None)));
         }
         waiting.ended = Some(why);
     }
@@ -552,6 +556,8 @@ pub(crate) struct Seat {
     process: Option<Arc<Process>>,
     /// Whether an operation was sent that is not answered.
     hangs: bool,
+    /// The raw response that came with its last answer.
+    pub(super) raw: Option<serde_json::Value>,
 }
 
 impl Seat {
@@ -561,6 +567,7 @@ impl Seat {
             client,
             process: None,
             hangs: false,
+            raw: None,
         }
     }
 
@@ -572,6 +579,7 @@ impl Seat {
         timeout: Duration,
     ) -> Answer {
         let deadline = Instant::now() + timeout;
+        self.raw = None;
         if self.hangs {
             // After a read that timed out the process goes on, but it must not queue behind that read.
             static SUCCESSOR: AtomicU32 = AtomicU32::new(1 << 30);
@@ -613,7 +621,10 @@ impl Seat {
         match tokio::time::timeout_at(deadline + GRACE, &mut answered).await {
             Ok(answer) => {
                 self.hangs = false;
-                answer.unwrap_or_else(|_| Answer::Unknown(ErrorKind::ClientEnded.into()))
+                let (answer, raw) = answer
+                    .unwrap_or_else(|_| (Answer::Unknown(ErrorKind::ClientEnded.into()), None));
+                self.raw = raw;
+                answer
             }
             Err(_) => Answer::none(NoAnswer::TimedOut),
         }
