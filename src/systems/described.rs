@@ -286,6 +286,7 @@ impl SystemFile {
 
             programs,
             left: Default::default(),
+            has_dequeued: Arc::default(),
             inspector: OnceLock::new(),
             evictions: Default::default(),
             servers: Default::default(),

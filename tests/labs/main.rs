@@ -9,6 +9,7 @@ mod databases;
 mod defaults;
 mod faults;
 mod fresh;
+mod http;
 mod installed;
 mod lab;
 mod newcomer;

@@ -42,6 +42,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     (SYSTEM, "Transaction2", "`[client.redis.txn]`"),
     (SYSTEM, "Http", "`[client.http]`"),
     (SYSTEM, "Tls", "TLS"),
+    (SYSTEM, "HttpTransaction", "`[client.http.txn]`"),
     (SYSTEM, "HttpOperation", "Request"),
     (SYSTEM, "Rule", "Rule"),
     (SYSTEM, "ErrorRule", "`[[client.http.error]]`"),

@@ -27,6 +27,7 @@ impl Client {
         match (&self.http, &self.sql, &self.redis) {
             (Some(http), ..) => Capabilities {
                 has_local_read: http.final_read.is_some(),
+                lacks_append: http.txn.iter().any(|txn| txn.append.is_none()),
                 ..none
             },
             (_, Some(sql), _) => Capabilities {

@@ -1,9 +1,13 @@
 //! An HTTP exchange as it was, and the rule that tells its response from others.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
 use serde_json::Value as Json;
 
 use super::http::Rule;
-use super::template::plain;
+use super::request::Request;
+use super::template::{Target, plain};
 use crate::secrets::scrub;
 
 /// This many characters of a body are kept.
@@ -18,6 +22,10 @@ pub(super) fn kept(response: &Json) -> String {
 pub(crate) struct Session {
     pub client: reqwest::Client,
     pub last: Option<Exchange>,
+    /// The acknowledgement that it owes, and to which node.
+    pub owed: Option<(Target, Request)>,
+    /// Whether any client of the run may have left a message unacknowledged.
+    pub has_dequeued: Arc<AtomicBool>,
 }
 
 #[derive(Clone, Debug)]

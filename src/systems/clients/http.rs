@@ -1,5 +1,8 @@
 //! Clients that are HTTP requests, described in a file. Nothing is sent twice or redirected.
 
+mod queue;
+mod txn;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -13,7 +16,9 @@ use serde_json::Value as Json;
 use super::Answer;
 use super::exchange::{Exchange, Session};
 use super::request::{Request, refused};
-use super::template::{Places, Target, VERSION, check_data, described, find, pieces, plain};
+use super::template::{
+    Places, RECEIPT, STEPS, TXN, Target, VERSION, check_data, described, find, pieces, plain,
+};
 use crate::systems::error::{ErrorKind, OpError};
 use crate::systems::http::no_answer;
 
@@ -34,6 +39,27 @@ described! {
         /// What errors mean, for all operations; the first that fits decides.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         error: Vec<ErrorRule>,
+        /// Transactions.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        txn: Option<txn::HttpTransaction>,
+        /// Moves `{amount}` between the accounts `{from}` and `{to}`. Its `fail` is the response if the balance does not suffice.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        transfer: Option<HttpOperation>,
+        /// All accounts: an object with their balances, or a list of pairs.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        balances: Option<HttpOperation>,
+        /// Appends to a log. The result is its offset.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        send: Option<HttpOperation>,
+        /// The messages of a log from the offset `{value}` on, as pairs of offset and value.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        poll: Option<HttpOperation>,
+        /// Acknowledges the message with `{dequeue.receipt}`. It implies `client.redelivers`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        ack: Option<HttpOperation>,
+        /// With `ack`: the longest time after which a message that is not acknowledged comes again.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        redelivers_after: Option<crate::settings::Span>,
     }
 }
 
@@ -59,6 +85,12 @@ pub struct HttpOperation {
     /// `{read.version}` reads the key first, and is sent only if that holds `old`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// If the result is a list of records: JSON pointers to the one or two parts of each that count.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub each: Vec<String>,
+    /// Of `dequeue`: a JSON pointer to what `ack` needs, or the name of a header.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub receipt: Option<String>,
     /// The key is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absent: Option<Rule>,
@@ -148,6 +180,45 @@ impl ErrorRule {
 }
 
 impl Http {
+    /// The requests that only HTTP clients have.
+    fn more(&self) -> [(&'static str, Option<&HttpOperation>); 5] {
+        [
+            ("transfer", self.transfer.as_ref()),
+            ("balances", self.balances.as_ref()),
+            ("send", self.send.as_ref()),
+            ("poll", self.poll.as_ref()),
+            ("ack", self.ack.as_ref()),
+        ]
+    }
+
+    pub(crate) fn operations(&self) -> Vec<&'static str> {
+        let more = [
+            ("read", self.read.is_none() && self.balances.is_some()),
+            ("transfer", self.transfer.is_some()),
+            ("send", self.send.is_some()),
+            ("poll", self.poll.is_some()),
+            ("drain", self.dequeue.is_some()),
+            ("txn", self.txn.is_some()),
+        ];
+        let more = more
+            .into_iter()
+            .filter_map(|(name, has)| has.then_some(name));
+        self.names().into_iter().chain(more).collect()
+    }
+
+    fn operation(&self, request: &Request) -> Result<&HttpOperation, String> {
+        let f = if request.f == "read" && request.key.is_none() {
+            "balances"
+        } else {
+            request.f
+        };
+        let own = self
+            .more()
+            .into_iter()
+            .find_map(|(name, operation)| operation.filter(|_| name == f));
+        own.map_or_else(|| self.of(request), Ok)
+    }
+
     pub(crate) fn check(&self) -> Result<(), String> {
         pieces(&self.base)?;
         self.headers
@@ -157,7 +228,21 @@ impl Http {
             .final_read
             .as_ref()
             .map(|operation| ("final-read", Some(operation)));
-        for (name, operation) in self.all().into_iter().chain(last) {
+        self.check_queue()?;
+        self.txn.iter().try_for_each(txn::HttpTransaction::check)?;
+        if self.transfer.is_some() && self.balances.is_none() {
+            return Err(
+                "client.http.transfer needs client.http.balances, which reads all accounts".into(),
+            );
+        }
+        let steps = self.txn.iter().flat_map(txn::HttpTransaction::all);
+        for (name, operation) in self
+            .all()
+            .into_iter()
+            .chain(last)
+            .chain(self.more())
+            .chain(steps)
+        {
             let Some(operation) = operation else { continue };
             let wrong = |reason| format!("client.http.{name}: {reason}");
             pieces(&operation.path).map_err(wrong)?;
@@ -168,6 +253,11 @@ impl Http {
                 "dequeue",
                 "generate",
                 "guarded-read",
+                "balances",
+                "send",
+                "poll",
+                "txn.begin",
+                "txn.read",
             ];
             if returns.contains(&name) && operation.value.is_none() {
                 let missing = "it has no value, the place of the result in the answer";
@@ -195,6 +285,21 @@ impl Http {
                 (name, _) if name != "read" && operation.version.is_some() => {
                     "only read can have a version; move it there"
                 }
+                (name, _) if name != "dequeue" && operation.receipt.is_some() => {
+                    "only dequeue can have a receipt; move it there"
+                }
+                (name, _) if name != "ack" && operation.has(RECEIPT) => {
+                    "only ack can have {dequeue.receipt}; remove it"
+                }
+                (name, _)
+                    if !name.starts_with("txn.")
+                        && (operation.has(TXN) || operation.has(STEPS)) =>
+                {
+                    "only the requests of txn can have {txn.id} and {txn.steps}; remove them"
+                }
+                _ if operation.each.len() > 2 => {
+                    "each has more than two pointers; name one part, or two"
+                }
                 _ => continue,
             };
             return Err(wrong(mistake.into()));
@@ -217,9 +322,30 @@ impl Http {
         request: &Request,
         timeout: Duration,
     ) -> Answer {
-        if !self.of(request).is_ok_and(HttpOperation::needs_version) {
-            return self.send(client, target, request, timeout).await.0;
+        let deadline = Instant::now() + timeout;
+        self.acknowledge(client, timeout / 2).await;
+        match (request.f, &self.txn) {
+            ("txn", Some(txn)) => txn.ask(self, client, target, request, deadline).await,
+            ("dequeue", _) => self.take(client, target, request, left(deadline)).await,
+            ("drain", _) => self.drain(client, target, request, deadline).await,
+            _ if self.of(request).is_ok_and(HttpOperation::needs_version) => {
+                self.swap(client, target, request, left(deadline)).await
+            }
+            _ => shaped(
+                request,
+                self.send(client, target, request, left(deadline)).await.0,
+            ),
         }
+    }
+
+    /// A compare-and-set by version.
+    async fn swap(
+        &self,
+        client: &mut Session,
+        target: &Target,
+        request: &Request,
+        timeout: Duration,
+    ) -> Answer {
         let begun = Instant::now();
         let read = Request {
             f: "read",
@@ -247,7 +373,7 @@ impl Http {
             (other, _) => return other,
         };
         let request = Request {
-            version: Some(version),
+            carried: Some(version),
             ..request.clone()
         };
         let left = timeout.saturating_sub(begun.elapsed());
@@ -260,10 +386,27 @@ impl Http {
         }
     }
 
-    /// Sends one request. Returns its answer, and the version in it.
     async fn send(
         &self,
-        Session { client, last }: &mut Session,
+        client: &mut Session,
+        target: &Target,
+        request: &Request,
+        timeout: Duration,
+    ) -> (Answer, Option<Json>) {
+        match self.operation(request) {
+            Ok(operation) => {
+                self.exchange(operation, client, target, request, timeout)
+                    .await
+            }
+            Err(reason) => (Answer::Fail(OpError::parse(reason)), None),
+        }
+    }
+
+    /// Sends one request. Returns its answer, and the version or the receipt in it.
+    async fn exchange(
+        &self,
+        operation: &HttpOperation,
+        Session { client, last, .. }: &mut Session,
         target: &Target,
         request: &Request,
         timeout: Duration,
@@ -273,8 +416,8 @@ impl Http {
             request: Some(request),
             target,
         };
-        let (operation, sent) = match self.prepare(client, request, places) {
-            Ok((operation, sent)) => (operation, sent.timeout(timeout)),
+        let sent = match self.prepare(client, operation, places) {
+            Ok(sent) => sent.timeout(timeout),
             Err(reason) => return (Answer::Fail(OpError::parse(reason)), None),
         };
         const LONGEST: usize = 16 << 20;
@@ -314,10 +457,9 @@ impl Http {
     fn prepare(
         &self,
         client: &reqwest::Client,
-        request: &Request,
+        operation: &HttpOperation,
         places: Places<'_>,
-    ) -> Result<(&HttpOperation, reqwest::RequestBuilder), String> {
-        let operation = self.of(request)?;
+    ) -> Result<reqwest::RequestBuilder, String> {
         let url = places.fill(&self.base, address)? + &places.fill(&operation.path, percent)?;
         let mut sent = client.request(self.method_of(operation)?, url);
         let is_own = |name: &str| {
@@ -333,7 +475,7 @@ impl Http {
         if let Some(body) = &operation.body {
             sent = sent.json(&places.fill_data(body)?);
         }
-        Ok((operation, sent))
+        Ok(sent)
     }
 
     fn judge(
@@ -382,7 +524,11 @@ impl Http {
 
 impl HttpOperation {
     fn needs_version(&self) -> bool {
-        let has = |text: &str| text.contains(&format!("{{{VERSION}"));
+        self.has(VERSION)
+    }
+
+    fn has(&self, place: &str) -> bool {
+        let has = |text: &str| text.contains(&format!("{{{place}"));
         has(&self.path)
             || self.headers.values().any(|value| has(value))
             || self
@@ -392,7 +538,7 @@ impl HttpOperation {
     }
 
     fn version_in(&self, headers: &HeaderMap, body: &Json) -> Option<Json> {
-        match self.version.as_deref()? {
+        match self.version.as_deref().or(self.receipt.as_deref())? {
             place if place.starts_with('/') => {
                 find(body, place).ok().filter(|found| !found.is_null())
             }
@@ -420,7 +566,40 @@ impl HttpOperation {
                 "{why}; if that is an error, give it a rule in client.http.error"
             ))
         };
-        find(body, place).map_or_else(nonsense, Answer::of_json)
+        find(body, place)
+            .and_then(|found| self.parts(found))
+            .map_or_else(nonsense, Answer::of_json)
+    }
+
+    fn parts(&self, found: Json) -> Result<Json, String> {
+        match (found, &self.each[..]) {
+            (Json::Array(items), [place]) => items.iter().map(|item| find(item, place)).collect(),
+            (Json::Array(items), [one, other]) => items
+                .iter()
+                .map(|item| Ok(Json::from([find(item, one)?, find(item, other)?])))
+                .collect(),
+            (found, _) => Ok(found),
+        }
+    }
+}
+
+fn left(deadline: Instant) -> Duration {
+    deadline.saturating_duration_since(Instant::now())
+}
+
+/// An absent log is empty, and balances may come as pairs.
+fn shaped(request: &Request, answer: Answer) -> Answer {
+    match (request.f, &answer) {
+        ("poll", Answer::Ok(Value::Nil)) => Answer::Ok(Value::List(Vec::new())),
+        ("read", Answer::Ok(Value::List(pairs))) if request.key.is_none() => {
+            let pairs = pairs.iter().map(|pair| match pair.as_list()? {
+                [name, balance] => Some((name.as_str()?, balance.clone())),
+                _ => None,
+            });
+            let balances = pairs.collect::<Option<Vec<_>>>().map(Value::map);
+            balances.map_or(answer, Answer::Ok)
+        }
+        _ => answer,
     }
 }
 
@@ -557,6 +736,18 @@ mod tests {
             ("cas.path = '/{read.version}'", "read has no version"),
             ("write.headers.If-Match = '{read.version}'", "only cas"),
             ("cas.version = 'ETag'", "only read"),
+            ("ack.path = '/{dequeue.receipt}'", "dequeue.receipt"),
+            (
+                "ack.path = '/'\ndequeue = { value = '', receipt = '/id' }",
+                "redelivers-after",
+            ),
+            ("transfer.path = '/'", "balances"),
+            ("send.path = '/'", "no value"),
+            ("txn.read.value = ''", "needs read, commit"),
+            (
+                "txn = { read.value = '', write = {}, commit = {} }",
+                "{txn.steps}",
+            ),
         ] {
             let store: Http = settings::read(operations).unwrap();
             assert!(store.check().unwrap_err().contains(word), "{operations}");

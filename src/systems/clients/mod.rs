@@ -19,6 +19,7 @@ pub(crate) mod statements;
 pub(crate) mod template;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
@@ -96,6 +97,7 @@ pub(super) struct Shared {
     pub(super) left: Left,
     /// By node: its last count of evicted keys, and how far that has risen during the run.
     pub(super) evictions: Mutex<BTreeMap<String, (u64, u64)>>,
+    pub(super) has_dequeued: Arc<AtomicBool>,
     pub(super) servers: Mutex<servers::Servers>,
     /// It runs the batches of a load generator.
     pub(super) inspector: OnceLock<Weak<Inspector>>,
@@ -146,6 +148,8 @@ impl Shared {
                     .build()
                     .expect("no setting of it can fail"),
                 last: None,
+                owed: None,
+                has_dequeued: Arc::clone(&self.has_dequeued),
             })),
         };
         Link {

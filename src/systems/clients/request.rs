@@ -64,8 +64,8 @@ pub(crate) struct Request {
     pub(crate) proves_primary: bool,
     /// The token of the lock that is given back.
     pub(crate) token: Option<i64>,
-    /// The version that the read before a compare-and-set returned.
-    pub(crate) version: Option<serde_json::Value>,
+    /// What an earlier part of the operation gave: a version, a receipt, or the id or the steps of a transaction.
+    pub(crate) carried: Option<serde_json::Value>,
 }
 
 /// Continues a list of a client's operations with the workloads that it can run.

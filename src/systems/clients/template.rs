@@ -165,13 +165,18 @@ impl<T> Transaction<T> {
 }
 
 /// The names that may stand in braces, besides `env.NAME`.
-pub(crate) const PLACES: [&str; 15] = [
+pub(crate) const PLACES: [&str; 18] = [
     "key", "keys", "value", "old", "new", "token", "left", "right", "from", "to", "amount", "node",
-    "address", "port", VERSION,
+    "address", "port", VERSION, RECEIPT, TXN, STEPS,
 ];
 
 /// The place of the version that a compare-and-set has read.
 pub(crate) const VERSION: &str = "read.version";
+
+/// Those of the message to acknowledge, of an open transaction, and of the steps of one that is a single request.
+pub(crate) const RECEIPT: &str = "dequeue.receipt";
+pub(crate) const TXN: &str = "txn.id";
+pub(crate) const STEPS: &str = "txn.steps";
 
 /// What can follow the name, after `|`.
 const FILTERS: [&str; 4] = ["base64", "int", "json", "string"];
@@ -272,7 +277,9 @@ impl Places<'_> {
                 .and_then(|request| request.token.map(Json::from))
                 .or_else(|| field("token")),
             "from" | "to" | "amount" => field(name),
-            VERSION => self.request.and_then(|request| request.version.clone()),
+            VERSION | RECEIPT | TXN | STEPS => {
+                self.request.and_then(|request| request.carried.clone())
+            }
             "node" => Some(self.target.name.clone().into()),
             "address" => Some(self.target.address.clone().into()),
             "port" => Some(self.target.port.into()),

@@ -328,9 +328,14 @@ impl Client {
         !self.forwards && self.final_reads != Some(FinalReads::Leader)
     }
 
+    /// Whether a message comes again unless it is acknowledged.
+    pub(crate) fn acknowledges(&self) -> bool {
+        self.redelivers || self.http.iter().any(|http| http.ack.is_some())
+    }
+
     /// The operations that are described; none if a program says what it does.
     pub(crate) fn described(&self) -> Option<Vec<&'static str>> {
-        let http = self.http.as_ref().map(Http::names);
+        let http = self.http.as_ref().map(Http::operations);
         let sql = || self.sql.as_ref().map(Sql::operations);
         let redis = || self.redis.as_ref().map(Redis::operations);
         http.or_else(sql).or_else(redis)

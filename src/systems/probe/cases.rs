@@ -85,7 +85,7 @@ impl Probe<'_> {
             .into_iter()
             .filter(|subject| self.speaks.contains(&subject.f))
             // A message that is not acknowledged yet may come back at any time.
-            .filter(|subject| !(subject.f == "dequeue" && options.client.redelivers))
+            .filter(|subject| !(subject.f == "dequeue" && options.client.acknowledges()))
         {
             let is_spoken = subject
                 .before

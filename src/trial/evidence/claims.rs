@@ -201,7 +201,7 @@ fn equal_states(run: &Checked<'_>, reports: &mut [Report]) {
 }
 
 fn redelivered_messages(run: &Checked<'_>, reports: &mut [Report]) {
-    if run.plan.system.is(|system| system.client.redelivers)
+    if run.plan.system.is(|system| system.client.acknowledges())
         && let Some(report) = reports
             .iter_mut()
             .find(|report| report.checker == Redelivering.name())
