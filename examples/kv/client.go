@@ -43,6 +43,7 @@ func (c *conn) Do(op Op) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	op.Attach(string(said))
 	var answer struct {
 		Value  any
 		Leader *string

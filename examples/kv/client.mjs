@@ -19,12 +19,13 @@ const open = (node) =>
     socket.on("close", () => end(new Error("connection lost")));
   });
 
-const act = async (connection, { f, key, value }) => {
+const act = async (connection, { f, key, value, attach }) => {
   const request = f === "cas" ? { f, key, old: value[0], new: value[1] } : { f, key, value };
   const answer = await new Promise((resolve, reject) => {
     connection.waiting = { resolve, reject };
     connection.socket.write(JSON.stringify(request) + "\n");
   });
+  attach(answer);
   if ("leader" in answer) throw new NotLeader();
   if (f === "cas" && answer.value !== true) throw new Fail("mismatch");
   return answer.value;

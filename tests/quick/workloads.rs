@@ -18,10 +18,10 @@ const MERGE: &str = "system = \"multi-leader\"\n[multi-leader]\nconflict = \"mer
 #[test]
 fn raft_keeps_every_claim_of_every_workload() {
     let mut all = Vec::new();
-    // The reference nodes have no change streams.
+    // The reference nodes have no change streams, and no load generator.
     for about in workloads::WORKLOADS
         .iter()
-        .filter(|about| !matches!(about.name, "watch" | "lease"))
+        .filter(|about| !matches!(about.name, "watch" | "lease" | "command"))
     {
         for (name, faults) in [
             ("no-fault", String::new()),

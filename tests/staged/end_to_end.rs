@@ -401,10 +401,10 @@ fn a_node_fails_at_a_step_of_its_protocol(stage: &Stage<'_>) {
 
 /// A moment of each on Raft: what is asked is understood, answered and judged.
 fn every_workload_is_spoken_over_the_network(stage: &Stage<'_>) {
-    // The reference nodes have no change streams.
+    // The reference nodes have no change streams, and no load generator.
     for about in workloads::WORKLOADS
         .iter()
-        .filter(|about| !matches!(about.name, "watch" | "lease"))
+        .filter(|about| !matches!(about.name, "watch" | "lease" | "command"))
     {
         let trial = format!(
             "system = \"raft\"\n[load]\nworkload = \"{}\"\ntime = \"1s\"\nrate = 300\n\
