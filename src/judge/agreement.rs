@@ -50,7 +50,8 @@ impl Check {
                 .filter(|one| !is_complete && one.verdict != Verdict::Undecided)
             {
                 let why = "the time ran out before every reading was checked: raise --time, or name the key with --key";
-                *report = Report::undecided(&report.checker, why);
+                (report.verdict, report.why) = (Verdict::Undecided, Some(why.to_owned()));
+                report.anomalies.clear();
                 outcomes.clear();
             }
         }

@@ -190,6 +190,8 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             let noun = if nodes.len() > 1 { "nodes" } else { "node" };
             format!("{noun} {} crashed", Vec::from_iter(nodes).join(", "))
         }
+        "invariants" => "an invariant was broken".into(),
+        "assertions" => "an assertion in the server failed".into(),
         "fails-over" => "the majority took no write without the leader".into(),
         "convergence" => "the replicas diverged".into(),
         "recovers" => match verdict.figure("recovers", "unrecovered_nodes") {

@@ -368,16 +368,8 @@ impl<T: Observable> Phases<'_, T> {
             }
         }
         if let Some(inspector) = &inspector {
-            inspector
-                .conclude(
-                    if has_lost_node || !writes.succeeded {
-                        Duration::ZERO
-                    } else {
-                        patience.limit()
-                    },
-                    self.stop,
-                )
-                .await;
+            let limit = patience.limit() * u32::from(writes.succeeded && !has_lost_node);
+            inspector.conclude(limit, self.stop).await;
         }
         self.note_evidence(Observed {
             settling: Some(settling),

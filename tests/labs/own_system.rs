@@ -64,7 +64,7 @@ fn clients_in_go_and_javascript_find_the_same() {
         assert!(system.contains(client));
         place.file("kv/kv.toml", &system.replace(client, program));
         run_example(&place, &kv.join("trial.toml"));
-has_raw_responses(&place);
+        has_raw_responses(&place);
     }
 }
 

@@ -59,7 +59,9 @@ described! {
         ack: Option<HttpOperation>,
         /// With `ack`: the longest time after which a message that is not acknowledged comes again.
         #[serde(skip_serializing_if = "Option::is_none")]
-        redelivers_after: Option<crate::settings::Span>,
+        #[serde(with = "humantime_serde::option")]
+        #[schemars(with = "Option<String>")]
+        redelivers_after: Option<Duration>,
     }
 }
 

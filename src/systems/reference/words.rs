@@ -261,10 +261,10 @@ mod tests {
 
     #[test]
     fn every_operation_of_every_workload_is_understood() {
-        // The reference nodes have no change streams.
+        // The reference nodes have no change streams, and no load generator.
         for about in workloads::WORKLOADS
             .iter()
-            .filter(|about| !matches!(about.name, "watch" | "lease"))
+            .filter(|about| !matches!(about.name, "watch" | "lease" | "command"))
         {
             let options = workloads::Options {
                 cas_percent: 20,

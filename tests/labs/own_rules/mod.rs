@@ -159,7 +159,7 @@ fn assertions_count(place: &Place, build: &str, source: &str) {
         (3, 1, format!("\"few requests\" failed on n1, in {source}:")),
     ] {
         place.file("system.toml", &format!(
-"name = 'asserting'\nport = 7000\nnodes = 1\nimage.program = 'server'\nload.run = 'curl -fsS $ADDRESS:$PORT'\n\
+"name = 'asserting'\nport = 7000\nnodes = 1\nimage.program = 'server'\nprocess.user = 'nobody'\nload.run = 'curl -fsS $ADDRESS:$PORT'\n\
              process.run = 'most={most}; mkdir started || most=1000000; sync .; exec server $ADDRESS:$PORT $most'"));
         has(
             &schism(place, code, "run t.toml"),

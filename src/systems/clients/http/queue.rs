@@ -75,7 +75,7 @@ impl Http {
         let hidden = self
             .redelivers_after
             .filter(|_| client.has_dequeued.load(Ordering::Relaxed));
-        let wait = hidden.map_or(Duration::ZERO, |span| span.0.saturating_add(MARGIN));
+        let wait = hidden.map_or(Duration::ZERO, |time| time.saturating_add(MARGIN));
         let (mut begun, mut taken) = (Instant::now(), Vec::new());
         while Instant::now() < deadline {
             let has_waited = begun.elapsed() >= wait;

@@ -7,14 +7,14 @@ use serde_json::Value as Json;
 
 use super::Inspector;
 use super::reply::excerpt;
-use crate::hosts::footprint::{SERVER, nonce};
+use crate::hosts::footprint::{HOME, nonce};
 use crate::hosts::remote::{Command, ask_all};
 use crate::hosts::{DbError, Node};
 use crate::systems::inspection::{Assertion, Failure};
 
-/// The tracer ignores it, so its writes are no crash points, and a power loss keeps them.
+/// The tracer ignores it, so its writes are no crash points. On a disk that can lose power, they are synchronous.
 fn directory() -> String {
-    format!("{SERVER}/.assertions")
+    format!("{HOME}/server/assertions")
 }
 
 /// Shell text that names a new file. An SDK truncates its file, so a restart must not get the same.
@@ -64,7 +64,7 @@ impl Inspector {
     ) -> Result<(), DbError> {
         if self.takes_assertions(node) {
             let script = format!(
-                "umask 022; rm -rf {0} && mkdir -p {0} && chmod 1777 {0}",
+                "umask 022; rm -rf {0} && mkdir -p {0} && chmod 1777 {0} && {{ chattr +S {0} || true; }}",
                 directory()
             );
             node.remote.run(&Command::shell(script).as_root()).await?;
@@ -76,7 +76,7 @@ impl Inspector {
     pub(super) async fn assertions(&self) -> (BTreeMap<String, Assertion>, Option<String>) {
         let nodes = Vec::from_iter(self.nodes.iter().filter(|node| self.takes_assertions(node)));
         let script = format!(
-            "grep -rahs antithesis_assert {} | tr -d '\\000' | sort -u",
+            "cd {} && grep -rahs antithesis_assert . | tr -d '\\000' | sort -u",
             directory()
         );
         let command = Command::shell(script).as_root();

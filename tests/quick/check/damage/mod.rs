@@ -170,7 +170,10 @@ fn damaged_histories_get_the_verdicts_of_the_definitions() {
     }
 
     // A batch has no result to damage.
-for workload in ::workloads::WORKLOADS.iter().filter(|one| one.name != "command") {
+    for workload in ::workloads::WORKLOADS
+        .iter()
+        .filter(|one| one.name != "command")
+    {
         assert!(
             workloads::ALL.iter().any(|one| one[0] == workload.name),
             "no history of {} is damaged",
@@ -183,9 +186,9 @@ for workload in ::workloads::WORKLOADS.iter().filter(|one| one.name != "command"
         .skip(2)
         .filter_map(|line| line.split(' ').next());
     // No history decides `fails-over`. Its oracle is in `trial::evidence::failover`. A system's own claims need a lab.
-    let claims = Vec::from_iter(
-        claims.filter(|claim| !["", "fails-over", "invariants", "assertions"].contains(claim) && !claim.contains(':')),
-    );
+    let claims = Vec::from_iter(claims.filter(|claim| {
+        !["", "fails-over", "invariants", "assertions"].contains(claim) && !claim.contains(':')
+    }));
     assert!(claims.len() > 50, "{listed}");
     let wanted = claims.iter().flat_map(|claim| {
         [Verdict::Held, Verdict::Violated].map(|verdict| ((*claim).to_owned(), verdict))
