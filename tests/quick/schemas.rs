@@ -49,7 +49,8 @@ fn every_shipped_file_is_accepted() {
             |file: &&PathBuf| !file.ends_with("attach.toml") && !file.ends_with("about.toml");
         for file in files.iter().filter(is_whole) {
             let text = fs::read_to_string(file).unwrap();
-            let is_system = text.parse::<toml::Table>().unwrap().contains_key("client");
+            let keys: toml::Table = text.parse().unwrap();
+            let is_system = keys.contains_key("client") || keys.contains_key("invariant");
             let result = if is_system {
                 system(&text)
             } else {
