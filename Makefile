@@ -20,6 +20,7 @@ test: lint
 
 # The same with every variant of the lab tests.
 test-all: lint
+	@scripts/setup variants
 	cargo test --workspace --no-run
 	target/debug/schism image build etcd redis redis-cluster postgresql mariadb pglogical
 	scripts/test

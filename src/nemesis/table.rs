@@ -133,7 +133,7 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"`: whether partitions make the victim the only link between two quorums. Default: true.
     #[serde(skip_serializing_if = "Option::is_none")]
     quorum: Option<bool>,
-    /// With `kind = "crashes"`: a victim misses this many writes, in at most 45 s, and then crashes at each point of its catch-up.
+    /// With `kind = "crashes"`: a victim misses this many writes, in at most 75 s, and then crashes at each point of its catch-up.
     /// Default: 600 writes or 4 s, and one crash.
     #[serde(skip_serializing_if = "Option::is_none")]
     behind: Option<usize>,

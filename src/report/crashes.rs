@@ -43,7 +43,9 @@ impl Exposure {
             .then(|| Observed::of(calls)?.seen.at_points)
             .flatten();
         let broken = verdict.claims.iter().filter(|claim| {
+            // The time at which a system's own rule is checked says nothing of when it broke.
             claim.verdict == Verdict::Violated
+                && !Claim::is_own(&claim.claim)
                 && (claim.expected.is_some_and(|one| one != Expected::Any)
                     || plan.expect.is_empty()
                     || Claim::is_of_every_run(&claim.claim))

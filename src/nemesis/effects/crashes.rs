@@ -16,7 +16,7 @@ use crate::settings::{self, Span};
 const PATIENCE: Duration = Duration::from_secs(12);
 const TIME: Duration = Duration::from_secs(30);
 /// How long a victim may take to fall as far `behind` as a trial asks.
-pub(crate) const LONG_CATCH_UP: Duration = Duration::from_secs(45);
+pub(crate) const LONG_CATCH_UP: Duration = Duration::from_secs(75);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]

@@ -387,7 +387,11 @@ impl Register {
 
     fn lost(&self, proof: &[Operation]) -> Option<Shape> {
         let write = proof.iter().rfind(|op| {
-            op.is_ok() && matches!(&*op.f, "write" | "cas" | "add" | "send" | "enqueue")
+            op.is_ok()
+                && matches!(
+                    &*op.f,
+                    "write" | "cas" | "delete" | "add" | "send" | "enqueue"
+                )
         })?;
         Some(
             self.loss_of(

@@ -277,13 +277,20 @@ impl<'a> Runner<'a> {
         self.slots.values().filter_map(|slot| slot.running.as_ref())
     }
 
+    /// A run in which a node falls far behind takes all the load that it can get, so it counts twice.
+    fn weight(&self) -> usize {
+        let faults = self.running().flat_map(|running| &running.job.plan.faults);
+        let lags = faults.filter_map(|fault| fault.effect.crashes()?.behind);
+        self.running().count() + lags.filter(|_| self.settings.jobs.is_none()).count()
+    }
+
     /// Starts what there is room for, and takes one event. False if nothing runs.
     fn advance(
         &mut self,
         supply: &mut dyn FnMut(&Cluster) -> Result<Option<Job>, RunnerError>,
     ) -> Result<bool, RunnerError> {
         while self.halt().is_none()
-            && self.running().count() < self.capacity.limit()
+            && self.weight() < self.capacity.limit()
             && !self.running().any(|running| running.is_alone)
         {
             let free = self.slots.iter().filter(|(_, slot)| slot.running.is_none());

@@ -131,7 +131,7 @@ fn a_deleted_key_that_returns_is_found() {
     );
     has(
         &run(&place, 1, "t.toml --options bug=forgets-deletes"),
-        &["not linearizable"],
+        &["Lost delete"],
     );
 }
 
