@@ -9,7 +9,7 @@
 //! 1. No episode begins after `longest`, once a point was hit.
 //! 2. After `time`, episodes go on only while a point may be left. So they end, whatever the budget.
 //! 3. With enough time, every point that servers keep coming to is hit.
-//! 4. Under load, the files with the clients' data go first.
+//! 4. Under load, the files with the clients' data go first, unless a trap has waited for them in vain.
 
 #[cfg(test)]
 mod tests;
@@ -204,7 +204,10 @@ impl<'a> Aim<'a> {
             (side, false) => (side, call),
         };
         let open = self.open(moment, leads);
-        let count = chain.unwrap_or_else(|| open.partition_point(|(rank, _)| *rank == open[0].0));
+        // Points that are too rare to wait for one by one are taken as they come.
+        let has_missed = self.points.of(moment).any(|(_, known)| known.misses > 0);
+        let count = chain
+            .unwrap_or_else(|| open.partition_point(|(rank, _)| has_missed || *rank == open[0].0));
         let (awaited, later) = open.split_at(count.min(open.len()));
         // A rare call of the load may do more harm in another moment. Its appends would spring every trap first.
         let (points, has_own) = (&self.points, self.points.of(moment).next().is_some());
@@ -235,6 +238,11 @@ impl<'a> Aim<'a> {
             except,
             ..trap
         }
+    }
+
+    /// Whether the last trap waits for a point that some server has come to.
+    pub(super) fn awaits_known(&self) -> bool {
+        !self.awaited.is_empty()
     }
 
     /// Where the last trap sprang.

@@ -51,7 +51,7 @@ impl<B: Backend> Director<'_, B> {
             }
             (Moment::Load | Moment::Election | Moment::Vote, ..) => {
                 self.arm(victim, Moment::Load, None).await?;
-                match self.sprung(victim, Moment::Load, self.window()).await? {
+                match self.sprung_under_load(victim, self.window()).await? {
                     None if self.has_hit() => Ok(()),
                     hit => self.crash(victim, Moment::Load, hit, Then::SERVE).await,
                 }

@@ -74,6 +74,28 @@ impl<B: Backend> Director<'_, B> {
         self.learn(victim, moment, hit).await
     }
 
+    /// The same under load. A point that is known and does not come gets more writes and more time, as a checkpoint needs them.
+    pub(super) async fn sprung_under_load(
+        &mut self,
+        victim: usize,
+        limit: Duration,
+    ) -> Result<Option<Hit>, End> {
+        let (surges, is_known) = (
+            &self.scene.life.shared.directory.steering.surges,
+            self.aim.awaits_known(),
+        );
+        let wait = async {
+            self.scene.within(limit / 4, |_| false).await;
+            surges.set(is_known);
+            self.scene
+                .within(limit * if is_known { 6 } else { 3 } / 4, |_| false)
+                .await;
+        };
+        let hit = self.scene.sprung(victim, wait).await;
+        surges.set(false);
+        self.learn(victim, Moment::Load, hit?).await
+    }
+
     /// Waits for the trap until the quorum takes writes, and the victim has started after the fault `down`.
     pub(super) async fn sprung_before_service(
         &mut self,

@@ -92,7 +92,7 @@ fn the_invariants_hold_for_random_servers() {
                 "seed {seed}"
             );
             assert!(
-                !call.holds_data || hits[0].0.file.contains("wal"),
+                !call.holds_data || recurring < calls.len() || hits[0].0.file.contains("wal"),
                 "seed {seed}"
             );
         }
