@@ -184,8 +184,10 @@ fn whole(time: Duration) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::suites::standard::{Standard, system};
     use crate::systems::probe::pace::Throughput;
+    use crate::trial::Label;
+    use crate::trial::catalog::built_in;
+    use crate::trial::scenario::Purpose;
 
     fn budget(start: u64, writes_per_s: u32, time: Option<u64>) -> Budget {
         let (start, load) = (
@@ -209,13 +211,19 @@ mod tests {
 
     #[test]
     fn every_trial_stays_valid_at_any_pace_and_a_slow_system_gets_less_load_and_more_time() {
-        let base = system("etcd".as_ref()).unwrap().unwrap();
-        let trials = Standard::of(&base, &["read", "write", "cas"], &[])
-            .unwrap()
-            .trials;
+        let base = Scenario::of_named("etcd").unwrap();
+        let trials = Vec::from_iter(built_in("standard/lab/").into_iter().map(|file| Scenario {
+            purpose: Purpose::Standard,
+            label: Some(Label {
+                mode: "etcd".to_owned(),
+                fault: file.plan.name.clone(),
+            }),
+            system: base.system.clone(),
+            ..file.plan
+        }));
         let trial = trials
             .iter()
-            .find(|trial| trial.name == "etcd-crash-points")
+            .find(|trial| trial.name == "crash-points")
             .unwrap();
         for (budget, labs, rate, [timeout, patience, longest]) in [
             (budget(1, 2000, None), 15, 300, [1, 12, 60]),
