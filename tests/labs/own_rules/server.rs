@@ -1,4 +1,4 @@
-//! Answers every request, and asserts that there are at most so many.
+//! Answers every request, and asserts that their count stays within a limit.
 
 use std::io::{Read, Write};
 

@@ -17,7 +17,7 @@ fn directory() -> String {
     format!("{HOME}/server/assertions")
 }
 
-/// Shell text that names a new file. An SDK truncates its file, so a restart must not get the same.
+/// A shell command that names a new file. An SDK truncates its file, so a restart must not get the same.
 pub(in crate::systems::operator) fn export() -> String {
     format!(
         "export ANTITHESIS_SDK_LOCAL_OUTPUT={}/{}\n",

@@ -3,7 +3,7 @@
 use crate::hosts::remote::quote;
 use crate::secrets::scrub;
 
-/// So many lines of output are kept, and so many characters of each.
+/// The limits of the output that is kept: lines, and characters in each.
 const KEPT: (usize, usize) = (10, 200);
 
 #[derive(Debug)]
@@ -26,7 +26,7 @@ pub(super) enum Meaning {
 }
 
 impl Reply {
-    /// Shell text that runs a command with `set -e`, and prints what [`parse`](Self::parse) reads. Its files have no
+    /// A shell command that runs a command with `set -e`, and prints what [`parse`](Self::parse) reads. Its files have no
     /// names, since it may be killed.
     pub(super) fn script(command: &str) -> String {
         format!(
