@@ -118,7 +118,7 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"`: the only crash point, as a finding names it. Default: each in turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     point: Option<String>,
-    /// With `kind = "crashes"`: crash points that come after all others.
+    /// With `kind = "crashes"`: crash points that come after others of the same priority.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
     /// With `kind = "crashes"`: how long episodes go on. Default: 30s.
