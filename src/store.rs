@@ -197,6 +197,8 @@ pub(crate) fn make(directory: &Path) -> Result<(), StoreError> {
 pub(crate) const ATTEMPTS: &str = "attempts";
 /// The directory of a run's control run.
 pub(crate) const CONTROL: &str = "control";
+/// The directory of a run with the state of nodes that did not recover.
+pub(crate) const DIAGNOSIS: &str = "diagnosis";
 
 /// Removes a directory, if it is there.
 pub(crate) fn remove(directory: &Path) -> Result<(), StoreError> {

@@ -93,6 +93,7 @@ checkers! {
     "isolation" => Isolation::default(),
     "invariants" => crate::survival::Own("invariants"),
     "assertions" => crate::survival::Own("assertions"),
+    "procedures" => crate::survival::Own("procedures"),
     "no-crash" => NoCrash,
     "recovers" => Recovers,
     "fails-over" => crate::survival::FailsOver,

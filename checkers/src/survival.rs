@@ -145,7 +145,7 @@ impl Checker for Recovers {
     }
 }
 
-/// The invariants of a system file, or the assertions in a server. Only a run asks those, so the harness decides.
+/// The invariants and procedures of a system file, or the assertions in a server. Only a run asks those, so the harness decides.
 pub(crate) struct Own(pub(crate) &'static str);
 
 impl Checker for Own {

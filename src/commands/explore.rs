@@ -58,6 +58,8 @@ pub(crate) struct ExploreArgs {
     stop_on_first: bool,
     #[command(flatten)]
     options: OptionsArgs,
+    #[command(flatten)]
+    upgrade: super::options::UpgradeArgs,
     /// Run each finding with this option, too, and compare the rates.
     #[arg(long, value_name = "NAME=VALUE", value_parser = option)]
     against: Vec<(String, Word)>,
@@ -121,6 +123,7 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
         crate::suites::standard::choose_options(&mut base).map_err(Refused::usage)?;
     }
     args.options.apply(&mut base)?;
+    args.upgrade.apply(&mut base)?;
     super::options::choose(&args.against, &mut base.clone())?;
     base.faults.clear();
     args.nodes.into_iter().for_each(|nodes| base.resize(nodes));
@@ -133,6 +136,7 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
         )),
         true => simulated(args, &base, console),
         false => {
+            super::labs::fetch_old_version(&mut base, &args.images, console)?;
             super::labs::meet(&mut base, true, None, &args.images, console)?;
             search::on_hosts(args, base, console)
         }

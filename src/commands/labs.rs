@@ -75,6 +75,41 @@ pub(super) fn layers<'a>(
     Ok(move |plan: &Scenario| of(std::slice::from_ref(plan)).map_err(|refused| refused.sentence))
 }
 
+/// A shipped database goes without upgrades if its old version cannot be had. One that the user has named must be there.
+pub(super) fn fetch_old_version(
+    base: &mut Scenario,
+    images: &ImagesArgs,
+    console: &Console,
+) -> Result<(), Refused> {
+    let mut old = base.clone();
+    let Some(system) = base
+        .system
+        .described_mut()
+        .filter(|system| old.uses_lab() && !system.old_version().is_empty())
+    else {
+        return Ok(());
+    };
+    old.choose(system.old_version()).map_err(Refused::usage)?;
+    let is_shipped = system.is_unpacked() || system.directory.as_os_str().is_empty();
+    match layers(&[old], images, console) {
+        Err(refused) if is_shipped && system.explore.upgrade_from.is_empty() => {
+            system
+                .promises
+                .iter_mut()
+                .for_each(|promise| promise.upgrade_from.clear());
+            console.warn(
+                fold(
+                    &format!("upgrades are left out: {}", refused.sentence),
+                    console.width,
+                )
+                .trim_end(),
+            );
+            Ok(())
+        }
+        fetched => fetched.map(drop),
+    }
+}
+
 /// The operations of an equipped client. It only says hello, so the hosts of a lab need not exist yet.
 pub(super) fn speaks(plan: &Scenario) -> Result<Vec<&'static str>, Refused> {
     let stand_ins = Vec::from_iter(plan.node_names().iter().map(|name| Host::local(name)));

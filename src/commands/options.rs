@@ -13,6 +13,37 @@ pub(super) struct OptionsArgs {
     pub options: Vec<(String, Word)>,
 }
 
+#[derive(Debug, Default, Args)]
+pub(super) struct UpgradeArgs {
+    /// The old version of upgrades, in place of explore.upgrade-from: version=1.2.0. Can be repeated.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = option)]
+    pub upgrade_from: Vec<(String, Word)>,
+}
+
+impl UpgradeArgs {
+    pub(super) fn apply(&self, base: &mut Scenario) -> Result<(), Refused> {
+        choose(&self.upgrade_from, &mut base.clone())?;
+        if let Some(system) = base
+            .system
+            .described_mut()
+            .filter(|_| !self.upgrade_from.is_empty())
+        {
+            system.explore.upgrade_from = self.upgrade_from.iter().cloned().collect();
+        }
+        Ok(())
+    }
+}
+
+/// Options as they are typed, without secrets, each after a space.
+pub(super) fn words(flag: &str, options: &[(String, Word)]) -> String {
+    let words = options
+        .iter()
+        .map(|(name, value)| crate::secrets::scrub(&format!("{name}={value}")));
+    words
+        .map(|word| format!(" --{flag} {}", crate::hosts::remote::quote(&word)))
+        .collect()
+}
+
 pub(super) fn option(text: &str) -> Result<(String, Word), String> {
     let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
     let word = match (value.parse(), value.parse()) {
@@ -24,15 +55,8 @@ pub(super) fn option(text: &str) -> Result<(String, Word), String> {
 }
 
 impl OptionsArgs {
-    /// As they are typed, without secrets, each after a space.
     pub(super) fn words(&self) -> String {
-        let words = self
-            .options
-            .iter()
-            .map(|(name, value)| crate::secrets::scrub(&format!("{name}={value}")));
-        words
-            .map(|word| format!(" --options {}", crate::hosts::remote::quote(&word)))
-            .collect()
+        words("options", &self.options)
     }
 
     pub(super) fn apply(&self, plan: &mut Scenario) -> Result<(), Refused> {

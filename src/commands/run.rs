@@ -161,6 +161,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     let mut budget = crate::run::budget::Budget::default();
     let mut meet = |base: &mut Scenario| {
         if !args.plan {
+            if !args.trials.chooses_upgrades() {
+                super::labs::fetch_old_version(base, images, console)?;
+            }
             doubts.extend(super::labs::meet(
                 base,
                 !args.trials.names_leaderless(),

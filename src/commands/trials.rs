@@ -28,6 +28,8 @@ pub(crate) struct TrialArgs {
     skip: Vec<String>,
     #[command(flatten)]
     options: OptionsArgs,
+    #[command(flatten)]
+    upgrade: super::options::UpgradeArgs,
 }
 
 type Meet<'a> = dyn FnMut(&mut Scenario) -> Result<(), Refused> + 'a;
@@ -107,6 +109,12 @@ impl TrialArgs {
         }
         let Some(base) = standard::system(word).map_err(Refused::usage)? else {
             let trials = catalog::load(word).map_err(|error| Refused::usage(error.to_string()))?;
+            if !self.upgrade.upgrade_from.is_empty() {
+                return Err(Refused::usage(format!(
+                    "--upgrade-from is for the standard trials, and {} is a trial already; write old in its fault",
+                    word.display()
+                )));
+            }
             if !self.only.is_empty() {
                 return Err(Refused::usage(format!(
                     "--only selects standard trials, and {} is a trial already; name its system instead",
@@ -119,6 +127,7 @@ impl TrialArgs {
                 .collect();
         };
         let mut base = with_options(base)?;
+        self.upgrade.apply(&mut base)?;
         if let Some(system) = base
             .system
             .described_mut()
@@ -144,6 +153,15 @@ impl TrialArgs {
         Ok(set.trials)
     }
 
+    fn option_words(&self) -> String {
+        self.options.words() + &super::options::words("upgrade-from", &self.upgrade.upgrade_from)
+    }
+
+    /// Whether the flags decide which upgrades run.
+    pub(super) fn chooses_upgrades(&self) -> bool {
+        !self.only.is_empty() || self.skip.iter().any(|word| word == "operations")
+    }
+
     /// The arguments as they are typed.
     pub(super) fn words(&self) -> String {
         let files = self
@@ -158,7 +176,7 @@ impl TrialArgs {
             .skip
             .iter()
             .map(|name| format!("--skip {}", quote(name)));
-        Vec::from_iter(files.chain(only).chain(skip)).join(" ") + &self.options.words()
+        Vec::from_iter(files.chain(only).chain(skip)).join(" ") + &self.option_words()
     }
 
     /// The arguments that run only these plans, for the first few seeds. `sources` has the names of each argument's trials.
@@ -195,7 +213,7 @@ impl TrialArgs {
                 format!(
                     "{}{choice}{} --seed {seed}",
                     quote(&word.to_string_lossy()),
-                    self.options.words()
+                    self.option_words()
                 )
             });
         words.collect()

@@ -18,6 +18,7 @@ pub mod inventory;
 pub mod lab;
 pub(crate) mod local;
 pub(crate) mod pods;
+pub(crate) mod procedures;
 #[cfg(target_os = "linux")]
 mod procfs;
 pub mod remote;

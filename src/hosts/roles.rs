@@ -4,6 +4,9 @@ use super::{Job, Node, Processes};
 
 /// Its parts, by name.
 pub trait Roles: Send + Sync {
+    /// What an operator does to it.
+    fn procedures(&self) -> &dyn super::procedures::Procedures;
+
     /// One process of a role.
     fn process(&self, name: &str) -> Option<&dyn Processes>;
 

@@ -20,7 +20,7 @@ use crate::hosts::{self, Cluster, DbError, Node, Processes, agent};
 #[derive(Clone)]
 pub(crate) struct OnHosts {
     pub(crate) cluster: Arc<Cluster>,
-    witness: Arc<Witness>,
+    pub(super) witness: Arc<Witness>,
     names: Vec<Arc<str>>,
     /// Whether a partition is a drill's failover, and so waits for the warm-up.
     pub(crate) is_drill: bool,
@@ -136,6 +136,16 @@ impl OnHosts {
 
     pub(super) fn note_crashes(&self, tally: Tally) {
         self.witness.note_crashes(tally);
+    }
+
+    /// All processes of a node.
+    pub(super) fn processes(&self, node: usize) -> Vec<&dyn Processes> {
+        Vec::from_iter(
+            self.witness
+                .parts(node)
+                .into_iter()
+                .filter_map(|part| self.witness.control(part)),
+        )
     }
 
     pub(super) fn was_torn(&self, node: usize) -> bool {

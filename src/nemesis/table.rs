@@ -10,6 +10,7 @@ use serde_json::{Value as Data, json};
 use super::effects::Kind;
 use super::effects::crashes::{Harm, Moment};
 use super::effects::network::Direction;
+use super::effects::operations::{Condition, Procedure};
 use super::fault::{Fault, Reaction, THAT_NODE, Trigger};
 use super::target::{self, Target};
 use crate::settings::{self, Span, Words};
@@ -55,7 +56,7 @@ pub(crate) struct FaultTable {
     /// The operator promotes a follower this long after the fault began.
     promote_after: Option<Span>,
     /// With `kind = "kill"` and `"stop"`: options of the system that are others from then on, on the nodes that are hit. With the
-    /// target `in-turn` and another version this is a rolling upgrade.
+    /// target `in-turn` and another version this is a rolling upgrade. With `"operations"`: those of the new version.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     options: BTreeMap<String, Word>,
@@ -70,7 +71,7 @@ pub(crate) struct FaultTable {
     stays: Option<bool>,
     /// With `kind = "slow"`: the maximum of the random delay, in milliseconds.
     up_to_ms: Option<u64>,
-    /// Nodes or roles. With `kind = "partition"`: the target is cut off only from these. With `"slow"` and `"loss"`: only
+    /// Nodes or roles. With `kind = "partition"`: the target is cut off only from these. With `"slow"`, `"hold"` and `"loss"`: only
     /// packets that come from these.
     #[serde(default, skip_serializing_if = "settings::is_default")]
     from: Words,
@@ -109,7 +110,7 @@ pub(crate) struct FaultTable {
     timeout: Option<Span>,
     /// With `kind = "partition"`: the target still reaches one other node, which reaches all.
     partial: Option<bool>,
-    /// With `kind = "crashes"`: what happens at a crash point. Default: `kill`.
+    /// With `kind = "crashes"` and `"operations"`: what happens at a crash point. Default: `kill`.
     #[serde(skip_serializing_if = "Option::is_none")]
     by: Option<Harm>,
     /// With `kind = "crashes"`: what the victim of each episode is doing, in turn. Default: all.
@@ -121,22 +122,35 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"`: crash points that come after others of the same priority.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
-    /// With `kind = "crashes"`: how long episodes go on. Default: 30s.
+    /// With `kind = "crashes"`: how long episodes go on. Default: 30s. With `"operations"`: how long a procedure is repeated. Default: 20s.
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<Span>,
     /// With `kind = "crashes"`: how long episodes go on while they hit new points. Default: `time`.
     #[serde(skip_serializing_if = "Option::is_none")]
     longest: Option<Span>,
-    /// With `kind = "crashes"`: how long a quorum gets to acknowledge writes, once the victim is ready. Default: 12s.
+    /// With `kind = "crashes"` and `"operations"`: how long a quorum gets to acknowledge writes, once the victim is ready. Default: 12s.
     #[serde(skip_serializing_if = "Option::is_none")]
     patience: Option<Span>,
-    /// With `kind = "crashes"`: whether partitions make the victim the only link between two quorums. Default: true.
+    /// With `kind = "crashes"` and `"operations"`: whether partitions make the victim the only link between two quorums. Default: true.
     #[serde(skip_serializing_if = "Option::is_none")]
     quorum: Option<bool>,
     /// With `kind = "crashes"`: a victim misses this many writes, in at most 75 s, and then crashes at each point of its catch-up.
     /// Default: 600 writes or 4 s, and one crash.
     #[serde(skip_serializing_if = "Option::is_none")]
     behind: Option<usize>,
+    /// With `kind = "operations"`: what the operator does, in order. Beside an upgrade, the others run once and without faults.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    procedures: Vec<Procedure>,
+    /// With `kind = "operations"`: the faults that their steps meet. Default: all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    under: Vec<Condition>,
+    /// With `kind = "operations"`: the options of the old version, with which the cluster starts.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
+    old: BTreeMap<String, Word>,
+    /// With `kind = "hold"`: this many bytes pass before the rest is held.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pass_bytes: Option<u32>,
     /// What triggers and `except` call this fault.
     name: Option<String>,
     /// The trigger: `"new-leader"`, `"starting"`, `{ log = "REGEX" }`, `{ start-of = "NAME" }`,

@@ -6,6 +6,7 @@
 
 mod containers;
 mod hosts;
+mod members;
 mod observer;
 mod pods;
 mod strangers;
@@ -65,6 +66,9 @@ pub(crate) struct Seen {
     /// What the tracer could not undo in a power loss.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub not_undone: Vec<String>,
+    /// What each node ran, in order, if its options were to change.
+    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub builds: std::collections::BTreeMap<String, Vec<crate::hosts::procedures::Build>>,
 }
 
 impl Seen {
@@ -329,7 +333,7 @@ impl Witness {
     }
 
     /// A fault explains the end of all processes of this node.
-    pub(super) fn excuse(&self, node: usize) {
+    pub(crate) fn excuse(&self, node: usize) {
         self.parts(node)
             .into_iter()
             .for_each(|part| self.excuse_part(part));

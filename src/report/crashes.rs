@@ -33,6 +33,9 @@ pub(crate) struct Exposure {
     /// Where the file departs from the makers' defaults.
     #[serde(skip_serializing_if = "is_default")]
     pub workarounds: Vec<String>,
+    /// What an operator's procedures proved.
+    #[serde(skip_serializing_if = "is_default")]
+    pub proved: Vec<String>,
 }
 
 impl Exposure {
@@ -102,6 +105,9 @@ impl Exposure {
         Some(Self {
             coverage: tally.map(|tally| tally.coverage),
             crash,
+            proved: Observed::of(calls)
+                .map(|all| all.seen.proved())
+                .unwrap_or_default(),
             unpromised,
             survives: survives.map(str::to_owned).collect(),
             did_not_form: unpromised.is_some() && verdict.coverage.values().all(|all| all.ok == 0),

@@ -192,6 +192,12 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
         }
         "invariants" => "an invariant was broken".into(),
         "assertions" => "an assertion in the server failed".into(),
+        "procedures" => {
+            let what = verdict
+                .first_finding(claim)
+                .map(|first| format!(": {}", spaced(&first.anomaly)));
+            format!("a procedure went wrong{}", what.unwrap_or_default())
+        }
         "fails-over" => "the majority took no write without the leader".into(),
         "convergence" => "the replicas diverged".into(),
         "recovers" => match verdict.figure("recovers", "unrecovered_nodes") {

@@ -50,7 +50,7 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
     let is_crash = |fault: &Fault| {
         matches!(
             fault.effect.kind(),
-            Kind::Kill | Kind::Stop | Kind::PowerLoss | Kind::Crashes
+            Kind::Kill | Kind::Stop | Kind::PowerLoss | Kind::Crashes | Kind::Operations
         )
     };
     let kept_leader = match end.leaders.is_empty() {

@@ -11,7 +11,7 @@ use crate::trial::Scenario;
 use crate::trial::situation::Situation;
 
 /// The trials that have found the most bugs for their time. The first ones also measure a failover.
-const FIRST: [&str; 15] = [
+const FIRST: [&str; 19] = [
     "deposed-leader",
     "split-brain",
     "all-killed",
@@ -20,6 +20,10 @@ const FIRST: [&str; 15] = [
     "power-points",
     "far-behind",
     "interrupted-elections",
+    "replace-members",
+    "grow-and-shrink",
+    "rolling-upgrade",
+    "backups",
     "crash-recovery",
     "power-recovery",
     "contention",
@@ -83,6 +87,15 @@ impl Budget {
             },
         )));
         for fault in &mut plan.faults {
+            if let Effect::Operations(all) = &mut fault.effect {
+                all.patience = Some(Span(
+                    all.crashes()
+                        .patience()
+                        .max(whole(pace.start))
+                        .max(plan.load.timeout * 4),
+                ));
+                plan.load.time += whole(pace.start * 20);
+            }
             if let Effect::Crashes(crashes) = &mut fault.effect {
                 let usual = crashes
                     .longest()
@@ -123,6 +136,7 @@ impl Budget {
             .iter()
             .map(|fault| match fault.effect.crashes() {
                 Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
+                None if fault.effect.is_directed() => Duration::from_secs(30) + start * 6,
                 None if fault.effect.nature().outage == Outage::Down => {
                     Duration::from_secs(4) + start / 2
                 }

@@ -45,6 +45,7 @@ pub(super) fn can_share_cluster(plan: &Scenario) -> bool {
         && plan.system.is(|system| system.deploy)
         && !plan.load.objects().need_new_cluster()
         && plan.faults.iter().all(is_plain)
+        && plan.operations().is_none()
 }
 
 /// The runs of one station. Its methods block. The cluster is wiped when it is dropped.
@@ -179,6 +180,7 @@ impl Episodes {
             .iter()
             .any(|finding| Claim::is_own(&finding.claim));
         if is_spoilt
+            || plan.operations().is_some()
             || !has_survived
             || verdict.unrecovered().is_some()
             || verdict.recovery.equal == Some(false)

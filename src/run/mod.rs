@@ -398,6 +398,11 @@ impl Testbed for HostTestbed {
                 .map_err(DbError::from)?;
         }
         self.witness.begin().await;
+        self.directory
+            .roster
+            .absent()
+            .iter()
+            .for_each(|node| self.witness.excuse(*node));
         if self.moves_clocks || !self.shares_clock {
             self.offsets = Some(Offsets::watch(Arc::clone(&self.cluster), self.moves_clocks));
         }
@@ -470,6 +475,29 @@ impl Observable for HostTestbed {
             .attached()
             .into_iter()
             .for_each(|system| system.keep_data());
+    }
+
+    async fn restore(&mut self, backup: usize) -> Result<(), DbError> {
+        match self.cluster.db.roles() {
+            Some(roles) => {
+                roles
+                    .procedures()
+                    .restore(&self.cluster.nodes, backup)
+                    .await
+            }
+            None => Ok(()),
+        }
+    }
+
+    async fn diagnose(&mut self) {
+        if let Some(roles) = self.cluster.db.roles()
+            && let Err(error) = on_all(&self.cluster.nodes, |node| {
+                roles.procedures().diagnose(node)
+            })
+            .await
+        {
+            tracing::warn!("failed to {error}");
+        }
     }
 
     async fn seen(&mut self) -> Seen {

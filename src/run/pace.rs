@@ -60,6 +60,10 @@ pub(super) fn adapted(plan: &Scenario, earlier: &[Situations]) -> Scenario {
                 let failover = Duration::from_secs(slowness * QUICK_MS / 1000);
                 crashes.patience = Some(Span(crashes.patience().max(failover * 2)));
             }
+            Effect::Operations(all) => {
+                let failover = Duration::from_secs(slowness * QUICK_MS / 1000);
+                all.patience = Some(Span(all.crashes().patience().max(failover * 2)));
+            }
             // From ten minutes to two weeks.
             Effect::Clock(clock) if clock.stays && clock.by_ms == STEP_MS => {
                 clock.by_ms = -600_000 << rng.random_range(0..12)

@@ -9,6 +9,7 @@ mod operations;
 mod overtime;
 mod patience;
 mod recovery;
+mod restores;
 mod revisit;
 mod settling;
 mod steered;
@@ -28,6 +29,7 @@ use self::steered::Steered;
 use crate::hosts::{DbError, Equal, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::backend::Backend;
+use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::scheduler::{Schedule, Scheduler};
 use crate::nemesis::witness::Seen;
 use crate::report::verdict::{Recovery, RunVerdict, Status};
@@ -40,7 +42,7 @@ use crate::settings;
 use crate::systems::layout::Layout;
 use crate::systems::routing::Directory;
 use crate::trial::Scenario;
-use crate::trial::evidence::{DONE, EVIDENCE, Evidence, INTERRUPTED, Observed, Source};
+use crate::trial::evidence::{DONE, EVIDENCE, Evidence, INTERRUPTED, Observed, Source, snapshots};
 use checkers::Budget;
 
 /// How long a cluster gets to form.
@@ -108,6 +110,14 @@ pub(crate) trait Observable: Testbed {
     /// The data could not be read back, and must stay for that.
     fn keep_data(&self) {}
 
+    /// Starts an empty cluster from the backup at this position.
+    async fn restore(&mut self, _backup: usize) -> Result<(), DbError> {
+        Ok(())
+    }
+
+    /// Keeps what may explain why nodes did not recover.
+    async fn diagnose(&mut self) {}
+
     /// Looks at the nodes a last time; returns all that was seen of them.
     async fn seen(&mut self) -> Seen;
 }
@@ -158,11 +168,13 @@ pub(crate) async fn run<T: Observable>(
         stop,
         stopped: None,
         faults: None,
+        unchecked: None,
     };
     let result = phases.run().await;
     if result.is_err() {
         // A crash may be the cause.
-        phases.note_evidence(Observed::default()).await;
+        let observed = phases.observe(Observed::default()).await;
+        phases.note_evidence(&observed);
         // The first error is the one that is reported.
         drop(phases.heal().await);
     }
@@ -200,6 +212,8 @@ struct Phases<'a, T> {
     stopped: Option<String>,
     /// From the start of the load until they are healed.
     faults: Option<Scheduler>,
+    /// See [`Observed::unchecked`].
+    unchecked: Option<String>,
 }
 
 impl<T: Observable> Phases<'_, T> {
@@ -266,12 +280,18 @@ impl<T: Observable> Phases<'_, T> {
             .as_ref()
             .filter(|faults| faults.limit() > load.time || self.plan.ends_after_faults());
         let operations = Load::new(self.plan, &mut *workload, origin, awaited);
+        let mut backed_up = (self.plan.operations())
+            .filter(|all| all.has(Procedure::Backup))
+            .map(|_| snapshots::Writes::default());
         let loaded = self
             .interpret(
                 &mut interpreter,
                 &mut time_limit(
                     operations.limit,
-                    Steered::new(self.plan, steering, operations),
+                    restores::Noted(
+                        Steered::new(self.plan, steering, operations),
+                        backed_up.as_mut(),
+                    ),
                 ),
                 load.timeout,
                 observe,
@@ -371,12 +391,31 @@ impl<T: Observable> Phases<'_, T> {
             let limit = patience.limit() * u32::from(writes.succeeded && !has_lost_node);
             inspector.conclude(limit, self.stop).await;
         }
-        self.note_evidence(Observed {
-            settling: Some(settling),
-            writes: Some(writes),
-            ..Observed::default()
-        })
-        .await;
+        if !(equal.reached
+            && writes.succeeded
+            && writes.lapses.is_empty()
+            && settling.leadership().is_ok())
+        {
+            self.testbed.diagnose().await;
+        }
+        let mut observed = self
+            .observe(Observed {
+                settling: Some(settling),
+                writes: Some(writes),
+                ..Observed::default()
+            })
+            .await;
+        let results = observed
+            .seen
+            .at_points
+            .as_mut()
+            .and_then(|all| all.operations.as_mut());
+        if let Some((writes, results)) =
+            backed_up.zip(results.filter(|all| !all.backups.is_empty()))
+        {
+            self.restore_all(&mut interpreter, &writes, results).await?;
+        }
+        self.note_evidence(&observed);
         let is_interrupted = self.stop.load(Ordering::Relaxed);
         self.begin(if is_interrupted { INTERRUPTED } else { DONE });
         let states = equal.states.into_iter();
@@ -454,8 +493,9 @@ impl<T: Observable> Phases<'_, T> {
         done.map(|_| events.ops())
     }
 
-    async fn note_evidence(&mut self, mut observed: Observed) {
+    async fn observe(&mut self, mut observed: Observed) -> Observed {
         observed.seen = self.testbed.seen().await;
+        observed.unchecked = self.unchecked.take();
         if let Some(writes) = &mut observed.writes {
             // `no-crash` is about those.
             writes.lapses.retain(|node, _| {
@@ -474,7 +514,11 @@ impl<T: Observable> Phases<'_, T> {
             observed.own = inspector.inspection().await;
         }
         observed.layout = Some(self.layout()).filter(|layout| !layout.is_plain());
-        let value = serde_json::from_value(settings::to_data(&observed));
+        observed
+    }
+
+    fn note_evidence(&mut self, observed: &Observed) {
+        let value = serde_json::from_value(settings::to_data(observed));
         self.note(EVIDENCE, value.expect("evidence has no fractions"));
     }
 

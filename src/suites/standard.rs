@@ -4,6 +4,7 @@
 //! client has, and the claims that the system promises.
 
 pub(super) mod fit;
+pub(super) mod operations;
 mod parts;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use super::explore::swarm::unknown_fault;
 use super::promises::Promises;
 use super::selection::modes;
 use crate::nemesis::effects::Kind;
+use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::target::Target;
 use crate::suggest;
@@ -128,8 +130,20 @@ impl Standard {
             "standard/leaderless/"
         };
         let of = |directory| built_in(directory).into_iter().map(|trial| trial.plan);
-        let of_lab =
-            Vec::from_iter(of("standard/lab/").filter(|_| base.system.described().is_some()));
+        let (mut of_lab, mut lacking) = (Vec::new(), Vec::new());
+        if let Some(system) = base.system.described() {
+            of_lab.extend(of("standard/lab/"));
+            for file in of("standard/operations/") {
+                match operations::undescribed(&file, system) {
+                    _ if only.contains(&file.name) => of_lab.push(file),
+                    None if base.data_count() == 1 && file.data_count() == 1 => {}
+                    None => of_lab.push(file),
+                    // Few systems have an operator choose the leader.
+                    Some(_) if file.system.is_promoted() => {}
+                    Some(what) => lacking.push(what),
+                }
+            }
+        }
         let files = Vec::from_iter(
             of(form)
                 .chain(of_lab.clone())
@@ -173,10 +187,22 @@ impl Standard {
             .filter(speaks_all)
             .filter(checks)
             .map(|workload| (contention, workload));
+        // Only transactions show a torn backup.
+        let backups = files.iter().find(|file| {
+            file.operations()
+                .is_some_and(|all| all.has(Procedure::Backup))
+        });
+        let of_transactions = backups.zip(
+            ["append", "bank"]
+                .into_iter()
+                .filter(speaks_all)
+                .find(checks),
+        );
         let others = useful
             .iter()
             .map(|workload| (&files[0], *workload))
             .chain(contended)
+            .chain(of_transactions)
             .filter(|(_, workload)| *workload != main);
         trials
             .extend(others.map(|(file, workload)| {
@@ -206,11 +232,13 @@ impl Standard {
                 mode: base.name.clone(),
                 fault: name.clone(),
             });
-            let needs_lab =
-                trial.has_fault(Kind::PowerLoss) || of_lab.iter().any(|file| file.name == name);
+            let needs_lab = trial.has_fault(Kind::PowerLoss)
+                || trial.is_directed()
+                || of_lab.iter().any(|file| file.name == name);
             let elsewhere =
                 (needs_lab && !base.uses_lab()).then(|| "only a lab gets that".to_owned());
             match elsewhere
+                .or_else(|| operations::ruled_out(&trial, base).map(str::to_owned))
                 .or_else(|| fit::ruled_out(&trial, base))
                 .or_else(|| {
                     fit::unasked(&trial)
@@ -238,6 +266,13 @@ impl Standard {
             }));
         set.left_out
             .extend(base.system.described().and_then(unknown_fault));
+        lacking.dedup();
+        if only.is_empty() && base.uses_lab() && !lacking.is_empty() {
+            set.left_out.push(format!(
+                "more operations would be tested with: {}",
+                lacking.join("; ")
+            ));
+        }
         let unused = fit::unused(&set.trials, speaks);
         if only.is_empty() && base.system.described().is_some() && !unused.is_empty() {
             set.left_out.push(format!(
@@ -296,6 +331,7 @@ fn fitted(
         if trial
             .system
             .is(|system| system.roles.is_empty() && system.steps.shard.is_none())
+            && !trial.is_directed()
         {
             let mut names = names.iter().cycle().cloned();
             for fault in &mut trial.faults {
@@ -303,6 +339,10 @@ fn fitted(
                 fault.reaction.except = None;
             }
         }
+    }
+    operations::fit(&mut trial, file);
+    if trial.data_count() == 1 && base.data_count() > 1 {
+        trial.expect.remove(&Claim::CONVERGENCE);
     }
     parts::hit_whole_nodes(&mut trial);
     trial.wait_for_failovers();

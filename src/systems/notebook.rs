@@ -146,6 +146,14 @@ impl Notebook {
         });
     }
 
+    /// The keys of recent operations.
+    pub(super) fn keys(&self) -> std::collections::BTreeSet<Value> {
+        held(&self.responses)
+            .iter()
+            .filter_map(|one| one.key.clone())
+            .collect()
+    }
+
     /// The response to a call. A final read that also counts as an ordinary read has two processes.
     pub(crate) fn response(&self, invocation: &Op, completion: &Op) -> Option<Response> {
         let all = held(&self.responses);

@@ -16,6 +16,7 @@ pub struct Directory {
     cells: [AtomicU64; shards::MOST],
     pub(crate) shards: Arc<Shards>,
     pub(crate) notebook: super::notebook::Notebook,
+    pub(crate) roster: super::roster::Roster,
     pub(crate) steering: super::steering::Steering,
     /// Whether the nodes are asked who leads.
     pub(super) is_watched: AtomicBool,
@@ -192,7 +193,8 @@ impl Router {
     }
 
     fn member_count(&self) -> usize {
-        self.members().map_or(self.names.len(), <[usize]>::len)
+        let listed = self.names.len() - self.directory.roster.spare.get() as usize;
+        self.members().map_or(listed, <[usize]>::len)
     }
 
     /// The position of a member. The numbers go round.

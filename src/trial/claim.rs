@@ -54,6 +54,8 @@ impl Claim {
     pub(crate) const INVARIANTS: Self = Self::of("invariants");
     /// No assertion inside a server fails.
     pub(crate) const ASSERTIONS: Self = Self::of("assertions");
+    /// Backups are complete, and members agree.
+    pub(crate) const PROCEDURES: Self = Self::of("procedures");
     /// Every run checks these, and a violation fails it unless the trial names the claim.
     pub(crate) const OF_EVERY_RUN: [Self; 2] = [Self::NO_CRASH, Self::RECOVERS];
 
@@ -67,7 +69,12 @@ impl Claim {
 
     /// Whether the system itself states the claim of that name. It must then hold, unless the trial says otherwise.
     pub(crate) fn is_own(name: &str) -> bool {
-        [Self::INVARIANTS.checker, Self::ASSERTIONS.checker].contains(&name)
+        [
+            Self::INVARIANTS.checker,
+            Self::ASSERTIONS.checker,
+            Self::PROCEDURES.checker,
+        ]
+        .contains(&name)
     }
 
     const fn of(checker: &'static str) -> Self {
@@ -192,6 +199,7 @@ const MEASURES: &[(&str, &str, &str)] = &[
     ("watch", "events", "delivered event"),
     ("invariants", "answers", "answer"),
     ("assertions", "evaluated", "assertion"),
+    ("procedures", "comparisons", "comparison"),
     ("no-crash", "nodes", "node"),
     ("recovers", "attempts", "write"),
     ("fails-over", "failovers", "failover"),

@@ -289,6 +289,7 @@ impl Scenario {
             Effect::Partition(_)
             | Effect::Loss(_)
             | Effect::Reset(_)
+            | Effect::Hold(_)
             | Effect::Slow(_)
             | Effect::Throttle(_)
             | Effect::Unreachable(_)
@@ -320,7 +321,10 @@ impl Scenario {
                 ));
             }
             Effect::Leave(_)
-                if !own.deploy || own.steps.leave.is_none() || own.steps.join.is_none() =>
+                if !own.deploy
+                    || own.steps.leave.is_none()
+                    || own.steps.join.is_none()
+                    || own.steps.changes_by_restart() =>
             {
                 return Err(format!(
                     "the fault leave needs {name} to be deployed, and its steps leave and join"

@@ -122,7 +122,7 @@ pub(crate) fn obstacle(kind: Kind) -> Option<&'static str> {
         | Kind::Action
         | Kind::Repeat => return None,
         Kind::Clock => "they share the clock of the engine's machine",
-        Kind::Crashes => "schism does not start their servers",
+        Kind::Crashes | Kind::Operations => "schism does not start their servers",
         Kind::Damage
         | Kind::DiskError
         | Kind::DiskFull
@@ -131,7 +131,7 @@ pub(crate) fn obstacle(kind: Kind) -> Option<&'static str> {
         | Kind::DiskSlow
         | Kind::PowerLoss => "they share the disk of the engine's machine",
         Kind::Leave => "the engine cannot take a node's data away and keep its container",
-        Kind::Reset | Kind::Slow | Kind::Throttle | Kind::Unreachable => {
+        Kind::Hold | Kind::Reset | Kind::Slow | Kind::Throttle | Kind::Unreachable => {
             "the sidecar only drops packets between nodes"
         }
     })

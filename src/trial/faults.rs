@@ -25,6 +25,11 @@ impl Scenario {
         self.faults.iter().any(|fault| fault.effect.kind() == kind)
     }
 
+    /// Whether the crash scheduler chooses its faults.
+    pub(crate) fn is_directed(&self) -> bool {
+        self.faults.iter().any(|fault| fault.effect.is_directed())
+    }
+
     /// Whether hosts need disks of their own, which only a lab has.
     pub(crate) fn needs_disks(&self) -> bool {
         self.lab_disks
@@ -35,7 +40,7 @@ impl Scenario {
     /// Whether its servers run under the tracer of file calls.
     pub(crate) fn watches_files(&self) -> bool {
         let policy = self.policy();
-        self.has_fault(Kind::Crashes)
+        self.is_directed()
             || self.keeps_clock()
             || self.has_fault(Kind::PowerLoss)
                 && self.can_watch_files()
@@ -56,7 +61,7 @@ impl Scenario {
 
     /// The same trial with real disks in place of the tracer. Crash points cannot do without that.
     pub(crate) fn on_real_disks(&self) -> Option<Self> {
-        let can = self.uses_lab() && self.watches_files() && !self.has_fault(Kind::Crashes);
+        let can = self.uses_lab() && self.watches_files() && !self.is_directed();
         can.then(|| Self {
             lab_disks: true,
             ..self.clone()
@@ -134,7 +139,7 @@ impl Scenario {
         let faults = &self.faults;
         let occurrences = timetable::occurrences(faults, self.load.time, self.seed);
         !timetable::is_sequential(faults, &occurrences)
-            || self.has_fault(Kind::Crashes)
+            || self.is_directed()
             || faults.iter().any(|fault| fault.trigger().is_some())
     }
 
@@ -160,7 +165,8 @@ impl Scenario {
         let is_reference = self.system.described().is_none();
         let impossible = self.faults.iter().find_map(|fault| match fault.effect.kind() {
             Kind::Leave if is_reference => Some("the fault leave is for systems whose file has the steps leave and join".to_owned()),
-Kind::Crashes if is_reference => Some("the fault crashes is for systems that a file describes; give a kill a step instead".to_owned()),
+            Kind::Operations if is_reference => Some("the fault operations is for systems that a file describes".to_owned()),
+            Kind::Crashes if is_reference => Some("the fault crashes is for systems that a file describes; give a kill a step instead".to_owned()),
             _ if is_reference && !fault.effect.options().is_empty() => {
                 Some("a fault can change the options of systems that a file describes, and of no others".to_owned())
             }
@@ -200,11 +206,9 @@ Kind::Crashes if is_reference => Some("the fault crashes is for systems that a f
                 .and_then(|()| self.validate_needs(fault));
             valid.map_err(|why| format!("fault {number}: {why}"))?;
         }
-        if let Some((fault, crashes)) = self
-            .faults
-            .iter()
-            .find_map(|fault| Some((fault, fault.effect.crashes()?)))
-        {
+        self.validate_operations()?;
+        if let Some(fault) = self.faults.iter().find(|fault| fault.effect.is_directed()) {
+            let kind = fault.kind();
             let may_meet = |other: &Fault| {
                 std::ptr::eq(other, fault)
                     || matches!(
@@ -213,18 +217,23 @@ Kind::Crashes if is_reference => Some("the fault crashes is for systems that a f
                     )
             };
             if !self.faults.iter().all(may_meet) || fault.every.is_some() || fault.role.is_some() {
-                return Err("the fault crashes chooses its own nodes, partitions and repeats; remove every, role, and all other faults but action, slow and disk-slow".into());
+                return Err(format!(
+                    "the fault {kind} chooses its own nodes, partitions and repeats; remove every, role, and all other faults but action, slow and disk-slow"
+                ));
             }
             if self.lab_disks {
-                return Err("the fault crashes needs the tracer, which real disks replace; remove lab.disks".into());
+                return Err(format!(
+                    "the fault {kind} needs the tracer, which real disks replace; remove lab.disks"
+                ));
             }
             if self.system.described().is_some() && !self.can_watch_files() {
-                return Err(
-                    "the fault crashes needs servers that schism starts, in a lab or over SSH"
-                        .into(),
-                );
+                return Err(format!(
+                    "the fault {kind} needs servers that schism starts, in a lab or over SSH"
+                ));
             }
-            if fault.at + crashes.longest() > self.load.time {
+            if let Some(crashes) = fault.effect.crashes()
+                && fault.at + crashes.longest() > self.load.time
+            {
                 return Err(format!(
                     "the crashes take {:?}; give them a shorter time, or the load a longer one",
                     crashes.longest()

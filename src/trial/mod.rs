@@ -14,6 +14,7 @@ pub(crate) mod failover;
 mod faults;
 pub(crate) mod file;
 pub(crate) mod load;
+pub(crate) mod operations;
 mod own;
 pub(crate) mod policy;
 pub(crate) mod read;

@@ -183,6 +183,9 @@ impl Scenario {
                     layout.shards.len()
                 ));
             }
+            if let Effect::Operations(operations) = &mut fault.effect {
+                self.complete_versions(operations);
+            }
             let senders = Vec::from_iter(fault.effect.senders().iter().map(ToString::to_string));
             fault.effect.set_senders(
                 layout

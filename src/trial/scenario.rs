@@ -201,14 +201,36 @@ impl Scenario {
             Subject::Reference(mode) => {
                 reference::system(mode.clone(), nodes, self.clientele(), binary, directory)
             }
-            Subject::Described(system) => system.system(
-                &self.name,
-                nodes,
-                self.clientele(),
-                tenure,
-                self.has_fault(Kind::Clock),
-                directory,
-            ),
+            Subject::Described(system) => {
+                let (data, spare) = (
+                    self.data_count(),
+                    self.operations().map_or(0, |all| all.spare()),
+                );
+                directory.roster.spare.set(spare);
+                directory
+                    .roster
+                    .absent()
+                    .extend(data - spare as usize..data);
+                let built = system.system(
+                    &self.name,
+                    nodes,
+                    self.clientele(),
+                    tenure,
+                    self.has_fault(Kind::Clock),
+                    directory,
+                )?;
+                if let Some((all, processes)) = self
+                    .operations()
+                    .filter(|all| all.upgrades())
+                    .zip(built.db.processes())
+                {
+                    let old = crate::nemesis::effects::process::chosen(&all.old);
+                    nodes
+                        .iter()
+                        .for_each(|node| processes.change_options(node, &old));
+                }
+                Ok(built)
+            }
         }
     }
 
@@ -229,13 +251,21 @@ impl Scenario {
             .unwrap_or_default()
     }
 
-    /// The same, and what single roles need.
+    /// The same, what single roles need, and the other versions of an upgrade.
     pub(crate) fn images(&self) -> Vec<Recipe> {
-        let system = self.system.described().filter(|_| self.lab_image.is_none());
-        let of_roles = system
-            .into_iter()
-            .flat_map(|system| system.roles.iter().map(|role| system.fill_in(&role.image)));
-        [self.image()].into_iter().chain(of_roles).collect()
+        let mut all = vec![self.image()];
+        let Some(system) = self.system.described().filter(|_| self.lab_image.is_none()) else {
+            return all;
+        };
+        for options in [BTreeMap::new()].into_iter().chain(self.other_options()) {
+            let mut system = system.clone();
+            if system.choose(options).is_ok() {
+                let of_roles = system.roles.iter().map(|role| system.fill_in(&role.image));
+                all.extend(Some(system.chosen_image()).filter(|image| !all.contains(image)));
+                all.extend(of_roles);
+            }
+        }
+        all
     }
 
     /// Its roles. Shards are known only when it runs.

@@ -7,20 +7,21 @@ use serde::{Deserialize, Serialize};
 use super::Scenario;
 use super::situation::Situation;
 use crate::nemesis::effects::crashes::{Harm, Moment};
+use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::target::Target;
 use crate::systems::description::process::ALL;
 
 /// The faults that count only if `survives` names them.
-pub(crate) const HARSH: [Kind; 3] = [Kind::PowerLoss, Kind::DiskError, Kind::Clock];
+pub(crate) const HARSH: [Kind; 4] = [Kind::PowerLoss, Kind::DiskError, Kind::Clock, Kind::Damage];
 
 /// What schism chose for a run beyond the promises of the system file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Unpromised {
     Fault(Kind),
-    /// A larger cluster than its file names.
+    /// Another size of the cluster than its file names.
     Nodes(u8),
     /// Only in verdicts of 0.3.0.
     TornWrite,
@@ -53,8 +54,10 @@ impl Scenario {
         let system = self.system.described().filter(|_| policy.is_chosen())?;
         let is_new = |size: &u8| {
             policy.is_of_set
-                && *size == 5
-                && system.nodes.unwrap_or(3) < 5
+                && match self.operations() {
+                    Some(_) => *size == 1 && system.nodes != Some(1),
+                    None => *size == 5 && system.nodes.unwrap_or(3) < 5,
+                }
                 && !system.explore.nodes.contains(size)
                 && system.roles.is_empty()
         };
@@ -91,6 +94,10 @@ impl Scenario {
             match &mut fault.effect.clone() {
                 _ if !self.is_undeclared(fault) => {}
                 Effect::Clock(clock) => fault.effect = Effect::Clock(clock.right()),
+                Effect::Operations(all) => {
+                    replace(&mut all.procedures, Procedure::Damage, Procedure::Restart);
+                    fault.effect = Effect::Operations(all.clone());
+                }
                 Effect::Crashes(crashes) => {
                     crashes.by = Harm::Kill;
                     replace(&mut crashes.during, Moment::TornWrite, Moment::Load);

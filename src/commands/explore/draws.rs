@@ -68,6 +68,7 @@ impl Draws {
             .past
             .first()
             .is_some_and(|first| first.watches_files() != plan.watches_files())
+            || plan.operations().is_some()
         {
             tenancy = Tenancy::First;
         }

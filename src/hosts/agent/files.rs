@@ -205,6 +205,7 @@ pub(super) enum Order {
     Settle,
     AllowUring,
     Report,
+    List,
     Arm(Trap),
     Await(Duration),
     Release {
@@ -283,6 +284,20 @@ pub(crate) async fn allow_uring(node: &Node) -> Result<(), DbError> {
 /// An error means that the tracer is dead.
 pub(crate) async fn watched(node: &Node) -> Result<Watched, DbError> {
     ask(node, Order::Report).await
+}
+
+/// A file that a server has written.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Stored {
+    pub path: String,
+    /// Its name in crash points.
+    pub kind: String,
+    /// Some offsets at which it has data; at least one.
+    pub data: Vec<u64>,
+}
+
+pub(crate) async fn stored(node: &Node) -> Result<Vec<Stored>, DbError> {
+    ask(node, Order::List).await
 }
 
 /// Fails if the node is watched and its tracer has died, which ends the servers too.

@@ -35,6 +35,7 @@ static OWN_BINARY: OnceLock<PathBuf> = OnceLock::new();
 pub(crate) enum Job {
     Watch(Watch),
     Delay(Delay),
+    Hold(Hold),
     /// Notes when these logs grow. Its effect is the [`Sizes`] of each, as JSON.
     Growth(Vec<String>),
     /// Offsets the clocks of the node's processes.
@@ -78,6 +79,15 @@ pub(crate) struct Delay {
     pub up_to: Duration,
     pub again_percent: u64,
     pub overtake_percent: u64,
+}
+
+/// Keeps the frames with data that a device receives, until the job ends.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Hold {
+    pub device: String,
+    pub pass_bytes: usize,
+    /// What comes from these TCP ports is a probe. It does not pass, and is not counted.
+    pub probe_ports: Vec<u16>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

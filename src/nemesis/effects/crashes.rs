@@ -208,8 +208,11 @@ impl Effect {
 
     /// Its kind, or that of the fault which it brings to crash points.
     pub(crate) fn harm(&self) -> Kind {
-        self.crashes()
-            .map_or(self.kind(), |crashes| crashes.by.kind())
+        match self {
+            Self::Crashes(crashes) => crashes.by.kind(),
+            Self::Operations(all) if all.has(super::operations::Procedure::Damage) => Kind::Damage,
+            _ => self.kind(),
+        }
     }
 }
 
@@ -335,17 +338,19 @@ pub(crate) struct Tally {
     pub coverage: Coverage,
     pub crashes: Vec<Crash>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub elections: Vec<Election>,
+    pub story: Vec<Told>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operations: Option<super::operations::Results>,
     /// Whether a server did not start again after a write of it was torn.
     pub refused_torn: bool,
-    /// When the first call failed, in milliseconds since the run began.
+    /// When the first call failed or the first file was damaged, in milliseconds since the run began.
     pub first_error_ms: Option<u64>,
 }
 
-/// One step in a chain of interrupted elections.
+/// One step in a chain of interrupted elections, or in a procedure.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct Election {
+pub(crate) struct Told {
     pub chain: usize,
     /// Since the run began.
     pub at_ms: u64,

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::process::{SIGNAL, take_down};
 use super::{Injection, Nature, Overlap, Row, released};
+use crate::hosts::agent::files::{self, Stored};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::scripts::Library;
 use crate::hosts::{DbError, Node, Processes};
@@ -81,6 +82,67 @@ impl Damage {
         );
         run(node, script).await
     }
+}
+
+/// Damage at a chosen place of one file.
+#[derive(Clone, Copy)]
+pub(crate) enum Wound {
+    Flip(u64),
+    Truncate(u64),
+    Remove,
+}
+
+impl Wound {
+    pub(crate) fn words(self, path: &str) -> String {
+        match self {
+            Self::Flip(bit) => format!("bit {} of byte {} in {path} was flipped", bit % 8, bit / 8),
+            Self::Truncate(size) => format!("{path} was truncated to {size} bytes"),
+            Self::Remove => format!("{path} was removed"),
+        }
+    }
+
+    /// The file's checksum proves it.
+    pub(crate) async fn inflict(self, node: &Node, path: &str) -> Result<(), DbError> {
+        let path = quote(path);
+        let harm = match self {
+            Self::Flip(bit) => format!("flip {path} {bit}"),
+            Self::Truncate(size) => format!("truncate -s {size} {path}"),
+            Self::Remove => format!("rm {path}"),
+        };
+        run(node, format!("{DAMAGE}before=$(cksum {path}) && {harm} && [ \"$before\" != \"$(cksum {path} 2>/dev/null)\" ]")).await.map(drop)
+    }
+}
+
+/// Keeps these files of a node that is down.
+pub(crate) async fn save(node: &Node, all: &[Stored]) -> Result<(), DbError> {
+    files::settle(node).await?;
+    on_files(node, &format!("tar cSPf {WHOLE} --null -T -"), all).await
+}
+
+/// Puts them back, in place of all that the server has written since.
+pub(crate) async fn put_back(node: &Node, saved: &[Stored]) -> Result<(), DbError> {
+    let mut newer = files::stored(node).await?;
+    newer.retain(|file| saved.iter().all(|other| other.path != file.path));
+    files::settle(node).await?;
+    on_files(
+        node,
+        &format!("xargs -0r rm -f && tar xPf {WHOLE} --overwrite"),
+        &newer,
+    )
+    .await
+}
+
+async fn on_files(node: &Node, script: &str, all: &[Stored]) -> Result<(), DbError> {
+    let paths = String::from_iter(all.iter().map(|file| format!("{}\0", file.path)));
+    node.remote
+        .run(
+            &Command::shell(script)
+                .stdin(paths)
+                .timeout(TIMEOUT)
+                .as_root(),
+        )
+        .await?;
+    Ok(())
 }
 
 /// Starts a node with its damaged files. If it refuses them, it gets the whole ones.

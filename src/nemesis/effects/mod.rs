@@ -6,7 +6,9 @@ pub(crate) mod crashes;
 pub(crate) mod damage;
 pub(crate) mod disk;
 mod failover;
+mod hold;
 pub(crate) mod network;
+pub(crate) mod operations;
 pub(crate) mod process;
 mod script;
 
@@ -213,9 +215,11 @@ effects! {
     DiskReadOnly(disk::ReadOnly),
     DiskSlow(disk::Slow),
     Failover(failover::Failover),
+    Hold(hold::Hold),
     Kill(process::Kill),
     Leave(process::Leave),
     Loss(network::Loss),
+    Operations(operations::Operations),
     Pause(process::Pause),
     Partition(network::Partition),
     PowerLoss(disk::PowerLoss),

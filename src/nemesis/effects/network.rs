@@ -260,52 +260,70 @@ impl Injection for Delay {
     }
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
-        let (name, script) = (Self::ROW.name, Script::new(site, Self::ROW.name));
-        let undo = format!(
-            "{} && {{ ip link del schism-slow 2>/dev/null || true; }}",
-            remove(SLOW)
-        );
-        script
-            .start(
-                &format!("{DEVICE}{NETWORK_SCRIPTS}add_slow_devices $device"),
-                &undo,
-            )
-            .await?;
         let job = agent::Job::Delay(agent::Delay {
-            device: "schism-held".to_owned(),
+            device: HELD.to_owned(),
             up_to: Duration::from_millis(self.up_to_ms),
             again_percent: self.again_percent,
             overtake_percent: self.overtake_percent,
         });
-        agent::start(site.node(), name, job, site.spot.lease()).await?;
-        let rules = site.peers(&self.from).map(|peer| {
-            let family = if peer.address.is_ipv4() { "ip" } else { "ip6" };
-            format!("{family} saddr {} fwd to schism-slow;", peer.address)
-        });
-        let divert = format!(
-            "{DEVICE}nft -f - <<END\ntable {SLOW} {{\n\
-             chain input {{ type filter hook ingress device $device priority 0; {} }}\n\
-             chain held {{ type filter hook ingress device schism-held priority 0; drop; }}\n}}\nEND",
-            rules.collect::<String>()
-        );
-        script
-            .expect(&divert, true, "its packets cannot be diverted")
-            .await?;
-        site.spot.applied();
-        addresses::prove_one_network(site.cluster, site.spot.node, name).await?;
+        divert(site, Self::ROW.name, &self.from, job).await?;
         let held = self.prove_held(site).await?;
         self.prove_late(site).await?;
         Ok(format!("{}: {held}", site.node().name))
     }
 
     async fn heal(&self, site: &Site<'_>) -> Proof {
-        site.run(&remove(SLOW)).await?;
-        site.spot.applied();
-        agent::end(site.node(), Self::ROW.name).await?;
-        Script::new(site, Self::ROW.name)
-            .heal("ip link show dev schism-slow")
-            .await
+        undivert(site, Self::ROW.name).await
     }
+}
+
+/// The device at which the agent gets the packets.
+pub(super) const HELD: &str = "schism-held";
+
+/// Leads the packets from these nodes through a job of the agent.
+pub(super) async fn divert(
+    site: &Site<'_>,
+    name: &'static str,
+    from: &Senders,
+    job: agent::Job,
+) -> Result<(), Failure> {
+    let script = Script::new(site, name);
+    let undo = format!(
+        "{} && {{ ip link del schism-slow 2>/dev/null || true; }}",
+        remove(SLOW)
+    );
+    script
+        .start(
+            &format!("{DEVICE}{NETWORK_SCRIPTS}add_slow_devices $device"),
+            &undo,
+        )
+        .await?;
+    agent::start(site.node(), name, job, site.spot.lease()).await?;
+    let rules = site.peers(from).map(|peer| {
+        let family = if peer.address.is_ipv4() { "ip" } else { "ip6" };
+        format!("{family} saddr {} fwd to schism-slow;", peer.address)
+    });
+    let divert = format!(
+        "{DEVICE}nft -f - <<END\ntable {SLOW} {{\n\
+             chain input {{ type filter hook ingress device $device priority 0; {} }}\n\
+             chain held {{ type filter hook ingress device schism-held priority 0; drop; }}\n}}\nEND",
+        rules.collect::<String>()
+    );
+    script
+        .expect(&divert, true, "its packets cannot be diverted")
+        .await?;
+    site.spot.applied();
+    addresses::prove_one_network(site.cluster, site.spot.node, name).await?;
+    Ok(())
+}
+
+pub(super) async fn undivert(site: &Site<'_>, name: &str) -> Proof {
+    site.run(&remove(SLOW)).await?;
+    site.spot.applied();
+    agent::end(site.node(), name).await?;
+    Script::new(site, name)
+        .heal("ip link show dev schism-slow")
+        .await
 }
 
 impl Delay {
@@ -368,6 +386,7 @@ impl Effect {
         match self {
             Self::Loss(Loss { from, .. })
             | Self::Slow(Delay { from, .. })
+            | Self::Hold(super::hold::Hold { from, .. })
             | Self::Partition(Partition { from, .. }) => from,
             _ => &[],
         }
@@ -376,6 +395,7 @@ impl Effect {
     pub(crate) fn set_senders(&mut self, senders: Senders) {
         if let Self::Loss(Loss { from, .. })
         | Self::Slow(Delay { from, .. })
+        | Self::Hold(super::hold::Hold { from, .. })
         | Self::Partition(Partition { from, .. }) = self
         {
             *from = senders;

@@ -41,7 +41,7 @@ impl Injection for Kill {
     const NATURE: Nature = SIGNAL;
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
-        change_options(site, &self.options)?;
+        change_options(site, &self.options).await?;
         on_each(site, async |site| {
             take_down(site, site.processes()?.kill(site.node())).await
         })
@@ -49,7 +49,7 @@ impl Injection for Kill {
     }
 
     async fn heal(&self, site: &Site<'_>) -> Proof {
-        restart_unless_undone(site).await
+        restart_unless_undone(site, &self.options).await
     }
 }
 
@@ -72,12 +72,12 @@ impl Injection for Stop {
     const NATURE: Nature = SIGNAL;
 
     async fn inject(&self, site: &Site<'_>) -> Proof {
-        change_options(site, &self.options)?;
+        change_options(site, &self.options).await?;
         on_each(site, async |site| self.stop(site).await).await
     }
 
     async fn heal(&self, site: &Site<'_>) -> Proof {
-        restart_unless_undone(site).await
+        restart_unless_undone(site, &self.options).await
     }
 }
 
@@ -206,6 +206,7 @@ impl Effect {
     pub(crate) fn options(&self) -> Options {
         match self {
             Self::Kill(Kill { options, .. }) | Self::Stop(Stop { options, .. }) => options.clone(),
+            Self::Operations(operations) => operations.options.clone(),
             _ => Options::new(),
         }
     }
@@ -215,13 +216,17 @@ fn members<'a>(site: &Site<'a>) -> Result<&'a dyn Members, String> {
     offered(site.cluster.db.members(), "steps to leave and join")
 }
 
-fn change_options(site: &Site<'_>, options: &Options) -> Result<(), String> {
+pub(crate) fn chosen(options: &Options) -> crate::hosts::Chosen {
+    let all = options.iter();
+    all.map(|(name, word)| (name.as_str().into(), Value::str(&word.to_string())))
+        .collect()
+}
+
+async fn change_options(site: &Site<'_>, options: &Options) -> Result<(), String> {
     if !options.is_empty() {
-        let options = options
-            .iter()
-            .map(|(name, word)| (name.as_str().into(), Value::str(&word.to_string())));
+        site.witness.note_build(site.spot.node).await;
         site.processes()?
-            .change_options(site.node(), &options.collect());
+            .change_options(site.node(), &chosen(options));
     }
     Ok(())
 }
@@ -299,12 +304,15 @@ pub(super) async fn take_down(site: &Site<'_>, end: Job<'_, String>) -> Proof {
 }
 
 /// A kill is proven again at its end: a supervisor may have undone it.
-async fn restart_unless_undone(site: &Site<'_>) -> Proof {
+async fn restart_unless_undone(site: &Site<'_>, options: &Options) -> Proof {
     let undone = ask_all(&site.parts, |part| {
         site.witness.note_undone(*part, site.spot.id)
     })
     .await;
     let started = restart(site).await?;
+    if !options.is_empty() {
+        site.witness.note_build(site.spot.node).await;
+    }
     Ok(Vec::from_iter(undone.into_iter().flatten().chain([started])).join("; "))
 }
 

@@ -22,6 +22,9 @@ impl<B: Backend> Life<'_, B> {
         if let Some(crashes) = self.fault.effect.crashes() {
             return Box::pin(self.crashes(crashes)).await;
         }
+        if let Some(operations) = self.fault.effect.operations() {
+            return Box::pin(self.operations(operations)).await;
+        }
         let steering = &self.shared.directory.steering;
         if matches!(self.fault.effect, Effect::Partition(_)) && steering.cut_off_only_reads.is_on()
         {

@@ -29,7 +29,8 @@ impl Scheduler {
                 .flatten();
             triggers.any(|trigger| {
                 matches!(trigger, Trigger::WritesDuring(_) | Trigger::WritesAfter(_))
-            }) || matches!(fault.effect, Effect::Failover(_) | Effect::Crashes(_))
+            }) || matches!(fault.effect, Effect::Failover(_))
+                || fault.effect.is_directed()
         };
         self.warm_up.is_some()
             || self.shared.ends_after_faults

@@ -45,7 +45,11 @@ impl<'r> Faults<'r> {
         }
         let mut windows = windows(&records);
         // Its kills and partitions have windows of their own.
-        windows.retain(|window| window.fault != Kind::Crashes.row().name);
+        windows.retain(|window| {
+            [Kind::Crashes, Kind::Operations]
+                .iter()
+                .all(|kind| window.fault != kind.row().name)
+        });
         Self { run, windows }
     }
 

@@ -78,7 +78,7 @@ pub(crate) fn is_told_by(claim: &str, violated: &[&str]) -> bool {
 fn chains(run: &Recorded, from: Nanos, to: Nanos) -> Vec<Step> {
     let tally = crate::trial::evidence::Observed::of(&run.calls)
         .and_then(|observed| observed.seen.at_points);
-    let all = tally.map(|tally| tally.elections).unwrap_or_default();
+    let all = tally.map(|tally| tally.story).unwrap_or_default();
     let chains = [from, to].map(|at| {
         all.iter()
             .rfind(|one| one.at_ms <= at / 1_000_000)

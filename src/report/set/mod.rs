@@ -98,7 +98,12 @@ fn tested(run: &RunVerdict) -> Option<String> {
     });
     writes
         .into_iter()
-        .chain(points.or(failover))
+        .chain(
+            Some(run.exposure().proved.join("; "))
+                .filter(|all| !all.is_empty())
+                .or(points)
+                .or(failover),
+        )
         .reduce(|one, other| format!("{one}, {other}"))
 }
 
@@ -206,7 +211,13 @@ impl<'a> Set<'a> {
         describe::system(
             self.runs
                 .iter()
-                .max_by_key(|run| run.environment.version.is_some())
+                // An upgrade begins with another version.
+                .max_by_key(|run| {
+                    (
+                        run.environment.version.is_some(),
+                        run.exposure().proved.is_empty(),
+                    )
+                })
                 .expect("it has a run"),
         )
     }

@@ -35,11 +35,12 @@ pub(crate) enum Excuse {
 }
 
 /// The first that applies is the symptom's excuse.
-const EXCUSES: [fn(&Run<'_>, &Symptom) -> Option<Excuse>; 4] = [
+const EXCUSES: [fn(&Run<'_>, &Symptom) -> Option<Excuse>; 5] = [
     excepted_by_the_file,
     outage_after_an_allowed_crash,
     after_an_undeclared_fault,
     refusal_of_a_torn_write,
+    outage_after_a_failed_step,
 ];
 
 fn excepted_by_the_file(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
@@ -80,10 +81,12 @@ fn outage_after_an_allowed_crash(run: &Run<'_>, symptom: &Symptom) -> Option<Exc
 fn after_an_undeclared_fault(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
     let unpromised = run.plan.unpromised()?;
     let came_before = match unpromised {
-        Unpromised::Fault(Kind::DiskError) => run
+        Unpromised::Fault(Kind::DiskError | Kind::Damage) => run
             .first_io_error_ms()
             .is_some_and(|first| symptom.at_ms.is_none_or(|at| at >= first)),
         Unpromised::Fault(kind) => run.before(symptom).any(|one| one.f == kind.row().name),
+        // A node that works alone must keep its data through a clean stop.
+        Unpromised::Nodes(1) => false,
         Unpromised::Nodes(_) | Unpromised::TornWrite => true,
     };
     came_before.then_some(Excuse::Needs(unpromised))
@@ -94,6 +97,17 @@ fn refusal_of_a_torn_write(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
         || run.follows_from_crashes(symptom, |crash| run.refused_torn_write(crash));
     (is_refusal && run.plan.policy().is_chosen() && !run.system.survives("torn-write"))
         .then(Excuse::torn_write)
+}
+
+fn outage_after_a_failed_step(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
+    let why = run
+        .seen
+        .operations()
+        .filter(|all| all.is_unfinished)?
+        .untested
+        .as_ref()?;
+    (symptom.claim == Claim::RECOVERS || symptom.claim == Claim::CONVERGENCE)
+        .then(|| Excuse::Guessed(format!("a procedure was left half-way: {why}")))
 }
 
 impl Excuse {

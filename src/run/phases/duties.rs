@@ -23,8 +23,6 @@ const OPERATIONS: [(&str, Option<&str>); 4] = [
 ];
 const TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
-/// How long replication may take on the healthy cluster.
-const AT_FIRST: Duration = Duration::from_secs(1);
 /// Nodes get this long, even if the time for recovery is over.
 const AT_LEAST: Duration = Duration::from_secs(10);
 
@@ -91,12 +89,19 @@ impl<T: Observable> Phases<'_, T> {
                     write,
                     read,
                 };
-                if self
-                    .lapses_of(interpreter, &duty, AT_FIRST)
+                match self
+                    .lapses_of(interpreter, &duty, plan.load.timeout * 3)
                     .await?
-                    .is_some_and(|all| all.is_empty())
                 {
-                    duties.push(duty);
+                    Some(all) if all.is_empty() => duties.push(duty),
+                    lapses => {
+                        let first = lapses.and_then(|all| all.into_iter().next());
+                        self.unchecked = Some(
+                            first.map_or("no write succeeded".to_owned(), |(node, what)| {
+                                format!("{node} {what}")
+                            }),
+                        );
+                    }
                 }
             }
         }
@@ -128,9 +133,11 @@ impl<T: Observable> Phases<'_, T> {
         limit: Duration,
     ) -> Result<Option<Lapses>, RunError> {
         let (deadline, mut pause) = (self.now().saturating_add(nanos(limit)), PAUSE / 4);
+        let members = self.with_data();
         let mut open = Lapses::from_iter(
             duty.nodes
                 .iter()
+                .filter(|node| members.contains(node))
                 .map(|node| (node.to_string(), String::new())),
         );
         let mut written: Vec<Invocation> = Vec::new();

@@ -23,7 +23,7 @@ use crate::trial::evidence::Settling;
 use crate::trial::evidence::replicas::Replicas;
 
 /// How long a final read may take: there is no other load.
-const TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a failed read is tried within one round.
 const ATTEMPTS: usize = 8;
 /// How long a cluster must stay unchanged.
@@ -160,10 +160,12 @@ impl<T: Observable> Phases<'_, T> {
         }
     }
 
-    fn with_data(&self) -> Vec<Arc<str>> {
-        let mut names = self.testbed.names();
-        names.truncate(self.plan.data_count());
-        names
+    pub(super) fn with_data(&self) -> Vec<Arc<str>> {
+        let (names, directory) = (self.testbed.names(), self.testbed.directory());
+        let members = (0..self.plan.data_count())
+            .zip(names)
+            .filter(|(at, _)| directory.roster.has(*at));
+        members.map(|(_, name)| name).collect()
     }
 
     /// The nodes that are not read, because only the leader counts. None of a shard in which no node leads.
@@ -411,7 +413,7 @@ impl<T: Observable> Phases<'_, T> {
 }
 
 /// For each poll that made progress, the one that goes on after its last message.
-fn next_polls(events: &[Op]) -> Vec<Invocation> {
+pub(super) fn next_polls(events: &[Op]) -> Vec<Invocation> {
     let mut open = BTreeMap::new();
     let next = events.iter().filter(|op| op.f == "poll").filter_map(|op| {
         let start = open

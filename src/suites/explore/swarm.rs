@@ -33,7 +33,7 @@ use crate::trial::{Scenario, containers};
 use crate::{settings, suggest};
 
 /// What every replicated system should survive, with how often it is drawn.
-const KINDS: [(&str, u32); 11] = [
+const KINDS: [(&str, u32); 12] = [
     ("kill", 6),
     ("partition", 4),
     ("pause", 2),
@@ -41,6 +41,7 @@ const KINDS: [(&str, u32); 11] = [
     ("action", 3),
     ("disk-slow", 2),
     ("slow", 1),
+    ("hold", 1),
     ("loss", 1),
     ("reset", 1),
     ("throttle", 1),
@@ -109,7 +110,11 @@ pub(crate) struct Swarm {
 
 /// That `survives` has a word which names no fault.
 pub(crate) fn unknown_fault(system: &SystemFile) -> Option<String> {
-    let known = [&HARSHER[..], &["torn-write"]].concat();
+    let known = [
+        &HARSHER[..],
+        &["torn-write", crate::suites::standard::operations::ROLLBACK],
+    ]
+    .concat();
     let mut kinds = system
         .survived()
         .into_iter()
@@ -153,7 +158,7 @@ impl Swarm {
             ..system.explore.clone()
         };
         let harsher = HARSHER.into_iter().filter(|kind| facts.promises(kind));
-        if facts.files.is_none() && facts.promises("damage") {
+        if facts.files.is_none() && facts.promises("damage") && !base.uses_lab() {
             return Err(
                 "explore.survives has damage; name the files to corrupt with explore.files".into(),
             );
@@ -161,14 +166,17 @@ impl Swarm {
         base.clone()
             .choose(facts.upgrade.clone())
             .map_err(|why| format!("explore.upgrade: {why}"))?;
-        let leave = (system.steps.leave.is_some() && system.deploy).then_some("leave");
+        let leave =
+            (system.steps.leave.is_some() && system.deploy && !system.steps.changes_by_restart())
+                .then_some("leave");
         let mut kinds = Vec::from_iter(
             KINDS
                 .into_iter()
                 .chain(harsher.chain(leave).map(|kind| (kind, 3))),
         );
         kinds.retain(|(kind, _)| {
-            (*kind != "action" || !facts.actions.is_empty())
+            (*kind != "damage" || facts.files.is_some())
+                && (*kind != "action" || !facts.actions.is_empty())
                 && !(facts.in_memory
                     && matches!(*kind, "kill" | "stop" | "disk-slow" | "power-loss"))
                 && is_possible(kind, base)
@@ -207,7 +215,7 @@ impl Swarm {
             .into_iter()
             .map(|(kind, _)| kind)
             .chain(HARSHER)
-            .chain(["leave", "crashes"]);
+            .chain(["leave", "crashes", "operations"]);
         let known =
             Vec::from_iter(kinds.chain(workloads::WORKLOADS.iter().map(|about| about.name)));
         if !known.contains(&name) {
@@ -408,7 +416,9 @@ impl Swarm {
         let mut base = base.clone();
         base.load.time = base.load.time.min(super::LOAD);
         let mut drawn = (0..super::DRAWS).map(|_| {
-            let plan = self.episode(&base, rng);
+            let plan = self
+                .operations(&base, rng)
+                .unwrap_or_else(|| self.episode(&base, rng));
             Scenario {
                 seed: rng.random_range(1..1_000_000),
                 ..plan

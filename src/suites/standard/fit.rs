@@ -110,7 +110,7 @@ pub(super) fn faults(trial: &mut Scenario) {
         }
     }
     // Requests then wait at nodes that start or campaign, and at those that forward them and get no reply.
-    if (trial.has_fault(Kind::Crashes) || trial.has_fault(Kind::Slow))
+    if (trial.is_directed() || trial.has_fault(Kind::Slow))
         && trial
             .system
             .is(|system| system.client.forwards || system.equals && !trial.system.has_leader())
@@ -125,24 +125,31 @@ pub(super) fn faults(trial: &mut Scenario) {
     {
         trial.faults.truncate(1);
     }
-    if trial.has_fault(Kind::Crashes) {
+    if trial.is_directed() {
         // Later episodes would only blur which crash it was.
         trial.load.stop_on_first = trial.promises_linearizability();
-        // With its usual thresholds a database takes no snapshot within a trial.
-        let first = facts
-            .vary
-            .iter()
-            // A snapshot would replace a log that an election has left wrong.
-            .filter(|_| {
-                trial.faults[0]
-                    .effect
-                    .crashes()
-                    .is_none_or(|crashes| !crashes.cuts_elections())
-            })
-            .filter_map(|(name, values)| Some((name.clone(), values.first()?.clone())));
-        let first = first.collect();
-        trial.choose(first).expect("the system file was checked");
+        // A snapshot would replace a log that an election has left wrong.
+        if trial.faults[0]
+            .effect
+            .crashes()
+            .is_some_and(|crashes| !crashes.cuts_elections())
+        {
+            lower_thresholds(trial);
+        }
     }
+}
+
+/// With its usual thresholds a database takes no snapshot within a trial.
+pub(super) fn lower_thresholds(trial: &mut Scenario) {
+    let vary = trial
+        .system
+        .described()
+        .into_iter()
+        .flat_map(|system| &system.explore.vary);
+    let first = vary.filter_map(|(name, values)| Some((name.clone(), values.first()?.clone())));
+    trial
+        .choose(first.collect())
+        .expect("the system file was checked");
 }
 
 /// Why a trial runs only if `--only` names it.
@@ -225,6 +232,8 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
             .any(lists_peers);
     (trial.data_count() > base.data_count()
         && !may_grow
+        // Its steps say how any node joins.
+        && !(trial.operations().is_some() && facts.nodes.is_empty() && base.data_count() == 3 && system.localhost.is_empty())
         && trial
             .lab_size()
             .is_none_or(|size| !facts.nodes.contains(&size)))

@@ -90,6 +90,7 @@ pub(crate) struct Exploring {
     pub claims: Vec<String>,
     /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`, `torn-write`, and on one
     /// node `disk-full`, `disk-error`, `disk-read-only`, `disk-old` and `damage`. `power-loss:one` means one node, but not all.
+    /// `rollback` promises that an upgrade can be undone, and `rollback:one` that it can while the other nodes are still old.
     /// Without this key `power-loss`, `disk-error` and `clock` are tried, and what needs them is reported without failing the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub survives: Option<Vec<String>>,
@@ -123,16 +124,22 @@ pub(crate) struct Exploring {
     #[serde(with = "humantime_serde", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub recovery: Option<Duration>,
-    /// The files that `damage` corrupts, with wildcards.
+    /// The files that a search corrupts, with wildcards. Default, in a lab: all that the servers write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub files: Option<String>,
-    /// The options with which the nodes are restarted in turn, such as another version.
+    /// The options of the old version in upgrades, such as `{ version = "1.2.0" }`. The new one is that of the other trials.
+    #[serde(rename = "upgrade-from", skip_serializing_if = "BTreeMap::is_empty")]
+    pub upgrade_from: BTreeMap<String, Word>,
+    /// The options of the new version in upgrades, if the other trials run the old one.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrade: BTreeMap<String, Word>,
     /// Options that weaken no promise, with the values to draw from.
     pub vary: BTreeMap<String, Vec<Word>>,
     /// Maintenance commands for the shell of a node, by name.
     pub actions: BTreeMap<String, String>,
+    /// For an action, a command that succeeds once it has taken effect. Default: its exit status is the evidence.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub proofs: BTreeMap<String, String>,
     /// Regular expressions for log lines that count as a crash. Default, if it is deployed and never restarts by
     /// design: a panic of Go or Rust, and the lines `Aborted` and `Segmentation fault` of a shell.
     pub fatal: Vec<Pattern>,
@@ -162,6 +169,15 @@ impl Exploring {
 impl SystemFile {
     pub(crate) fn followers_refuse_reads(&self) -> bool {
         self.client.final_reads == Some(super::FinalReads::Leader)
+    }
+
+    /// `explore.upgrade-from`, or else that of a promise.
+    pub(crate) fn old_version(&self) -> BTreeMap<String, Word> {
+        let promised = self.fitting_promises().map(|one| &one.upgrade_from);
+        let mut all = [&self.explore.upgrade_from].into_iter().chain(promised);
+        all.find(|options| !options.is_empty())
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// The image for the chosen options.
@@ -242,6 +258,20 @@ impl SystemFile {
             ));
         }
         self.check_promises()?;
+        self.clone()
+            .choose(self.old_version())
+            .map_err(|why| format!("upgrade-from: {why}"))?;
+        let actions = &self.explore.actions;
+        if let Some(name) = self
+            .explore
+            .proofs
+            .keys()
+            .find(|name| !actions.contains_key(*name))
+        {
+            return Err(format!(
+                "explore.proofs has {name:?}, and explore.actions does not; give both the same name"
+            ));
+        }
         for (name, values) in &self.explore.vary {
             for value in values {
                 self.clone()

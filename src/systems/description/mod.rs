@@ -181,6 +181,9 @@ pub(crate) struct Quote {
     /// Exceptions to add to `explore.except-after` with these options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub except_after: BTreeMap<String, survival::After>,
+    /// The default of `explore.upgrade-from` with these options.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub upgrade_from: BTreeMap<String, Word>,
     /// Where they stand.
     pub source: String,
 }
@@ -231,7 +234,10 @@ impl Choice {
         match self {
             Self::Free(word) => *word = wanted,
             Self::OneOf(words) => {
-                let Some(at) = words.iter().position(|word| *word == wanted) else {
+                let Some(at) = words
+                    .iter()
+                    .position(|word| word.to_string() == wanted.to_string())
+                else {
                     let words: Vec<String> = words.iter().map(Word::to_string).collect();
                     return Err(words.join(", "));
                 };

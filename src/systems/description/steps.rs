@@ -42,8 +42,25 @@ pub(crate) struct Steps {
     pub rejoin: Option<Step>,
     /// Takes a node out of its group. `$LEADER_ADDRESS` is that of another one, the leader if it can be.
     pub leave: Option<Step>,
-    /// Lets the group know that a node without any data joins, before it is started.
+    /// Lets the group know that a node without any data joins, before it is started. If `leave` and `join` are `@restart`, the
+    /// others learn of a change by a rolling restart with the new list of peers.
     pub join: Option<Step>,
+    /// Makes a full member of a node that has joined and started, such as a learner.
+    pub joined: Option<Step>,
+    /// Prints the members that the node knows, one to a line. It proves each change, and all nodes must agree.
+    pub members: Option<Step>,
+    /// Converts a node's files in an upgrade, between its stop and its start. It has the new options.
+    pub upgrade: Option<Step>,
+    /// Runs once, at the leader, when all nodes are upgraded.
+    pub upgraded: Option<Step>,
+    /// Writes a backup into the directory `$BACKUP`. It runs at the leader, or on each node if none leads.
+    pub backup: Option<Step>,
+    /// Restores `$BACKUP` on each wiped node, before it starts.
+    pub restore: Option<Step>,
+    /// Loads `$BACKUP` into a running, empty cluster. It runs once, at the leader, in place of `prepare`.
+    pub import: Option<Step>,
+    /// Prints what helps to understand a node that did not recover, such as its stack traces.
+    pub diagnose: Option<Step>,
     /// Exit status 0: the node has all that the leader has. Asked after the faults, and before the load of a cluster
     /// that schism deploys; `$PHASE` is `end` or `start`.
     pub settled: Option<Step>,
@@ -70,7 +87,37 @@ pub(super) fn only_deployed(what: &str) -> String {
     )
 }
 
+const BY_RESTART: &str = "@restart";
+
 impl Steps {
+    pub(crate) fn changes_by_restart(&self) -> bool {
+        self.leave
+            .as_ref()
+            .is_some_and(|step| step.run == BY_RESTART)
+    }
+
+    fn check_procedures(&self) -> Result<(), &'static str> {
+        let of_backups = [&self.backup, &self.restore, &self.import];
+        if self.changes_by_restart()
+            != self
+                .join
+                .as_ref()
+                .is_some_and(|step| step.run == BY_RESTART)
+        {
+            Err(
+                "only one of the steps leave and join is @restart; write that for both, or for neither",
+            )
+        } else if self.backup.is_some() != (self.restore.is_some() || self.import.is_some()) {
+            Err("a backup is tested by restoring it; give the step backup, and restore or import")
+        } else if of_backups.into_iter().flatten().any(|step| step.here) {
+            Err("$BACKUP is on the nodes; remove here from the steps backup, restore and import")
+        } else if self.joined.is_some() && self.join.is_none() {
+            Err("the step joined follows the step join; add that")
+        } else {
+            Ok(())
+        }
+    }
+
     /// `runs` says whether schism starts the servers without them.
     pub(super) fn check(&self, is_deployed: bool, runs: bool) -> Result<(), String> {
         for (name, step) in [("start", &self.start), ("wipe", &self.wipe)] {
@@ -90,6 +137,7 @@ impl Steps {
                 return Err(only_deployed(&format!("the step {name}")));
             }
         }
+        self.check_procedures()?;
         let steps = settings::to_data(self);
         let mut by_client = steps
             .as_object()

@@ -114,6 +114,23 @@ impl Operator {
         self.shared.options.deploy && self.tenure.is_new()
     }
 
+    /// Wipes these roles of a node during a run, and installs them anew.
+    pub(super) async fn reinstall(
+        &self,
+        node: &Node,
+        mut stages: Vec<Stage>,
+    ) -> Result<(), DbError> {
+        stages.retain(|stage| stage.has(node));
+        self.set_logs_aside(node).await;
+        for stage in stages.iter().rev() {
+            stage.wipe(node).await?;
+        }
+        for stage in &stages {
+            stage.install(node).await?;
+        }
+        self.begin_logs(node).await
+    }
+
     /// Tells a node which processes it has, so that a signal to one spares the others.
     pub(super) async fn name_processes(&self, node: &Node) -> Result<(), DbError> {
         let controls = self.controls.iter().filter(|control| {
@@ -135,21 +152,32 @@ impl Operator {
 
     /// Starts the roles in order, each when those before it are ready and have their leaders.
     pub(super) async fn form(&self, nodes: &[Node], limit: Duration) -> Result<(), DbError> {
+        self.start_roles(nodes, limit, true).await
+    }
+
+    /// Data nodes that are not `empty` have formed their cluster before.
+    pub(super) async fn start_roles(
+        &self,
+        nodes: &[Node],
+        limit: Duration,
+        empty: bool,
+    ) -> Result<(), DbError> {
         for stage in self.stages() {
-            let members = Vec::from_iter(nodes.iter().filter(|node| stage.has(node)).cloned());
+            let members =
+                Vec::from_iter(nodes.iter().filter(|node| stage.has_member(node)).cloned());
             let (steps, limit) = (&stage.role().steps, stage.ready_limit().max(limit));
             if self.starts_cluster() {
                 on_all(&members, |node| stage.start(node)).await?;
             }
             on_all(&members, |node| stage.await_answer(node, limit)).await?;
-            if self.starts_cluster() {
+            if self.starts_cluster() && (empty || stage.role != self.stage().role) {
                 stage
                     .step("form", steps.form.as_ref(), &members[0], None)
                     .await?;
             }
             if stage.role == self.stage().role {
                 self.find_shards(&members).await?;
-                self.announce_leaders(&members, limit).await?;
+                self.announce_leaders(nodes, limit).await?;
             } else if steps.leads.is_some() {
                 stage.await_leader(&members, limit).await?;
             }
@@ -260,7 +288,7 @@ impl Operator {
     /// A step `settled` of an earlier release need not hold before the load, so this is no error.
     async fn await_settled(&self, nodes: &[Node], limit: Duration) {
         for stage in self.stages() {
-            let members = Vec::from_iter(nodes.iter().filter(|node| stage.has(node)));
+            let members = Vec::from_iter(nodes.iter().filter(|node| stage.has_member(node)));
             let settled = ask_all(&members, |node| {
                 until(limit, || stage.is_settled(node, "start"))
             })

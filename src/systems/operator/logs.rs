@@ -15,7 +15,16 @@ const LEASE: Duration = Duration::from_secs(24 * 3600);
 /// Times, each with how many lines a log had then.
 type Lines = Vec<(u64, usize)>;
 
+/// A path below `nodes`, and what was logged there.
+pub(super) type Log = (String, String, Lines);
+
 impl Operator {
+    /// A wipe may remove the logs.
+    pub(super) async fn set_logs_aside(&self, node: &Node) {
+        let logs = self.logs_of(node).await;
+        held(&self.earlier_logs).extend(logs);
+    }
+
     pub(super) fn log_names(&self, node: &Node) -> Vec<String> {
         Vec::from_iter(
             self.shared
@@ -65,11 +74,19 @@ impl Operator {
             ..LogTimes::default()
         };
         let mut kept = Vec::new();
-        for (name, text, lines) in ask_all(nodes, |node| self.logs_of(node))
-            .await
+        let last = ask_all(nodes, |node| self.logs_of(node)).await;
+        let mut whole = std::collections::BTreeMap::<String, (String, Lines)>::new();
+        for (name, text, lines) in std::mem::take(&mut *held(&self.earlier_logs))
             .into_iter()
-            .flatten()
+            .chain(last.into_iter().flatten())
         {
+            let log = whole.entry(name).or_default();
+            let before = log.0.matches('\n').count();
+            log.0 += &text;
+            log.1
+                .extend(lines.into_iter().map(|(at, count)| (at, before + count)));
+        }
+        for (name, (text, lines)) in whole {
             let (name, lines) = (format!("nodes/{name}"), lines.into_iter());
             times.files.insert(
                 name.clone(),
@@ -88,7 +105,7 @@ impl Operator {
         kept
     }
 
-    async fn logs_of(&self, node: &Node) -> Vec<(String, String, Lines)> {
+    async fn logs_of(&self, node: &Node) -> Vec<Log> {
         let mut kept = Vec::new();
         if let Some(container) = node.container() {
             match container.log(None).await {

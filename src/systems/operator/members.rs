@@ -4,7 +4,7 @@ use super::Operator;
 use crate::hosts::remote::ask_all;
 use crate::hosts::{DbError, Job, Members, Node, Processes};
 use crate::systems::clients::template::Target;
-use crate::systems::host::{until, wrong};
+use crate::systems::host::{retry, until, wrong};
 
 impl Operator {
     /// The node that leads, or else one that answers, but not this one. Waits for an election.
@@ -37,7 +37,7 @@ impl Members for Operator {
                 .step("leave", leave.as_ref(), node, Some(other))
                 .await?;
             // It may have ended by itself.
-            self.stage().wipe(node).await?;
+            self.reinstall(node, vec![self.stage()]).await?;
             Ok(format!(
                 "{} is no longer a member, and has no data",
                 node.name
@@ -49,10 +49,6 @@ impl Members for Operator {
         Box::pin(async move {
             let (node, join) = (&nodes[joins], &self.shared.options.steps.join);
             let other = self.another(nodes, joins).await?;
-            if self.stage().role().runs() {
-                // Its uploads went with its directory.
-                self.stage().install(node).await?;
-            }
             self.stage()
                 .step("join", join.as_ref(), node, Some(other))
                 .await?;
@@ -64,6 +60,11 @@ impl Members for Operator {
             for started in ask_all(&Vec::from_iter(of_data), |control| control.start(node)).await {
                 said = started?;
             }
+            let joined = self.shared.options.steps.joined.as_ref();
+            retry(stage.ready_limit(), || {
+                stage.step("joined", joined, node, Some(other))
+            })
+            .await?;
             Ok(said)
         })
     }

@@ -1,6 +1,7 @@
 //! Steers the nodes by the steps of the file.
 
 mod attached;
+mod backups;
 mod clean_up;
 mod clocks;
 mod forming;
@@ -8,7 +9,9 @@ mod fresh;
 pub(crate) mod inspector;
 mod logs;
 mod members;
+mod outputs;
 mod pace;
+mod procedures;
 mod processes;
 mod second_start;
 mod server;
@@ -85,6 +88,11 @@ pub(super) struct Operator {
     promoted: Arc<Mutex<Option<usize>>>,
     /// What the step `settings` has printed.
     settings: Mutex<String>,
+    backups: Mutex<Vec<Arc<backups::Backup>>>,
+    /// Further files for the run's directory.
+    kept: Mutex<Vec<Kept>>,
+    /// What nodes logged before they were wiped.
+    earlier_logs: Mutex<Vec<logs::Log>>,
 }
 
 impl Drop for Operator {
@@ -128,10 +136,13 @@ impl Operator {
             .collect();
         let pace = Arc::<Mutex<Pace>>::default();
         let is_watched = Arc::default();
+        let outputs = Arc::new(Mutex::new(outputs::Outputs::of(&shared.options)));
         let stages = (0..shared.roles.len()).map(|role| Stage {
             shared: Arc::clone(&shared),
             pace: Arc::clone(&pace),
             is_watched: Arc::clone(&is_watched),
+            directory: Arc::clone(&directory),
+            outputs: Arc::clone(&outputs),
             role,
         });
         let mut controls = Vec::from_iter(stages.flat_map(|stage| stage.controls()));
@@ -165,6 +176,9 @@ impl Operator {
             watches: Mutex::default(),
             promoted: Arc::default(),
             settings: Mutex::default(),
+            backups: Mutex::default(),
+            kept: Mutex::default(),
+            earlier_logs: Mutex::default(),
         }
     }
 
@@ -210,10 +224,14 @@ impl Operator {
 
     /// The replication groups of the data: its shards, or all its nodes.
     fn groups(&self) -> Vec<Vec<usize>> {
-        match self.shared.names.shards.members() {
+        let mut groups = match self.shared.names.shards.members() {
             [] => vec![Vec::from_iter(0..self.shared.data)],
             shards => shards.to_vec(),
+        };
+        for group in &mut groups {
+            group.retain(|node| self.directory.roster.has(*node));
         }
+        groups
     }
 
     fn group_of(&self, node: usize) -> Vec<usize> {
@@ -430,8 +448,10 @@ impl Db for Operator {
 
     fn await_ready<'a>(&'a self, nodes: &'a [Node], limit: Duration) -> Job<'a, ()> {
         Box::pin(async move {
+            self.recall_outputs(&nodes[0]).await?;
             self.form_within_limits(nodes, limit).await?;
             self.prepare_load(nodes, limit).await?;
+            self.save_outputs(&nodes[0]).await?;
             self.watch(nodes);
             self.write_first().await;
             if self.directory.steering.large_kb.get() > 0 {
@@ -467,7 +487,7 @@ impl Db for Operator {
             }
             let stages = self.stages();
             let settled = async |node: &Node| {
-                for stage in stages.iter().filter(|stage| stage.has(node)) {
+                for stage in stages.iter().filter(|stage| stage.has_member(node)) {
                     stage.answers(node).await.map_err(Unsettled::NotReady)?;
                     let settled = stage.is_settled(node, "end").await;
                     // Only the data can differ.
@@ -512,10 +532,14 @@ impl Db for Operator {
                             .iter()
                             .all(|at| said[*at].is_ok() && said[*at] == said[group[0]])
                     };
-                    let states = data.iter().zip(&said).map(|(node, said)| {
-                        let said = said.as_ref().unwrap_or_else(|why| why);
-                        (node.name.to_string(), Value::str(said))
-                    });
+                    let states = data
+                        .iter()
+                        .zip(&said)
+                        .filter(|(node, _)| stage.has_member(node))
+                        .map(|(node, said)| {
+                            let said = said.as_ref().unwrap_or_else(|why| why);
+                            (node.name.to_string(), Value::str(said))
+                        });
                     Equal {
                         reached: self.groups().iter().all(is_equal),
                         is_compared: true,
@@ -548,7 +572,7 @@ impl Db for Operator {
                 let shard = self.shared.names.shards.of_node(stage.position(node));
                 let of_shard =
                     shard.map_or(String::new(), |shard| format!(" of shard {}", shard + 1));
-                let said = said.ok()?;
+                let said = said.ok().filter(|_| stage.has_member(node))?;
                 let (place, state) = said.split_once(' ')?;
                 let place = Value::Int(place.parse().ok()?);
                 Some(NodeState {
@@ -578,6 +602,7 @@ impl Db for Operator {
                 reported.map(|text| (settings::SETTINGS.to_owned(), text.into_bytes())),
             );
             kept.extend(self.key_names());
+            kept.append(&mut held(&self.kept));
             kept.extend(self.logs(nodes).await);
             let (mut done, is_prepared) = (Ok(()), held(&self.known).is_prepared);
             if self.tenure != Tenure::Whole {
@@ -680,6 +705,10 @@ impl Db for Operator {
 }
 
 impl Roles for Operator {
+    fn procedures(&self) -> &dyn crate::hosts::procedures::Procedures {
+        self
+    }
+
     fn process(&self, name: &str) -> Option<&dyn Processes> {
         let control = self
             .controls

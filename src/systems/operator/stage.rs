@@ -71,6 +71,8 @@ pub(super) struct Stage {
     pub pace: Arc<Mutex<Pace>>,
     /// Whether servers are to start under the tracer of file calls.
     pub is_watched: Arc<AtomicBool>,
+    pub directory: Arc<crate::systems::routing::Directory>,
+    pub outputs: Arc<Mutex<super::outputs::Outputs>>,
     /// Its position among the roles.
     pub role: usize,
 }
@@ -91,6 +93,13 @@ impl Stage {
 
     pub(super) fn has(&self, node: &Node) -> bool {
         self.shared.options.carries(&node.name, &self.role().name)
+    }
+
+    /// Whether the node has this role, and has not left.
+    pub(super) fn has_member(&self, node: &Node) -> bool {
+        self.has(node)
+            && (self.role().name != self.shared.options.data_role()
+                || self.directory.roster.has(self.position(node)))
     }
 
     /// The nodes of a role, each with the port of that role.
@@ -182,6 +191,7 @@ impl Stage {
                 limit,
             )
             .await;
+        let done = done.inspect(|said| held(&self.outputs).note(name, &node.name, said));
         done.map_err(|error| {
             let lacks_program = matches!(
                 error,
@@ -245,7 +255,11 @@ impl Stage {
             None => target,
         };
         let members = |role: &Role| Vec::from_iter(self.members(role).into_iter().map(now));
-        let targets = members(self.role());
+        let mut targets = members(self.role());
+        if self.role().name == self.shared.options.data_role() {
+            let listed = targets.len() - self.directory.roster.spare.get() as usize;
+            targets.truncate(listed.max(self.position(node) + 1));
+        }
         let at = targets
             .iter()
             .position(|target| target.name == *node.name)
@@ -311,7 +325,10 @@ impl Stage {
             );
             set
         });
-        let set = variables.chain(groups).chain(own);
+        let set = variables
+            .chain(groups)
+            .chain(held(&self.outputs).at(&node.name))
+            .chain(own);
         set.map(|(name, value)| format!("export {name}={}\n", quote(&value)))
             .chain((self.shared.options.deploy && node.is_taken).then(super::inspector::export))
             .collect()

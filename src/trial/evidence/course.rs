@@ -211,7 +211,9 @@ impl<'a> Run<'a> {
         let faults = self.faults.iter().filter(|_| self.plan.warms_up());
         // Crashes wait for writes themselves, and a delay takes none away.
         let (start, one) = faults
-            .filter(|one| !matches!(one.fault.effect, Effect::Crashes(_) | Effect::Slow(_)))
+            .filter(|one| {
+                !one.fault.effect.is_directed() && !matches!(one.fault.effect, Effect::Slow(_))
+            })
             .filter_map(|one| Some((one.start?.index, one)))
             .min_by_key(|(start, _)| *start)?;
         let is_at_stake = |(call, access): &(u32, Access)| {

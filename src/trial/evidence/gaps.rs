@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::facts::Facts;
 use super::{Doubt, Severity};
 use crate::nemesis::effects::Kind;
+use crate::nemesis::effects::crashes::Moment;
 use crate::nemesis::effects::disk::UNTESTED;
 use crate::trial::situation::{Occurrence, Reach};
 
@@ -55,7 +56,7 @@ pub(super) fn of(facts: &Facts<'_>, doubt: Option<&Doubt>) -> Option<Gap> {
 }
 
 fn inapplicable(facts: &Facts<'_>) -> Option<String> {
-    let plan = facts.plan;
+    let plan = Some(facts.plan).filter(|plan| plan.operations().is_none())?;
     if let Some(crashes) = plan.faults.iter().find_map(|one| one.effect.crashes()) {
         let coverage = &facts.seen()?.at_points.as_ref()?.coverage;
         let has_quorums = crashes.quorum != Some(false)
@@ -65,6 +66,10 @@ fn inapplicable(facts: &Facts<'_>) -> Option<String> {
         } else if coverage.hit.is_empty() {
             // The other trials must reach a crash point.
             Some("no write crossed a block boundary, so none could be torn".to_owned())
+        } else if crashes.during.contains(&Moment::Compaction)
+            && coverage.replaces_files == Some(false)
+        {
+            Some("no file was ever replaced, even under the heavier load; name the server's thresholds in explore.vary".to_owned())
         } else {
             (has_quorums && coverage.through_victim == 0).then(|| {
                 "no quorum that needed a crashed node took writes, so its peers may have hidden a loss"

@@ -14,10 +14,12 @@ mod gaps;
 pub(crate) mod load;
 mod own;
 mod planned;
+mod procedures;
 pub(crate) mod replicas;
 mod rules;
 mod shards;
 mod situations;
+pub(crate) mod snapshots;
 mod suspicions;
 
 use std::collections::BTreeMap;
@@ -57,6 +59,9 @@ pub(crate) struct Observed {
     pub seen: Seen,
     pub settling: Option<Settling>,
     pub writes: Option<Writes>,
+    /// What went wrong before any fault, so that the recovery of each node was not checked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unchecked: Option<String>,
     #[serde(skip_serializing_if = "settings::is_default")]
     pub own: crate::systems::inspection::Inspection,
     /// None unless the run tests failover.

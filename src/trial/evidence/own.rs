@@ -14,13 +14,14 @@ use crate::trial::claim::Claim;
 
 const MS: u64 = 1_000_000;
 
-/// The reports on those of the two claims that the system has.
+/// The reports on those of its own claims that the system has.
 pub(super) fn reports(plan: &Scenario, calls: &Calls, observed: &Observed) -> Vec<Report> {
-    let both = [
+    let all = [
         invariants(plan, calls, observed),
         assertions(calls, &observed.own),
+        super::procedures::report(calls, observed),
     ];
-    both.into_iter().flatten().collect()
+    all.into_iter().flatten().collect()
 }
 
 fn first_fault_ms(calls: &Calls) -> Option<u64> {
@@ -74,7 +75,7 @@ fn invariants(plan: &Scenario, calls: &Calls, observed: &Observed) -> Option<Rep
     Some(report)
 }
 
-fn report(claim: Claim, anomalies: Vec<Anomaly>, doubt: Option<String>) -> Report {
+pub(super) fn report(claim: Claim, anomalies: Vec<Anomaly>, doubt: Option<String>) -> Report {
     match doubt {
         _ if !anomalies.is_empty() => Report {
             anomalies,

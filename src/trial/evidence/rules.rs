@@ -124,7 +124,7 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
     let mut entries = facts.calls.nemesis().iter();
     let said = entries.find_map(|op| op.value.get("untested")?.as_str());
     let tally = facts.seen().and_then(|seen| seen.at_points.as_ref());
-    let no_files = tally.filter(|tally| tally.coverage.points.is_empty() && tally.coverage.elections.is_none()).map(
+    let no_files = tally.filter(|tally| tally.coverage.points.is_empty() && tally.coverage.elections.is_none() && tally.operations.is_none()).map(
         |_| "no server was seen to change a file; if it has none, write explore.in-memory = true",
     );
     let is_abandoned = |(_, error)| ErrorKind::parse(error) == ErrorKind::Abandoned;
@@ -137,6 +137,7 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
         .or(no_files)
         .or(too_fast)
         .map(str::to_owned)
+        .or_else(|| super::procedures::untested(facts))
 }
 
 fn unfelt_partition(facts: &Facts<'_>) -> Option<String> {
@@ -240,6 +241,9 @@ fn notes(facts: &Facts<'_>, unmet: &[(Topic, Doubt)]) -> Vec<String> {
         uncompared.filter(|_| first(Topic::Ending).is_none() && !facts.ending.differ),
         first(Topic::Faults).filter(|_| facts.has_enough_faults()),
         facts.run.unproven_action(),
+        (facts.observed.and_then(|all| all.unchecked.as_ref())).map(|why| {
+            format!("the recovery of each node was not checked: before any fault, {why}")
+        }),
     ];
     let of_faults = facts.seen().into_iter().flat_map(Seen::notes);
     notes.into_iter().flatten().chain(of_faults).collect()

@@ -4,6 +4,7 @@ mod clock;
 mod delay;
 mod files;
 mod growth;
+mod hold;
 mod job;
 mod sys;
 mod syscalls;
@@ -180,6 +181,7 @@ impl Server {
         match job {
             Job::Watch(job) => thread::spawn(move || running.finish(watch::run(&job, &running))),
             Job::Delay(job) => thread::spawn(move || running.finish(delay::run(&job, &running))),
+            Job::Hold(job) => thread::spawn(move || running.finish(hold::run(&job, &running))),
             Job::Growth(files) => {
                 thread::spawn(move || running.finish(growth::run(&files, &running)))
             }

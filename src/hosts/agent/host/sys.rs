@@ -435,6 +435,9 @@ pub(super) fn wake(thread: &JoinHandle<()>) {
     }
 }
 
+/// The length of the header before each frame of a [`packet_socket`].
+pub(super) const FRAME_PREFIX: usize = 10;
+
 /// A socket for the frames that a device receives. Each has a header that says which checksums and
 /// segments are still to be computed.
 pub(super) fn packet_socket(device: &str) -> io::Result<OwnedFd> {

@@ -294,7 +294,7 @@ impl Tracer {
                 self.syncs = 0;
                 find
             }
-            Job::Watch(_) | Job::Delay(_) | Job::Growth(_) => {
+            Job::Watch(_) | Job::Delay(_) | Job::Hold(_) | Job::Growth(_) => {
                 unreachable!("these jobs have threads of their own")
             }
         };

@@ -13,12 +13,13 @@
 mod aim;
 mod chains;
 mod episodes;
+mod operations;
 mod points;
 mod scene;
 mod step;
 mod votes;
 
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use self::aim::Aim;
@@ -56,18 +57,28 @@ pub(crate) struct Audit {
     pub done: AtomicUsize,
 }
 
+impl Audit {
+    /// Returns the number of the new audit.
+    fn ask(&self) -> usize {
+        self.asked.fetch_add(1, Ordering::Relaxed) + 1
+    }
+}
+
 /// The faults that episodes are made of. They stand after those of the trial, in the order of [`Part`].
 pub(super) fn parts(faults: &[Fault], load: Duration) -> Vec<Fault> {
     let kill = Kill {
         process: Some(ALL.to_owned()),
         ..Kill::default()
     };
+    let mut stop = Effect::Stop(Default::default());
+    stop.default_to(ALL);
     let effects = [
+        stop,
         Effect::Partition(Default::default()),
         Effect::Kill(kill),
         Effect::PowerLoss(PowerLoss::default()),
     ];
-    let first = faults.iter().find(|fault| fault.effect.crashes().is_some());
+    let first = faults.iter().find(|fault| fault.effect.is_directed());
     let part = |effect| {
         Some(Fault {
             effect,
@@ -82,6 +93,7 @@ pub(super) fn parts(faults: &[Fault], load: Duration) -> Vec<Fault> {
 
 #[derive(Clone, Copy)]
 enum Part {
+    Stop = 4,
     Partition = 3,
     Kill = 2,
     PowerLoss = 1,
@@ -101,12 +113,13 @@ impl<E: Into<Failure>> From<E> for End {
 }
 
 impl<B: Backend> Life<'_, B> {
-    pub(super) async fn crashes(&self, crashes: &Crashes) -> Result<Record, Failure> {
+    fn director<'a>(&'a self, crashes: &'a Crashes) -> Result<Director<'a, B>, Failure> {
         let (layout, hosts) = (&self.shared.layout, offered(self.backend.hosts(), "files")?);
         self.board.update(self.id, |live| live.precedes = None);
         let shard = self.fault.shard.map_or(layout.focus, |shard| shard - 1);
-        let group = layout.groups().swap_remove(shard);
-        let mut director = Director {
+        let mut group = layout.groups().swap_remove(shard);
+        group.retain(|node| self.shared.directory.roster.has(*node));
+        Ok(Director {
             strikes: if crashes.quorum == Some(false) || group.len() < 3 {
                 STRIKES
             } else {
@@ -126,7 +139,12 @@ impl<B: Backend> Life<'_, B> {
             begun: self.board.now(),
             restart: Duration::ZERO,
             tally: Tally::default(),
-        };
+        })
+    }
+
+    pub(super) async fn crashes(&self, crashes: &Crashes) -> Result<Record, Failure> {
+        let mut director = self.director(crashes)?;
+        let hosts = director.scene.hosts;
         let ended = director.episodes().await;
         let moments = director.moments();
         self.shared.directory.steering.is_plain.set(false);

@@ -36,9 +36,15 @@ pub(super) enum Quorum {
     Moves,
     /// It did so earlier in the chain.
     HasMoved,
+    /// They take no writes until an operator steps in.
+    Waits,
 }
 
 impl Then {
+    pub(super) const WAIT: Self = Self {
+        quorum: Quorum::Waits,
+        chain: 0,
+    };
     pub(super) const SERVE: Self = Self {
         quorum: Quorum::Moves,
         chain: 0,
@@ -130,7 +136,7 @@ impl<B: Backend> Director<'_, B> {
         }
     }
 
-    async fn learn(
+    pub(super) async fn learn(
         &mut self,
         victim: usize,
         moment: Moment,
@@ -184,7 +190,7 @@ impl<B: Backend> Director<'_, B> {
         };
         let (entry, fault) = self.harm(&crash);
         let rest = match then.quorum {
-            Quorum::Stays | Quorum::HasMoved => Vec::new(),
+            Quorum::Stays | Quorum::HasMoved | Quorum::Waits => Vec::new(),
             Quorum::Moves => self.rest(victim),
         };
         let (down, cut, counted) = tokio::join!(
@@ -217,6 +223,9 @@ impl<B: Backend> Director<'_, B> {
                 scene.hosts.has_exited(victim).await;
             }
             crash.fault_id = down.id;
+            if !self.tally.story.is_empty() {
+                self.tell(crash.to_string());
+            }
             self.tally.crashes.push(crash);
             match then.chain {
                 0 => counted,
@@ -232,7 +241,7 @@ impl<B: Backend> Director<'_, B> {
         // A server may not be ready before it has its peers, so nothing here waits for the start.
         let serve = async {
             prepared?;
-            life.shared.audit.asked.fetch_add(1, Ordering::Relaxed);
+            life.shared.audit.ask();
             if then.chain > 0
                 && let Some(hit) = self
                     .sprung_before_service(victim, during, Some(down.id))
@@ -253,7 +262,7 @@ impl<B: Backend> Director<'_, B> {
                 Box::pin(self.crash(victim, during, Some(hit), next)).await?;
             } else if is_moved {
                 self.audit().await?;
-            } else {
+            } else if then.quorum != Quorum::Waits {
                 self.settle().await?;
             }
             let limit = self.crashes.patience() * START_PATIENCES / 2;
@@ -327,7 +336,7 @@ impl<B: Backend> Director<'_, B> {
     /// Step 4.
     pub(super) async fn audit(&mut self) -> Result<(), End> {
         let audit = &self.scene.life.shared.audit;
-        let asked = audit.asked.fetch_add(1, Ordering::Relaxed) + 1;
+        let asked = audit.ask();
         if self.settle().await? {
             self.tally.coverage.through_victim += 1;
             self.strikes = 0;

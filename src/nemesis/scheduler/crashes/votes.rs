@@ -4,7 +4,6 @@
 //! The voter is frozen at its write, so the partition is in force before its reply is sent.
 
 use std::cell::{Cell, RefCell};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::chains::{self, Chain, Cut, Opening};
@@ -15,7 +14,7 @@ use crate::hosts::remote::{ask_all, on_all};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::Stage;
 use crate::nemesis::effects::Effect;
-use crate::nemesis::effects::crashes::Election;
+use crate::nemesis::effects::crashes::Told;
 use crate::nemesis::effects::network::{Direction, Partition};
 use crate::nemesis::fault::Fault;
 
@@ -130,7 +129,7 @@ impl<B: Backend> Director<'_, B> {
         self.cut(Vec::new()).await?;
         // The node that returns may depose the leader.
         self.scene.within(MESSAGE * 3, |_| false).await;
-        shared.audit.asked.fetch_add(1, Ordering::Relaxed);
+        shared.audit.ask();
         self.settle().await.map(drop)
     }
 
@@ -163,7 +162,7 @@ impl<B: Backend> Director<'_, B> {
     }
 
     /// What a node took for committed shows only while it leads. So the others fall behind, and then lose their leader.
-    async fn read_at(&mut self, node: usize) -> Result<(), End> {
+    pub(super) async fn read_at(&mut self, node: usize) -> Result<(), End> {
         let spared = Vec::from_iter(self.leader.into_iter().chain([node]));
         self.cut(self.scene.minority(self.scene.others(&spared)))
             .await?;
@@ -384,9 +383,9 @@ impl<B: Backend> Director<'_, B> {
         self.scene.hosts.cluster.nodes[node].name.to_string()
     }
 
-    fn tell(&mut self, words: String) {
+    pub(super) fn tell(&mut self, words: String) {
         let life = self.scene.life;
-        self.tally.elections.push(Election {
+        self.tally.story.push(Told {
             chain: self.tally.coverage.episodes,
             at_ms: life.stamp(life.board.now()),
             words,

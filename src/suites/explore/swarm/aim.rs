@@ -41,6 +41,9 @@ pub(crate) struct Aim {
     /// The standard trials of crash points, each with those that its episodes have hit.
     pub(super) at_points: Vec<(Scenario, BTreeSet<String>)>,
     pub coverage: Coverage,
+    /// The standard trials of an operator's procedures, and how many episodes were such.
+    pub(super) operations: Vec<Scenario>,
+    pub(super) operated: usize,
 }
 
 impl Aim {
@@ -165,9 +168,13 @@ impl Swarm {
             .unwrap_or_default();
         trials.retain(|trial| {
             self.workloads.contains(&&*trial.load.workload)
-                && trial.data_count() == base.data_count()
+                && (trial.data_count() == base.data_count()
+                    || trial.operations().is_some() && trial.unpromised().is_none())
                 && trial.faults.iter().all(|fault| self.may_have(fault))
         });
+        self.aim.operations = trials
+            .extract_if(.., |trial| trial.operations().is_some())
+            .collect();
         trials.extend(far_behind_without_power(&trials));
         let at_points = trials.extract_if(.., |trial| trial.has_fault(Kind::Crashes));
         self.aim.at_points = at_points.map(|trial| (trial, BTreeSet::new())).collect();

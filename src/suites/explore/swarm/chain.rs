@@ -199,6 +199,9 @@ impl Swarm {
         if let Some(crashes) = plan.faults.iter().find_map(|fault| fault.effect.crashes()) {
             return crashes.time() + crashes.behind.map_or(time(5.0), |_| LONG_CATCH_UP);
         }
+        if let Some(operations) = plan.operations() {
+            return operations.time() + time(15.0 * self.unit);
+        }
         match plan.load.until_recovered {
             true => plan.faults.iter().map(of_fault).sum::<Duration>() + time(3.0),
             false => plan.load.time,

@@ -500,6 +500,7 @@ impl Swarm {
         match kind {
             "stop" => json!({"grace": text(3.0 * self.unit)}),
             "slow" => json!({"up-to-ms": one_of(rng, &[20, 200])}),
+            "hold" => json!({"pass-bytes": one_of(rng, &[0, 0, 2_000])}),
             "loss" => json!({"percent": one_of(rng, &[10, 30])}),
             "disk-slow" => json!({"sync-ms": one_of(rng, &[50, 300, 2_000])}),
             "throttle" => json!({"kbit-per-s": one_of(rng, &[100, 1_000])}),

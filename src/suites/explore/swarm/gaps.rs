@@ -78,9 +78,9 @@ impl Swarm {
             "steps.leave and steps.join",
         );
         add(
-            facts.upgrade.is_empty() && !base.in_docker(),
+            facts.upgrade.is_empty() && system.old_version().is_empty() && !base.in_docker(),
             "rolling upgrades",
-            "explore.upgrade.OPTION = \"VALUE\"",
+            "explore.upgrade-from.OPTION = \"VALUE\"",
         );
         add(
             self.templates.len() < FEW_TEMPLATES && !base.in_docker(),

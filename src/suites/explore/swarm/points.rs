@@ -73,7 +73,43 @@ impl Swarm {
             .skipped
             .iter()
             .any(|name| name == fault.kind() || name == harm.row().name);
+        if fault.effect.operations().is_some() {
+            return !is_skipped
+                && self.has("partition")
+                && !self.skipped.iter().any(|name| {
+                    ["kill", "stop", "power-loss", "leave", "action"].contains(&&**name)
+                });
+        }
         !is_skipped && (HARSH.contains(&harm) || self.has(harm.row().name))
+    }
+
+    /// The next standard trial of an operator's procedures. Each first runs with its own options, and then with drawn ones.
+    pub(super) fn operations(&mut self, base: &Scenario, rng: &mut ChaCha8Rng) -> Option<Scenario> {
+        let (all, turn) = (&self.aim.operations, self.aim.operated);
+        let share = if turn < all.len() { 3 } else { 8 };
+        if all.is_empty()
+            || self.decks.deal(
+                &format!("operations {share}"),
+                &Vec::from_iter(0..share),
+                rng,
+            ) > 0
+        {
+            return None;
+        }
+        let trial = &all[turn % all.len()];
+        self.aim.operated += 1;
+        self.origin = Some(trial.short_name().to_owned());
+        let mut plan = Scenario {
+            system: if turn < all.len() { trial } else { base }.system.clone(),
+            nodes: trial.nodes.clone(),
+            load: trial.load.clone(),
+            faults: trial.faults.clone(),
+            ..base.clone()
+        };
+        self.promises.expect(&mut plan);
+        plan.expect
+            .retain(|claim, _| trial.expect.contains_key(claim));
+        Some(plan)
     }
 
     pub(super) fn at_points(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> String {

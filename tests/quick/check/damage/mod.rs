@@ -187,7 +187,8 @@ fn damaged_histories_get_the_verdicts_of_the_definitions() {
         .filter_map(|line| line.split(' ').next());
     // No history decides `fails-over`. Its oracle is in `trial::evidence::failover`. A system's own claims need a lab.
     let claims = Vec::from_iter(claims.filter(|claim| {
-        !["", "fails-over", "invariants", "assertions"].contains(claim) && !claim.contains(':')
+        !["", "fails-over", "invariants", "assertions", "procedures"].contains(claim)
+            && !claim.contains(':')
     }));
     assert!(claims.len() > 50, "{listed}");
     let wanted = claims.iter().flat_map(|claim| {

@@ -20,6 +20,7 @@ mod pages;
 mod rings;
 mod servers;
 mod sites;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -164,6 +165,7 @@ impl Files {
                     has_emulated: self.has_emulated,
                 });
             }
+            Order::List => return reply.send(self.trap.sites.written.list(&mut self.names)),
             Order::Arm(trap) => {
                 if trap.thaws {
                     self.thaw(false);
@@ -446,6 +448,7 @@ impl Files {
                     can_tear = begun.can_tear();
                     if let Some(site) = &point {
                         self.trap.sites.search(site, begun.op());
+                        self.trap.sites.written.note(begun.op());
                     }
                     if let Op::Map(file) = begun.op() {
                         self.disk.pages.on_map(caller.process, file.inode());

@@ -88,6 +88,18 @@ fn is_below(path: &Path, places: &[String]) -> bool {
         .any(|place| matches!(path.strip_prefix(place.as_bytes()), Some([] | [b'/', ..])))
 }
 
+/// The directory of one system that has this path, or else the path itself.
+pub(super) fn root(path: &Path) -> std::path::PathBuf {
+    let is_own = |place: &&Path| {
+        place.parent().is_some_and(|parent| {
+            PARENTS[..PARENTS.len() - 1]
+                .iter()
+                .any(|one| parent == Path::new(one))
+        })
+    };
+    path.ancestors().find(is_own).unwrap_or(path).to_owned()
+}
+
 /// The last two parts of a path that say something.
 fn shorten(path: &Path, is_directory: bool, nodes: &[String]) -> String {
     let below = PARENTS

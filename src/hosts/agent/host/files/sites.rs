@@ -35,6 +35,7 @@ pub(super) struct Sites {
     /// The names of empty files that are removed at once. They only test a directory.
     probes: BTreeSet<String>,
     with_data: BTreeSet<String>,
+    pub written: super::stored::Written,
 }
 
 #[derive(Default)]

@@ -1,0 +1,167 @@
+//! Upgrades and rollbacks.
+
+use super::super::{End, Part};
+use super::Operator;
+use super::conditions::in_words;
+use crate::hosts::procedures::Act;
+use crate::hosts::remote::{ask_all, on_all};
+use crate::nemesis::backend::Backend;
+use crate::nemesis::effects::operations::{Condition, Procedure};
+use crate::nemesis::effects::process::chosen;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Version {
+    Old,
+    New,
+}
+
+impl<B: Backend> Operator<'_, B> {
+    pub(super) async fn upgrade(&mut self, procedure: Procedure) -> Result<String, End> {
+        let (scene, leader) = (self.scene(), self.director.leader);
+        let mut nodes = scene.others(&[]);
+        // A replica must understand what its primary sends.
+        nodes.sort_by_key(|node| {
+            !self.elects() && (Some(*node) == leader) != (procedure == Procedure::Rollback)
+        });
+        ask_all(&nodes, |node| scene.hosts.witness.note_build(*node)).await;
+        let proved = match procedure {
+            Procedure::PartialRollback => {
+                for version in [Version::New, Version::Old] {
+                    self.switch(Part::Stop, &nodes[..1], version, false).await?;
+                    self.serve(nodes[0]).await?;
+                }
+                return Ok(format!("rolled {} back", self.name(nodes[0])));
+            }
+            Procedure::Rollback => {
+                self.in_turn(&nodes, Version::Old).await?;
+                return Ok("rolled each node back".to_owned());
+            }
+            Procedure::FullUpgrade => {
+                // The old version gets enough writes for a snapshot.
+                scene
+                    .life
+                    .shared
+                    .directory
+                    .steering
+                    .surges
+                    .during(self.sleep(self.patience() / 3))
+                    .await?;
+                // A tool that converts files may refuse those of a crash.
+                let is_clean = !self.allows(Condition::Outage) || self.system.has(&Act::Upgrade);
+                self.switch(
+                    if is_clean { Part::Stop } else { Part::Kill },
+                    &nodes,
+                    Version::New,
+                    true,
+                )
+                .await?;
+                if is_clean {
+                    "upgraded all nodes at once"
+                } else {
+                    "upgraded all nodes at once, after a kill"
+                }
+            }
+            _ => {
+                self.in_turn(&nodes, Version::New).await?;
+                "upgraded each node in turn"
+            }
+        };
+        if self.system.has(&Act::Upgraded) && !self.plan.has(Procedure::Rollback) {
+            let under = self.deal(&Act::Upgraded);
+            let tried = self.finish(&Act::Upgraded, self.leader(), under).await?;
+            tried.result.map_err(|why| self.give_up(why))?;
+        }
+        if self.allows(Condition::Outage) {
+            self.outage().await?;
+        }
+        Ok(proved.to_owned())
+    }
+
+    /// The first node stops cleanly. The second is killed, and the last has to catch up from the other version.
+    async fn in_turn(&mut self, nodes: &[usize], version: Version) -> Result<(), End> {
+        for (turn, node) in nodes.iter().copied().enumerate() {
+            let is_last = turn + 1 == nodes.len();
+            if is_last && self.elects() && self.allows(Condition::Partition) {
+                self.partition(vec![node]).await?;
+                self.director.audit().await?;
+                self.note_met(Condition::Partition);
+            }
+            let is_killed = turn % 2 == 1
+                && self.allows(Condition::CrashPoint)
+                && !self.system.has(&Act::Upgrade);
+            self.switch(
+                if is_killed { Part::Kill } else { Part::Stop },
+                &[node],
+                version,
+                turn == 1,
+            )
+            .await?;
+            if !is_last && self.allows(Condition::Failover) {
+                // A node of each version leads the mixed cluster.
+                let (leader, next) = (
+                    self.director.leader,
+                    if turn == 0 { node } else { nodes[turn + 1] },
+                );
+                if leader == Some(next) {
+                    self.partition(vec![next]).await?;
+                    self.director.audit().await?;
+                    self.recover().await?;
+                } else {
+                    self.serve(next).await?;
+                }
+                if self.director.leader != leader {
+                    self.note_met(Condition::Failover);
+                }
+            }
+            if turn == 0 && !is_last && self.allows(Condition::Outage) {
+                self.outage().await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn switch(
+        &mut self,
+        part: Part,
+        nodes: &[usize],
+        version: Version,
+        crashes: bool,
+    ) -> Result<(), End> {
+        let (scene, leader) = (self.scene(), self.leader());
+        let down = self.down(part, nodes.to_vec()).await;
+        let healed = self.director.cut(Vec::new()).await;
+        let (options, word) = match version {
+            Version::Old => (&self.plan.old, "old"),
+            Version::New => (&self.plan.options, "new"),
+        };
+        let converted = on_all(nodes, async |node| {
+            for process in scene.hosts.processes(*node) {
+                process.change_options(&self.nodes[*node], &chosen(options));
+            }
+            match version {
+                Version::New => {
+                    self.system
+                        .take(&Act::Upgrade, &self.nodes[*node], leader)
+                        .await
+                }
+                Version::Old => Ok(()),
+            }
+        })
+        .await;
+        if let Err(error) = converted {
+            for node in nodes {
+                self.dismiss(*node).await;
+            }
+            scene.end(&down).await;
+            return Err(self.give_up(in_words(error)));
+        }
+        self.director.tell(format!(
+            "{} started on the {word} version",
+            scene.life.names(nodes).join(", ")
+        ));
+        let victim = (crashes && self.allows(Condition::CrashPoint)).then_some(nodes[0]);
+        Box::pin(self.up(down, victim)).await.and(healed)?;
+        ask_all(nodes, |node| scene.hosts.witness.note_build(*node)).await;
+        self.director.audit().await
+    }
+}

@@ -1,0 +1,94 @@
+//! Fits the standard trials of an operator's procedures to what a system file describes.
+
+use crate::nemesis::effects::Effect;
+use crate::nemesis::effects::crashes::Harm;
+use crate::nemesis::effects::operations::{Condition, Procedure};
+use crate::systems::description::SystemFile;
+use crate::trial::Scenario;
+use crate::trial::operations::lacks;
+
+/// The word of `survives` for a rollback after an upgrade.
+pub(crate) const ROLLBACK: &str = "rollback";
+
+/// What a system's file would need for this trial.
+pub(super) fn undescribed(file: &Scenario, system: &SystemFile) -> Option<&'static str> {
+    match *file.operations()?.procedures.last()? {
+        last if last.changes_version() => (system.old_version().is_empty()
+            && system.explore.upgrade.is_empty())
+        .then_some("explore.upgrade-from"),
+        Procedure::Damage if !system.survives_on_one("damage") => {
+            Some("\"damage\" in explore.survives")
+        }
+        last => lacks(system, last),
+    }
+}
+
+pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
+    let Some((system, mut fitted)) = trial
+        .system
+        .described()
+        .cloned()
+        .zip(trial.operations().cloned())
+    else {
+        return;
+    };
+    let facts = &system.explore;
+    if file.lab_size() == Some(1) {
+        trial.resize(1);
+    }
+    if fitted.upgrades() {
+        (fitted.old, fitted.options) = (system.old_version(), facts.upgrade.clone());
+        let replaces = trial.data_count() >= 3 && !system.steps.changes_by_restart();
+        fitted.procedures.retain(|one| {
+            lacks(&system, *one).is_none() && (*one != Procedure::Replace || replaces)
+        });
+        if fitted.has(Procedure::RollingUpgrade) && system.survives(ROLLBACK) {
+            fitted.procedures.push(Procedure::Rollback);
+        } else if fitted.has(Procedure::FullUpgrade)
+            && system.survives_on_one(ROLLBACK)
+            && trial.data_count() > 1
+        {
+            fitted.procedures.insert(0, Procedure::PartialRollback);
+        }
+    }
+    if system.survives("power-loss") {
+        fitted.by = Harm::PowerLoss;
+    }
+    fitted.quorum =
+        (facts.needs_majority || trial.has_fixed_primary() || trial.system.is_promoted())
+            .then_some(false);
+    if facts.needs_majority {
+        fitted.under = vec![Condition::Nothing];
+    } else if facts.in_memory {
+        fitted.under = vec![
+            Condition::Nothing,
+            Condition::Partition,
+            Condition::Failover,
+        ];
+    }
+    if fitted.has(Procedure::Backup) {
+        trial.load.delete_percent = 0;
+    }
+    // Frequent snapshots reach some bugs and hide others, so the other trials keep the makers' settings.
+    if [Procedure::FullUpgrade, Procedure::Resize, Procedure::Damage]
+        .into_iter()
+        .any(|one| fitted.has(one))
+    {
+        super::fit::lower_thresholds(trial);
+    }
+    trial.faults[0].effect = Effect::Operations(fitted);
+}
+
+/// Why a system's file rules such a trial out.
+pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static str> {
+    let (operations, system) = (trial.operations()?, trial.system.described()?);
+    if system.explore.in_memory && (operations.upgrades() || operations.has(Procedure::Damage)) {
+        return Some("the system file says explore.in-memory");
+    }
+    if system.explore.needs_majority && operations.has(Procedure::FullUpgrade) {
+        return Some("the system file says explore.needs-majority");
+    }
+    (trial.data_count() < base.data_count()
+        && (!system.roles.is_empty() || system.steps.shard.is_some()))
+    .then_some("one node cannot have all roles and shards")
+}

@@ -1,0 +1,24 @@
+//! Which data nodes are members, while a trial changes that.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::steering::Number;
+
+#[derive(Debug, Default)]
+pub(crate) struct Roster {
+    /// This many of the last data nodes are in no list of peers, and get no requests.
+    pub spare: Number,
+    absent: Mutex<BTreeSet<usize>>,
+}
+
+impl Roster {
+    /// The nodes of which nothing is expected: spare ones, and those that have not yet joined again.
+    pub(crate) fn absent(&self) -> MutexGuard<'_, BTreeSet<usize>> {
+        self.absent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn has(&self, node: usize) -> bool {
+        !self.absent().contains(&node)
+    }
+}
