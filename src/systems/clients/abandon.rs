@@ -27,6 +27,7 @@ const WRITES: [&str; 10] = [
 ];
 
 const REST: u32 = 6;
+const IN_TRANSIT: Duration = Duration::from_millis(10);
 
 /// One write at a time is abandoned, on connections that no other operation uses.
 pub(in crate::systems) struct Abandoner(Mutex<State>);
@@ -108,8 +109,11 @@ impl Abandoner {
         *within = (*within * 9 / 8 + Duration::from_micros(50)).min(timeout / 2);
         if let Some(programs) = programs {
             programs.hang_up();
-            // The response may have been there already.
-            if let answer @ Answer::Ok(_) = asked.await {
+            // The response may have been there already. A later one is to a driver that has sent the write again.
+            let hung_up = std::time::Instant::now();
+            if let answer @ Answer::Ok(_) = asked.await
+                && hung_up.elapsed() < IN_TRANSIT
+            {
                 *within = *within * 3 / 4;
                 return Some(answer);
             }
