@@ -168,7 +168,10 @@ pub fn main() -> u8 {
         Charset::Unicode
     };
     let console = Console {
-        program: std::env::args().next().unwrap_or_else(|| "schism".into()),
+        program: match std::env::args().next() {
+            Some(path) if path.contains('/') => crate::run::printed(path.as_ref()),
+            name => name.unwrap_or_else(|| "schism".into()),
+        },
         width: width(),
         charset,
         is_dumb: std::env::var("TERM").is_ok_and(|terminal| terminal == "dumb"),

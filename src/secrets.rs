@@ -258,6 +258,28 @@ pub(crate) fn missing(text: &str) -> Option<String> {
     Some(MARKER.captures(&reveal(text))?[1].to_owned())
 }
 
+/// Whether settings seem to have a secret.
+pub(crate) fn are_in(data: &Data) -> bool {
+    match data {
+        Data::String(text) => may_have_secret(text) && inline(text).next().is_some(),
+        Data::Array(items) => items
+            .iter()
+            .any(|item| item == "AUTH" || item == "--password" || are_in(item)),
+        Data::Object(fields) => fields
+            .iter()
+            .any(|(key, value)| KEY.is_match(key) || are_in(value)),
+        _ => false,
+    }
+}
+
+/// The variables that stand for the secrets of a text.
+pub(crate) fn variables(text: &str) -> BTreeSet<String> {
+    MARKER
+        .captures_iter(text)
+        .map(|found| found[1].to_owned())
+        .collect()
+}
+
 /// Whether this process knows any secret. Commands then stay off command lines.
 pub(crate) fn are_known() -> bool {
     !vault().all.is_empty()

@@ -148,6 +148,13 @@ pub(super) fn meet(
         budget.is_some(),
         &JobsArgs::ONE.settings(&layers, console),
     ) else {
+        if let Some(system) = base
+            .system
+            .described_mut()
+            .filter(|system| !system.old_version().is_empty())
+        {
+            system.explore.does_not_start = true;
+        }
         return Ok(needs_contact.then(|| "The client was not checked, since the cluster for that did not start. `probe` checks it.".to_owned()));
     };
     if let Some(mismatch) = &contact.mismatch {

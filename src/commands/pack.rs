@@ -1,5 +1,6 @@
 //! `schism pack`: one archive with all that a stranger needs to check what a run found.
 
+mod issue;
 mod portable;
 
 use std::fs;
@@ -23,9 +24,11 @@ use crate::trial::Scenario;
 
 /// The proof of the verdict, as `schism verify` reads it.
 const CERTIFICATE: &str = "certificate";
-/// What to read first.
 /// What a search knows of a finding: its rate, and the log lines that only failing runs have.
 pub(super) const FINDING: &str = "finding.txt";
+/// The bug report.
+const ISSUE: &str = "REPORT.md";
+/// What to read first.
 const README: &str = "README.txt";
 /// Files that name the sender's directories: they are written anew or left out.
 const REWRITTEN: [&str; 6] = [
@@ -113,6 +116,15 @@ fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
     let certificate = result.run(run)?.certificate.and_then(Result::ok);
     ".".clone_into(&mut recorded.place);
     recorded.verdict.reproduce = vec!["schism check .".into(), format!("schism run {PLAN}")];
+    // A server's data cannot be scrubbed.
+    let has_secrets = !crate::secrets::variables(&portable.plan.to_toml()).is_empty()
+        || portable.plan.system.is(|system| !system.env.is_empty());
+    recorded.files.retain(|(file, _)| {
+        !has_secrets
+            || Path::new(file)
+                .iter()
+                .all(|part| part != crate::hosts::disks::DISKS)
+    });
     let copied = recorded.files.iter().map(|(file, _)| file);
     for file in copied.filter(|file| !REWRITTEN.contains(&file.as_str())) {
         let target = to.join(file);
@@ -168,6 +180,7 @@ fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
         (PLAN, plan),
         (VERDICT, verdict),
     ];
+    texts.extend(issue::text(&recorded, &portable.plan).map(|text| (ISSUE, portable.scrub(&text))));
     texts.extend(certificate.map(|text| (CERTIFICATE, text)));
     for (file, text) in texts {
         store::write_file(&to.join(file), text.as_bytes()).map_err(Refused::failed)?;
@@ -205,6 +218,9 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
         (LEDGER, "the fate of every write"),
         ("nodes/", "what the nodes logged"),
     ];
+    if verdict.refutes() || verdict.has_symptoms() {
+        files.insert(0, (ISSUE, "the bug report, to paste into an issue"));
+    }
     if !portable.files.is_empty() {
         files.push((SYSTEM, "the client, and the files for the hosts"));
     }

@@ -7,7 +7,6 @@ use super::image::ImagesArgs;
 use super::labs::{self, JobsArgs};
 use super::shrink::Shown;
 use super::{Console, Refused, verdict_in};
-use crate::hosts::remote::quote;
 use crate::report::verdict::RunVerdict;
 use crate::report::verdict::word::Word;
 use crate::report::{html, terminal};
@@ -20,6 +19,9 @@ use crate::suites::explore::finding::{Rate, Signature};
 use crate::suites::explore::swarm::Spent;
 use crate::systems::clients::left::{LEFT, UNFINISHED};
 use crate::trial::Scenario;
+
+/// Two rates differ if chance explains that less often.
+pub(super) const SIGNIFICANT: f64 = 0.05;
 
 pub(super) struct Repeater<'c> {
     pub runner: Runner<'c>,
@@ -48,6 +50,15 @@ impl Drop for Attempt {
 impl Attempt {
     pub(super) fn place(&self) -> &Path {
         &self.0.job.directory
+    }
+
+    /// As [`Self::shows`], but only a clean run that reached its situation counts against the finding.
+    pub(super) fn decides(&self, finding: &Signature) -> Option<bool> {
+        let verdict = &self.0.verdict;
+        let is_clean = verdict.outcome().gap.is_none()
+            && verdict.why.is_none()
+            && Signature::of_run(verdict).is_none();
+        self.shows(finding).filter(|is_shown| *is_shown || is_clean)
     }
 
     /// Whether it shows the finding; nothing if it could not have.
@@ -110,10 +121,7 @@ pub(super) fn move_run(from: &Path, to: &Path) -> Result<(), Refused> {
     store::renew(to).map_err(Refused::failed)?;
     std::fs::rename(from, to)
         .map_err(|error| Refused::failed(format!("move a run to {}: {error}", to.display())))?;
-    let (mut verdict, [old, new]) = (
-        verdict_in(to)?,
-        [from, to].map(|place| quote(&place.to_string_lossy()).to_string()),
-    );
+    let (mut verdict, [old, new]) = (verdict_in(to)?, [from, to].map(run::printed));
     verdict
         .reproduce
         .iter_mut()
@@ -178,6 +186,23 @@ impl Repeater<'_> {
                 .transpose()
         };
         Ok(self.runner.next(supply)?.map(|done| self.ended(done)))
+    }
+
+    /// Runs the plans in this order, each on a new cluster, until the deadline or until `take` has enough.
+    pub(super) fn each(
+        &mut self,
+        mut plans: impl Iterator<Item = Scenario>,
+        deadline: Instant,
+        mut take: impl FnMut(&Self, &Attempt) -> Result<bool, Refused>,
+    ) -> Result<(), Refused> {
+        self.runner.deadline = Some(deadline);
+        while let Some(attempt) = self.next(|_| Some((plans.next()?, Tenancy::Last)))? {
+            if take(self, &attempt)? {
+                break;
+            }
+        }
+        self.runner.deadline = None;
+        Ok(self.runner.abandon()?)
     }
 
     /// Moves a run to where it stays.

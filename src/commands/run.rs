@@ -1,7 +1,10 @@
 //! `schism run` and `schism demo`: trials on hosts, over SSH; and the trials of the self-test and
 //! the matrix on the hosts of a lab.
 
+mod against;
+mod boot;
 mod campaign;
+mod follow;
 mod print;
 
 use std::path::{Path, PathBuf};
@@ -94,6 +97,17 @@ pub(crate) struct RunArgs {
     /// long one goes to crash points.
     #[arg(long, value_parser = humantime_serde::re::humantime::parse_duration, conflicts_with_all = ["into", "partition"])]
     time: Option<std::time::Duration>,
+    /// How long violations are repeated, with and without each fault. Default: 2m after the standard trials, unless --only,
+    /// --time or --fail-fast shortens them; else 0s.
+    #[arg(long, value_name = "TIME", env = "SCHISM_FOLLOW_UP", value_parser = humantime_serde::re::humantime::parse_duration)]
+    follow_up: Option<std::time::Duration>,
+    /// Given a run with a finding: repeat it with and without this option, such as version=1.2.1. The exit code is 0 if that
+    /// fixes it, 1 if not, and 125 if there is no telling.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = super::options::option, conflicts_with_all = ["from_disks", "plan"])]
+    against: Vec<(String, crate::systems::description::Word)>,
+    /// Given a run with a finding: start a lab on the disks that its crash left. A terminal gets a shell there.
+    #[arg(long, conflicts_with_all = ["options", "plan"])]
+    from_disks: bool,
     #[command(flatten)]
     jobs: JobsArgs,
     /// Do it without asking.
@@ -155,6 +169,25 @@ impl Common {
 
 /// Runs trial files.
 pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
+    if args.from_disks || !args.against.is_empty() {
+        let [named] = &args.trials.trials[..] else {
+            return Err(Refused::usage(
+                "--against and --from-disks take one run; name its directory",
+            ));
+        };
+        let flags = if args.from_disks {
+            " --from-disks".to_owned()
+        } else {
+            super::options::words("against", &args.against)
+        };
+        let run = super::one_run(named, &args.common.runs, |run| {
+            format!("{} run {run}{flags}", console.program)
+        })?;
+        return match args.from_disks {
+            true => boot::run(&run, &args.common, console),
+            false => against::run(&run, args, console),
+        };
+    }
     let (mut plans, mut own_hosts) = (Vec::new(), String::new());
     let mut sources = Vec::new();
     let (images, mut doubts) = (&args.common.images, Vec::new());
@@ -225,6 +258,13 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     // The time of downloads does not count.
     let measuring = budget.paces.values().map(|pace| pace.start).sum();
     budget.time = args.time.map(|time| time.saturating_sub(measuring));
+    let is_whole = !(budget.paces.is_empty()
+        || args.trials.is_narrowed()
+        || args.fail_fast
+        || args.time.is_some());
+    let follow_up = args
+        .follow_up
+        .unwrap_or(std::time::Duration::from_secs(120) * u32::from(is_whole));
     let heal = format!("{} heal{own_hosts}", console.program);
     let command = format!(
         "{} run {}{}",
@@ -248,6 +288,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             },
             fails_fast: args.fail_fast,
             doubts,
+            follow_up,
             budget,
             rerun: Some(&|failed| {
                 let mut flags = String::from_iter(

@@ -27,7 +27,7 @@ pub(crate) struct TrialArgs {
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     skip: Vec<String>,
     #[command(flatten)]
-    options: OptionsArgs,
+    pub(super) options: OptionsArgs,
     #[command(flatten)]
     upgrade: super::options::UpgradeArgs,
 }
@@ -155,6 +155,10 @@ impl TrialArgs {
 
     fn option_words(&self) -> String {
         self.options.words() + &super::options::words("upgrade-from", &self.upgrade.upgrade_from)
+    }
+
+    pub(super) fn is_narrowed(&self) -> bool {
+        !self.only.is_empty()
     }
 
     /// Whether the flags decide which upgrades run.

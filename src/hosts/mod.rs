@@ -7,6 +7,7 @@ pub mod connect;
 pub mod containers;
 mod control;
 pub mod daemon;
+pub(crate) mod disks;
 pub(crate) mod docker;
 pub mod doctor;
 pub(crate) mod durability;

@@ -266,6 +266,7 @@ impl Backend for OnHosts {
         let site = self.site(Some(effect), spot);
         let proof = effect.inject(&site).await?;
         if effect.nature().outage == Outage::Down {
+            self.witness.keep_disk(spot.node, spot.id).await;
             site.parts
                 .iter()
                 .for_each(|part| self.witness.follow_restart(*part));

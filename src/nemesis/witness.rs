@@ -129,6 +129,8 @@ pub(crate) struct Services {
     pub fatal: Vec<String>,
     /// Whether an operator's steps change the leader, which may restart nodes.
     pub is_promoted_by_steps: bool,
+    /// Whether the data of a node is copied after each crash.
+    pub keeps_disks: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -460,6 +462,13 @@ impl Witness {
                 self.name(part)
             )
         })
+    }
+
+    /// Copies the data of a node that this fault has just taken down.
+    pub(super) async fn keep_disk(&self, node: usize, fault: usize) {
+        if self.services.keeps_disks {
+            crate::hosts::disks::copy(&self.cluster.nodes[node], &fault.to_string()).await;
+        }
     }
 
     pub(super) fn set_torn(&self, node: usize, is_torn: bool) {

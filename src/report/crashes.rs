@@ -36,6 +36,9 @@ pub(crate) struct Exposure {
     /// What an operator's procedures proved.
     #[serde(skip_serializing_if = "is_default")]
     pub proved: Vec<String>,
+    /// How many keys have a lost write.
+    #[serde(skip_serializing_if = "is_default")]
+    pub lost_keys: usize,
 }
 
 impl Exposure {
@@ -105,6 +108,13 @@ impl Exposure {
         Some(Self {
             coverage: tally.map(|tally| tally.coverage),
             crash,
+            lost_keys: match verdict.total(super::metric::Metric::Lost) {
+                0 => 0,
+                _ => std::collections::BTreeSet::from_iter(
+                    checkers::loss::ledger(calls).lost().map(|row| row.key()),
+                )
+                .len(),
+            },
             proved: Observed::of(calls)
                 .map(|all| all.seen.proved())
                 .unwrap_or_default(),

@@ -89,7 +89,16 @@ pub(crate) fn next_steps(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
     match verdict.section::<super::drill::Figures>() {
         Some(_) => Vec::new(),
         None => {
-            Vec::from_iter(super::unsynced::hints(verdict).chain(super::remedy::answers(verdict)))
+            let measured = verdict
+                .causes()
+                .rates()
+                .map(|rates| ("measured", format!("{}: {rates}", verdict.name)));
+            Vec::from_iter(
+                measured
+                    .into_iter()
+                    .chain(super::unsynced::hints(verdict))
+                    .chain(super::remedy::answers(verdict)),
+            )
         }
     }
 }
@@ -156,12 +165,23 @@ pub(super) fn result(verdict: &RunVerdict) -> String {
     }
 }
 
+fn on_keys(verdict: &RunVerdict) -> String {
+    match verdict.exposure().lost_keys {
+        0 => String::new(),
+        keys => format!(", on {}", many(keys, "key")),
+    }
+}
+
 fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
     match claim.claim.as_str() {
         "linearizable" => "the history is not linearizable".into(),
         "no-lost-writes" => match verdict.metric(Metric::Lost).filter(|lost| *lost > 0) {
             Some(1) => "1 acknowledged write was lost".into(),
-            Some(lost) => format!("{} acknowledged writes were lost", thousands(lost)),
+            Some(lost) => format!(
+                "{} acknowledged writes were lost{}",
+                thousands(lost),
+                on_keys(verdict)
+            ),
             None if verdict
                 .first_finding(claim)
                 .is_some_and(|first| first.anomaly == "dirty-write") =>
@@ -244,7 +264,8 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
             thousands(verdict.total(Metric::Acknowledged)),
         );
         sentences.push(format!(
-            "{subject} lost {lost} of {all} acknowledged writes{circumstance}."
+            "{subject} lost {lost} of {all} acknowledged writes{circumstance}{}.",
+            on_keys(verdict)
         ));
         sentences.extend(extent(verdict));
     }
@@ -338,7 +359,7 @@ pub(crate) fn background(verdict: &RunVerdict) -> Vec<String> {
 }
 
 /// The system under test: its name and version, or the mode of the reference nodes.
-pub(super) fn system(verdict: &RunVerdict) -> String {
+pub(crate) fn system(verdict: &RunVerdict) -> String {
     let environment = &verdict.environment;
     let name = match (
         environment.system.as_str(),

@@ -6,6 +6,7 @@ mod assertions;
 pub(crate) mod assumed;
 pub(crate) mod campaign;
 pub(crate) mod catalogue;
+pub(crate) mod causes;
 pub(crate) mod ci;
 pub mod compare;
 pub(crate) mod conditions;

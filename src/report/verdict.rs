@@ -596,6 +596,7 @@ impl RunVerdict {
         let assumed = self.section::<super::assumed::Assumed>();
         let remedy = self.section::<super::remedy::Remedy>();
         let unsynced = self.section::<super::unsynced::Unsynced>();
+        let causes = self.section::<super::causes::Causes>();
         let kept = ROW_METRICS.map(Metric::path);
         let uncaught = self.uncaught();
         let reached = self.section::<super::assertions::Reached>();
@@ -608,6 +609,7 @@ impl RunVerdict {
         self.add_section(outcome);
         self.add_section(terms);
         self.add_section(uncaught);
+        self.add_section(causes);
         self.add_section(reached);
         self.add_section(situations);
         self.add_section(exposure);

@@ -14,7 +14,7 @@ use super::{Context, record};
 use crate::hosts::footprint::Run;
 use crate::hosts::inventory::Host;
 use crate::hosts::remote::on_all;
-use crate::hosts::{DbError, Node, connect, docker};
+use crate::hosts::{DbError, Node, connect, disks, docker};
 use crate::nemesis::fault::Fault;
 use crate::report::html;
 use crate::report::verdict::RunVerdict;
@@ -158,7 +158,10 @@ impl Episodes {
             &self.context,
             (self.run.clone(), tenure, earlier::chosen(plan, &self.keys)),
         ))?;
-        let tested = record.tested;
+        let (tested, with_disks) = (
+            record.tested,
+            record.nodes.clone().filter(|_| plan.keeps_disks()),
+        );
         // Hosts that another run holds must not be wiped.
         if let Some(nodes) = record.nodes.clone().filter(|_| tenure == Tenure::First) {
             self.started_by = Some((plan.clone(), nodes));
@@ -169,6 +172,19 @@ impl Episodes {
                 self.keys.push(earlier::left_by(plan, calls, &prefix));
             }
         })?;
+        let kept = self
+            .runtime
+            .block_on(on_all(&with_disks.unwrap_or_default(), async |node| {
+                let fetched = if verdict.has_symptoms() {
+                    disks::fetch(node, directory).await
+                } else {
+                    Ok(())
+                };
+                disks::forget(node).await.and(fetched)
+            }));
+        if let Err(error) = kept {
+            tracing::warn!("the disks were not kept: failed to {error}");
+        }
         let has_survived = Claim::OF_EVERY_RUN.into_iter().all(|claim| {
             verdict
                 .claim(claim)

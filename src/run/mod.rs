@@ -36,8 +36,8 @@ use workloads::finals::Keys;
 pub use crate::compat::functions::RunContext;
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
-use crate::hosts::remote::{Command, on_all, quote};
-use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent, docker};
+use crate::hosts::remote::{Command, ask_all, on_all, quote};
+use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent, disks, docker};
 use crate::nemesis::backend::Roles;
 use crate::nemesis::effects::{Kind, disk};
 use crate::nemesis::on_hosts::OnHosts;
@@ -190,6 +190,9 @@ async fn record(
                 tracing::warn!("failed to {error}");
             }
             display.phase("collect logs");
+            if plan.keeps_disks() && testbed.is_in_place {
+                ask_all(&nodes, |node| disks::copy(node, disks::END)).await;
+            }
             testbed.collect(directory).await;
             testbed.tear_down(directory).await;
             version = testbed.cluster.db.version();
@@ -256,7 +259,7 @@ impl Record {
         drop(loaded);
         verdict.recall(directory, Default::default());
         verdict.note_uncaught(plan, directory);
-        let (place, program) = (quote(&directory.to_string_lossy()), &context.program);
+        let (place, program) = (printed(directory), &context.program);
         let mut trial = PLAN;
         if let Some(crash) = verdict.exposure().crash {
             trial = AT_POINT;
@@ -555,6 +558,15 @@ impl HostTestbed {
             tracing::warn!("failed to {error}");
         }
     }
+}
+
+/// A path for a command that works from any directory.
+pub(crate) fn printed(path: &Path) -> String {
+    quote(
+        &std::path::absolute(path)
+            .unwrap_or_else(|_| path.to_owned())
+            .to_string_lossy(),
+    )
 }
 
 /// Writes a file into the run's directory. An error is only a warning.

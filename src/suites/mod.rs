@@ -1,5 +1,6 @@
 //! Sets of trials, and their tables of results.
 
+pub(crate) mod ablation;
 pub mod explore;
 pub(crate) mod matrix;
 pub(crate) mod promises;

@@ -106,7 +106,7 @@ fn once(place: usize, smaller: Option<Scenario>) -> Option<Scenario> {
 }
 
 /// The faults that waited for it take its place.
-fn without_fault(plan: &Scenario, place: usize) -> Option<Scenario> {
+pub(super) fn without_fault(plan: &Scenario, place: usize) -> Option<Scenario> {
     plan.faults.get(place)?;
     Some(changed(plan, |smaller| {
         let gone = smaller.faults.remove(place);

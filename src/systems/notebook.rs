@@ -42,6 +42,8 @@ pub(crate) struct Opening {
 pub(crate) struct LogTimes {
     /// When the run began, in milliseconds since 1970.
     pub began_ms: u64,
+    /// What the servers see before each key of the history; empty if keys have further parts.
+    pub prefix: String,
     /// By path in the run's directory: milliseconds on the run's clock, and how many lines the log had then.
     pub files: BTreeMap<String, Vec<(u64, usize)>>,
 }

@@ -30,6 +30,15 @@ impl Scenario {
         self.faults.iter().any(|fault| fault.effect.is_directed())
     }
 
+    /// Whether the data of its nodes is copied after each crash. That would delay faults whose times the user has chosen.
+    pub(crate) fn keeps_disks(&self) -> bool {
+        let crashes = self.has_fault(Kind::Kill) || self.has_fault(Kind::PowerLoss);
+        self.uses_lab()
+            && self.system.described().is_some()
+            && !self.needs_disks()
+            && (self.is_directed() || crashes && self.policy().is_chosen())
+    }
+
     /// Whether hosts need disks of their own, which only a lab has.
     pub(crate) fn needs_disks(&self) -> bool {
         self.lab_disks

@@ -289,6 +289,9 @@ fn locate(system: &mut SystemFile, file: &Path) -> Result<Vec<Host>, String> {
         .canonicalize()
         .map_err(|error| error.to_string())?;
     system.locate_images();
+    if secrets::are_in(&settings::to_data(system)) {
+        system.secrets_from = file.file_name().map(Into::into);
+    }
     let mut hosts = std::mem::take(&mut system.hosts);
     if let Some(compose) = system
         .group
@@ -333,6 +336,17 @@ fn found_again(mut system: SystemFile, trial: &Path) -> SystemFile {
     {
         system.directory = beside;
     }
+    if let Some(name) = system
+        .secrets_from
+        .as_ref()
+        .filter(|_| system.deploy && system.group.is_none())
+        && secrets::missing(&settings::to_data(&system).to_string()).is_some()
+    {
+        // Reading it gives its secrets the same markers again. If it is gone, the run names the variable to set.
+        drop(Scenario::of_system(SystemWord::File(
+            system.directory.join(name),
+        )));
+    }
     let of_roles = system.roles.iter_mut().map(|role| &mut role.image);
     for image in of_roles.chain([&mut system.image, &mut system.client.drivers]) {
         find_image(image, trial);
@@ -349,7 +363,7 @@ fn find_image(image: &mut Recipe, trial: &Path) {
         .filter(|path| path.is_relative())
     {
         if let Ok(beside) = std::path::absolute(trial.with_file_name(&*path))
-            && beside.exists()
+            && (beside.exists() || path.to_string_lossy().contains('{'))
         {
             *path = beside;
         }

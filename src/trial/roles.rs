@@ -3,6 +3,7 @@
 use super::Scenario;
 use super::scenario::Waiver;
 use crate::nemesis::effects::Effect;
+use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::fault::Fault;
 use crate::nemesis::table::target_words;
 use crate::nemesis::target::Target;
@@ -253,10 +254,14 @@ impl Scenario {
         Services {
             all,
             fatal,
+            keeps_disks: self.keeps_disks(),
             is_promoted_by_steps: self
                 .faults
                 .iter()
-                .any(|fault| fault.promote_after.is_some()),
+                .any(|fault| fault.promote_after.is_some())
+                || self
+                    .operations()
+                    .is_some_and(|all| all.has(Procedure::Promotion)),
         }
     }
 }

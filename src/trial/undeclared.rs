@@ -85,14 +85,20 @@ impl Scenario {
     /// The same run without what is [unpromised](Self::unpromised). Each fault keeps its place, since others may wait for it: a
     /// kill replaces a power loss or an I/O error, and a clock jumps by nothing.
     pub(crate) fn control(&self) -> Self {
-        let mut control = self.clone();
+        let mut control = self.milder(|fault| self.is_undeclared(fault));
         control.name += "-control";
         if let Some(Unpromised::Nodes(_)) = self.unpromised() {
             control.resize(self.system.nodes().unwrap_or(3));
         }
+        control
+    }
+
+    /// The same run with a mild fault in place of each of these harsh ones.
+    pub(crate) fn milder(&self, is_replaced: impl Fn(&Fault) -> bool) -> Self {
+        let mut control = self.clone();
         for fault in &mut control.faults {
             match &mut fault.effect.clone() {
-                _ if !self.is_undeclared(fault) => {}
+                _ if !is_replaced(fault) => {}
                 Effect::Clock(clock) => fault.effect = Effect::Clock(clock.right()),
                 Effect::Operations(all) => {
                     replace(&mut all.procedures, Procedure::Damage, Procedure::Restart);

@@ -3,22 +3,22 @@
 use crate::support::place::Place;
 use crate::support::program::{has, output};
 
-const STORE: (&str, &str) = (
+pub(crate) const STORE: (&str, &str) = (
     include_str!("crashes/store.py"),
     include_str!("crashes/system.toml"),
 );
-const RAFT: (&str, &str) = (
+pub(crate) const RAFT: (&str, &str) = (
     include_str!("../../benches/power/stores/raft.py"),
     include_str!("../../benches/power/own-raft.toml"),
 );
-const IMPORTS: (&str, &str) = (
+pub(crate) const IMPORTS: (&str, &str) = (
     "import json\n",
     "import json, select, time, urllib.request\n",
 );
 
 /// Each change is to the server or to its system file.
 #[track_caller]
-fn run(
+pub(crate) fn run(
     files: (&str, &str),
     changes: &[(&str, &str)],
     arguments: &str,
@@ -52,7 +52,7 @@ fn run(
 
 /// The last change is the bug.
 #[track_caller]
-fn finds(files: (&str, &str), changes: &[(&str, &str)], trial: &str, parts: &[&str]) {
+pub(crate) fn finds(files: (&str, &str), changes: &[(&str, &str)], trial: &str, parts: &[&str]) {
     let only = format!("--only {trial}");
     run(files, changes, &only, 1, parts);
     run(files, &changes[..changes.len() - 1], &only, 0, &["HELD"]);

@@ -7,7 +7,7 @@ use super::TRIES;
 use super::found::{self, Found};
 use super::search::Search;
 use crate::commands::pack::{self, FINDING, PackArgs};
-use crate::commands::repeat::{Attempt, move_run};
+use crate::commands::repeat::{Attempt, SIGNIFICANT, move_run};
 use crate::commands::shrink::{SMALLEST, Shown};
 use crate::commands::{Refused, options};
 use crate::report::campaign::directory_of;
@@ -20,7 +20,6 @@ use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
 const REPEATS: u32 = 5;
-const SIGNIFICANT: f64 = 0.05;
 /// How many findings with one anomaly their logs can tell apart.
 const MOST_ALIKE: usize = 3;
 /// The least time that a candidate of the shrinker gets to recover.

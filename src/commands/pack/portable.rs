@@ -2,6 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use crate::systems::description::{Choice, Word};
 use crate::trial::scenario::Control;
 use crate::trial::{Scenario, digest};
 
@@ -79,6 +80,7 @@ impl Portable {
                 }
             }
         }
+        own.secrets_from = None;
         for image in plan
             .lab_image
             .iter_mut()
@@ -86,7 +88,21 @@ impl Portable {
             .chain(own.roles.iter_mut().map(|role| &mut role.image))
         {
             for path in image.directory.iter_mut().chain(&mut image.program) {
-                *path = Path::new(SYSTEM).join(take(path));
+                let filled = system.fill_path(path);
+                // An option that names the binary stays one, for a test of the fix.
+                let name = path
+                    .file_name()
+                    .and_then(|name| name.to_str()?.strip_prefix('{')?.strip_suffix('}'));
+                *path = Path::new(SYSTEM).join(match name.filter(|_| filled != *path) {
+                    Some(name) => {
+                        own.options.insert(
+                            name.to_owned(),
+                            Choice::Free(Word::Text(take(&filled).display().to_string())),
+                        );
+                        format!("{{{name}}}").into()
+                    }
+                    None => take(&filled),
+                });
             }
         }
         if let Some(system) = plan.system.described_mut() {

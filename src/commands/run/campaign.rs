@@ -32,6 +32,8 @@ pub(super) struct Job<'a> {
     pub reuses_cluster: bool,
     pub jobs: JobsArgs,
     pub fails_fast: bool,
+    /// How long its violations are repeated.
+    pub follow_up: std::time::Duration,
     pub budget: crate::run::budget::Budget,
     /// What the first contact with its systems left open.
     pub doubts: Vec<String>,
@@ -207,6 +209,14 @@ fn run_campaign(
             }
             None => code,
         });
+    }
+    if !is_interrupted
+        && let Err(refused) = super::follow::all(campaign, &mut verdict.runs, job, common, console)
+    {
+        console.warn(&format!(
+            "the causes were not measured: {}",
+            refused.sentence
+        ));
     }
     let mut code = verdict
         .why

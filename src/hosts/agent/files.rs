@@ -290,7 +290,7 @@ pub(crate) async fn watched(node: &Node) -> Result<Watched, DbError> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Stored {
     pub path: String,
-    /// Its name in crash points.
+    /// The same for files of one kind, such as the segments of one log.
     pub kind: String,
     /// Some offsets at which it has data; at least one.
     pub data: Vec<u64>,

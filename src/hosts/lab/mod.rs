@@ -289,6 +289,11 @@ impl Lab {
         inventory_file(&self.directory)
     }
 
+    /// The file for `ssh -F`.
+    pub(crate) fn ssh_config(&self) -> PathBuf {
+        ssh_config(&self.directory)
+    }
+
     /// How long it took until every host answered.
     pub fn boot_time(&self) -> Duration {
         self.boot_time

@@ -43,6 +43,13 @@ impl<'r> Faults<'r> {
         }) {
             record.begun_ms = record.number(AT_MS).unwrap_or(record.begun_ms);
         }
+        // It may serve before it is seen to be ready.
+        for record in records
+            .iter_mut()
+            .filter(|record| matches!(&*record.fault, "start" | "power-on"))
+        {
+            record.done_ms = record.number(AT_MS).or(record.done_ms);
+        }
         let mut windows = windows(&records);
         // Its kills and partitions have windows of their own.
         windows.retain(|window| {
@@ -51,6 +58,17 @@ impl<'r> Faults<'r> {
                 .all(|kind| window.fault != kind.row().name)
         });
         Self { run, windows }
+    }
+
+    /// When the last restart began, and when it had succeeded or failed.
+    pub(super) fn last_start(&self, before: Nanos) -> Vec<Nanos> {
+        let last = self.run.verdict.faults.iter().rfind(|record| {
+            record.begun_ms <= before / MS && matches!(&*record.fault, "start" | "power-on")
+        });
+        let times = last
+            .into_iter()
+            .flat_map(|record| [Some(record.begun_ms), record.done_ms]);
+        times.flatten().map(|ms| ms.saturating_mul(MS)).collect()
     }
 
     /// Its start, and its end.

@@ -1,6 +1,6 @@
 //! The nodes' log lines around a finding, merged on the run's clock.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::io::Read;
 use std::path::Path;
 
@@ -16,6 +16,11 @@ const MARGIN_MS: u64 = 300;
 const ROUTINE: usize = 3;
 /// Time zones differ by multiples of this.
 const ZONE_MS: u64 = 30 * 60 * 1000;
+
+/// The file of a run with the forms of its lines that healthy runs have too, and how many of those are read.
+const HEALTHY: &str = "healthy-lines.json";
+const MOST_HEALTHY: usize = 8;
+const RECORD_LINES: usize = 8;
 
 pub(crate) struct Kept {
     pub node: String,
@@ -90,9 +95,73 @@ pub(crate) fn kept(directory: &Path) -> impl Iterator<Item = Kept> {
                 .ok()?
                 .to_string_lossy()
                 .into_owned(),
-            text: String::from_utf8_lossy(&bytes).into_owned(),
+            text: plain(&String::from_utf8_lossy(&bytes)),
         })
     })
+}
+
+/// Without colours, and without the zeros that a crash leaves in a file.
+fn plain(text: &str) -> String {
+    let mut parts = text.split("\u{1b}[");
+    let first = parts.next().unwrap_or_default();
+    let rest = parts.map(|part| {
+        part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';')
+            .strip_prefix(['m', 'K'])
+            .unwrap_or(part)
+    });
+    String::from_iter([first].into_iter().chain(rest)).replace('\0', "")
+}
+
+/// The records of a log, each with the number of its first line. Where records have a time, a line without one continues
+/// the last; frames of a stack are left out.
+fn records(log: &str) -> Vec<(usize, String)> {
+    let mut all: Vec<(usize, String)> = Vec::new();
+    let mut is_open = false;
+    for (number, line) in log.lines().enumerate() {
+        let has_time = time_at(line).is_some();
+        match all
+            .last_mut()
+            .filter(|(first, _)| is_open && !has_time && number < first + RECORD_LINES)
+        {
+            _ if line.trim().is_empty() => is_open = false,
+            Some(_) if is_filler(line) => {}
+            Some((_, record)) => *record += &format!(" | {line}"),
+            None => {
+                all.push((number, line.to_owned()));
+                is_open = has_time;
+            }
+        }
+    }
+    all
+}
+
+fn is_warning(line: &str) -> bool {
+    let line = line.to_ascii_lowercase();
+    ["warn", "err", "fail", "fatal", "panic", "corrupt"]
+        .iter()
+        .any(|word| line.contains(word))
+}
+
+fn forms(run: &Path) -> BTreeSet<String> {
+    kept(run)
+        .flat_map(|log| BTreeSet::from_iter(records(&log.text).iter().map(|(_, text)| form(text))))
+        .collect()
+}
+
+/// Notes which kinds of a run's log lines these healthy runs have too.
+pub(crate) fn note_healthy(run: &Path, healthy: &[std::path::PathBuf]) {
+    if healthy.is_empty() {
+        return;
+    }
+    let (own, file) = (forms(run), run.join(HEALTHY));
+    let mut usual: BTreeSet<String> =
+        serde_json::from_slice(&store::read_file(&file).unwrap_or_default()).unwrap_or_default();
+    for other in healthy.iter().step_by(healthy.len().div_ceil(MOST_HEALTHY)) {
+        usual.extend(forms(other).intersection(&own).cloned());
+    }
+    if let Err(error) = store::write_json(&file, &usual) {
+        tracing::warn!("failed to {error}");
+    }
 }
 
 /// The time of a line, with its fraction, in milliseconds since the run began.
@@ -132,7 +201,8 @@ fn form(line: &str) -> String {
 }
 
 impl Account {
-    /// At most this many lines: those with its key and value, and then those nearest to its moments.
+    /// At most this many lines: those with its key and value, then those that healthy runs lack, warnings, those of the accused
+    /// nodes, and those nearest to its moments.
     pub(crate) fn log(&self, run: &Recorded, most: usize) -> Vec<Line> {
         let times: LogTimes = run.json(LOG_TIMES);
         let moments = Vec::from_iter(self.moments.iter().map(|at| at / 1_000_000));
@@ -145,19 +215,15 @@ impl Account {
             return Vec::new();
         };
         let has_clock = times.began_ms > 0 && run.length() / 1_000_000 < ZONE_MS;
-        let mut lines = Vec::new();
+        let (mut lines, usual) = (Vec::new(), run.json::<BTreeSet<String>>(HEALTHY));
         for log in kept(&run.directory) {
             let (first, mut forms) = (lines.len(), HashMap::<String, usize>::new());
             let (growth, mut last) = (
                 times.files.get(&log.path).map_or(&[][..], Vec::as_slice),
                 None,
             );
-            for (number, text) in log
-                .text
-                .lines()
-                .enumerate()
-                .filter(|(_, text)| !text.trim().is_empty())
-            {
+            for (number, text) in records(&log.text) {
+                let text = &text;
                 let seen = growth
                     .get(growth.partition_point(|(_, lines)| *lines <= number))
                     .map(|(at, _)| *at);
@@ -188,13 +254,20 @@ impl Account {
                     let line = Line {
                         at_ms: last,
                         node: log.node.clone(),
-                        text: text.chars().take(300).collect(),
+                        text: text.chars().take(600).collect(),
                         is_marked: has_key || has_value,
                         is_routine: false,
                     };
                     *forms.entry(form(&line.text)).or_default() += 1;
                     lines.push((
-                        (!has_key, !has_value, distance.unwrap_or(u64::MAX)),
+                        (
+                            !has_key,
+                            !has_value,
+                            usual.contains(&form(text)),
+                            !is_warning(text),
+                            !self.accused.contains(&log.node),
+                            distance.unwrap_or(u64::MAX),
+                        ),
                         number,
                         line,
                     ));

@@ -3,7 +3,7 @@
 //! It is made from the directory of a run, and changes nothing in the verdict.
 
 mod faults;
-pub(super) mod logs;
+pub(crate) mod logs;
 mod operations;
 pub(crate) mod responses;
 mod text;
@@ -41,6 +41,8 @@ pub(crate) struct Account {
     moments: Vec<Nanos>,
     key: Option<String>,
     values: Vec<String>,
+    /// The nodes that gave its responses, or that crashed.
+    accused: Vec<String>,
 }
 
 pub(crate) struct Step {
@@ -89,6 +91,23 @@ fn chains(run: &Recorded, from: Nanos, to: Nanos) -> Vec<Step> {
         .filter(|one| chains.contains(&Some(one.chain)) && one.at_ms <= to / 1_000_000);
     told.map(|one| Step::meanwhile(one.at_ms * 1_000_000, one.words))
         .collect()
+}
+
+/// When the crash of a finding was noticed.
+fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
+    let node = finding
+        .key
+        .as_deref()
+        .filter(|_| finding.claim == Claim::NO_CRASH)?
+        .trim_matches('"');
+    let crashes = crate::trial::evidence::Observed::of(&run.calls)?
+        .seen
+        .crashes;
+    crashes
+        .iter()
+        .find(|crash| crash.node == node)?
+        .seen_ms?
+        .checked_mul(1_000_000)
 }
 
 /// Causes come before their symptoms.
@@ -148,11 +167,13 @@ impl Account {
                 .map(|op| op.step(shape.element())),
         );
         let times = steps.iter().map(|step| step.at);
-        let (from, to) = times
-            .clone()
-            .min()
-            .zip(times.max())
-            .unwrap_or((0, finding.noticed(&run.calls).unwrap_or(run.length())));
+        let (from, to) = times.clone().min().zip(times.max()).unwrap_or((
+            0,
+            finding
+                .noticed(&run.calls)
+                .or_else(|| crashed_at(run, finding))
+                .unwrap_or(run.length()),
+        ));
         // What came after a write was first missed did not lose it.
         let to = if let Shape::Lost { miss, .. } = &shape {
             miss.ended
@@ -163,8 +184,13 @@ impl Account {
         between.extend(elections(run).filter(|step| (from..=to).contains(&step.at)));
         between.sort_by_key(|step| step.at);
         moments.extend(between.iter().rev().map(|step| step.at));
-        let chain = chains(run, from, to);
+        steps.extend(shape.pending(&run.calls, to));
+        if finding.claim == Claim::NO_CRASH {
+            moments.splice(..0, faults.last_start(to));
+        }
+        let chain = chains(run, if shown.is_empty() { to } else { from }, to);
         let has_chain = !chain.is_empty();
+if has_chain && finding.claim == Claim::PROCEDURES { moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to])); }
         steps.extend(if has_chain { chain } else { thinned(between) });
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding
@@ -191,6 +217,15 @@ impl Account {
             steps,
             moments,
             key: key.map(str::to_owned),
+            accused: match finding.claim == Claim::NO_CRASH {
+                true => Vec::from_iter(
+                    finding
+                        .key
+                        .iter()
+                        .map(|node| node.trim_matches('"').to_owned()),
+                ),
+                false => shown.iter().filter_map(|op| op.node.clone()).collect(),
+            },
             values: shape
                 .culprit()
                 .into_iter()
@@ -202,6 +237,31 @@ impl Account {
 
     pub(crate) fn title(&self) -> String {
         capital(&self.name)
+    }
+
+    /// What to search the servers' logs for: its key as they know it, and its time on their clocks.
+    pub(crate) fn bearings(&self, run: &Recorded) -> Option<String> {
+        let times: crate::systems::notebook::LogTimes =
+            run.json(crate::systems::notebook::LOG_TIMES);
+        let at_ms = self.moments.first().filter(|_| times.began_ms > 0)? / 1_000_000;
+        let wall = std::time::UNIX_EPOCH
+            + std::time::Duration::from_millis(
+                times
+                    .began_ms
+                    .checked_add(at_ms)
+                    .filter(|ms| *ms < 1 << 46)?,
+            );
+        let key = self
+            .key
+            .iter()
+            .filter(|_| !times.prefix.is_empty())
+            .map(|key| format!(", and {key} is {}{key}", times.prefix));
+        Some(format!(
+            "{:.2} s is {}{}",
+            at_ms as f64 / 1e3,
+            humantime_serde::re::humantime::format_rfc3339_millis(wall),
+            String::from_iter(key)
+        ))
     }
 
     /// The time of each step, with as few digits as tell the operations apart.

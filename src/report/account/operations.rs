@@ -12,6 +12,9 @@ use crate::report::verdict::Finding;
 use crate::systems::clients::ANY_NODE;
 use crate::systems::notebook::Response;
 
+/// A fault may have come during an operation that took this long.
+const SLOW: Nanos = 50_000_000;
+
 #[derive(Clone)]
 pub(super) struct Operation {
     call: u32,
@@ -137,13 +140,17 @@ impl Operation {
         } else {
             ""
         };
+        let invoked = match self.is_ok() && self.ended.saturating_sub(self.began) >= SLOW {
+            true => format!(" (invoked at {:.2} s)", self.began as f64 / 1e9),
+            false => String::new(),
+        };
         Step {
             at: if matches!(self.outcome, Kind::Ok | Kind::Fail) {
                 self.ended
             } else {
                 self.began
             },
-            text: format!("{} {}{when}", self.who(), self.result(element)),
+            text: format!("{} {}{when}{invoked}", self.who(), self.result(element)),
             is_proof: self.is_proof,
             response: self.response.clone(),
         }
@@ -294,6 +301,26 @@ impl Shape {
                 op.response.clone_from(raw);
             }
         }
+    }
+
+    /// The writes of unknown outcome that its register got until then. Undoing one can remove what was there.
+    pub(super) fn pending(&self, calls: &Calls, until: Nanos) -> Option<Step> {
+        let (key, shown) = (
+            calls.key[self.culprit().filter(|op| op.is_of_register())?.call as usize],
+            self.calls(),
+        );
+        let unknown = (0..).zip(&calls.key).filter(|(call, other)| {
+            **other == key && calls.outcome[*call as usize] == Kind::Info && !shown.contains(call)
+        });
+        let all = Vec::from_iter(
+            unknown
+                .map(|(call, _)| Operation::of(calls, call, false))
+                .filter(|op| op.is_write && op.began < until),
+        );
+        let mut step = all.last()?.step(None);
+        step.text
+            .extend((all.len() > 1).then(|| format!(" (as {} before)", all.len() - 1)));
+        Some(step)
     }
 
     pub(super) fn calls(&self) -> Vec<u32> {

@@ -36,10 +36,11 @@ impl Account {
                 .map(|raw| format!("  [{raw}]"))
                 .unwrap_or_default();
             let label = if step.is_proof { "proof" } else { "" };
-            text += &cut(
-                &format!("  {label:<6}{time:>9}  {}{response}", step.text),
-                width,
-            );
+            let line = format!("  {label:<6}{time:>9}  {}{response}", step.text);
+            text += &match step.is_proof || !response.is_empty() {
+                true => cut(&line, width),
+                false => fold(&one_line(&line), width),
+            };
         }
         text.extend(
             self.reasons
@@ -50,6 +51,11 @@ impl Account {
                 .map(|reason| sentence("proof", reason)),
         );
         text.extend(self.hint.iter().map(|hint| sentence("hint", hint)));
+        text.extend(
+            self.bearings(run)
+                .filter(|_| log_lines > 0)
+                .map(|words| sentence("logs", &words)),
+        );
         for line in self
             .log(run, log_lines)
             .iter()

@@ -36,7 +36,12 @@ pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
         shown.add("</ol></div>", &[]);
     }
     shown.add(r#"</div><dl class="about next">"#, &[]);
-    for (what, text) in next_steps(&run.verdict) {
+    for (what, text) in account
+        .bearings(run)
+        .map(|words| ("in the logs", words))
+        .into_iter()
+        .chain(next_steps(&run.verdict))
+    {
         shown.add("<dt>{}</dt><dd>{}</dd>", &[&what, &Long(&text, 2000)]);
     }
     if let Some(command) = run.verdict.reproduce.get(1) {

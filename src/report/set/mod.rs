@@ -61,7 +61,13 @@ impl Row<'_> {
             .why
             .clone()
             .or_else(|| open.into_iter().find_map(|claim| claim.why.clone()));
-        let observed = || Some(format!("observed: {}", harms(run, allowed)?));
+        let proved = String::from_iter(
+            run.exposure()
+                .proved
+                .iter()
+                .map(|words| format!("{words}; ")),
+        );
+        let observed = || Some(format!("{proved}observed: {}", harms(run, allowed)?));
         let decision = run.decision();
         let symptom = decision
             .symptoms()

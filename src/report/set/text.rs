@@ -61,8 +61,13 @@ impl Set<'_> {
         text.extend(
             self.found
                 .first()
-                .and_then(|found| found.run.verdict.reproduce.get(1))
-                .map(|command| line("reproduce", command)),
+                .into_iter()
+                .flat_map(|found| {
+                    ["reproduce", "from disks"]
+                        .into_iter()
+                        .zip(found.run.verdict.reproduce.iter().skip(1))
+                })
+                .map(|(what, command)| line(what, command)),
         );
         text
     }

@@ -49,6 +49,10 @@ impl Section for crate::report::assertions::Reached {
     const NAME: &str = "reached";
 }
 
+impl Section for crate::report::causes::Causes {
+    const NAME: &str = "causes";
+}
+
 impl Section for Layout {
     const NAME: &str = "layout";
 }

@@ -1,6 +1,6 @@
 //! Restores each backup of a run into an empty cluster, after the final reads, and reads it back.
 
-use checkers::history::{Nanos, Op};
+use checkers::history::{Kind, Nanos, Op};
 use workloads::generator::{self, Context, Generator, Next};
 
 use super::settling::{TIMEOUT, next_polls};
@@ -161,7 +161,9 @@ impl<T: Observable> Phases<'_, T> {
                     .await?;
                 // A poll that fails leaves the end of its log unknown.
                 is_whole &= held == Held::default() || events.iter().all(|op| op.error.is_none());
-                events.iter().for_each(|op| held.take(op));
+                for op in events.iter().filter(|op| op.kind == Kind::Ok) {
+                    held.take(&op.f, op.key.as_ref(), &op.value);
+                }
                 reads = next_polls(&events);
             }
             let held = Some(held).filter(|held| is_whole && writes.are_read(held));

@@ -92,6 +92,19 @@ impl<T: Observable> Phases<'_, T> {
             }
             let retired = self.retired(interpreter, &reads).await?;
             let mut reads = reads.clone();
+            if self.plan.system.is(|system| system.client.forwards)
+                && let roles = self.roles(before).await
+                && let rivals @ [_, ..] = &roles.rivals(&roles.leaders)[..]
+            {
+                // A write is lost only if neither leader has it.
+                let at = |node: &String| {
+                    Vec::from_iter(reads.iter().map(|read| Invocation {
+                        node: Some(node.as_str().into()),
+                        ..read.clone()
+                    }))
+                };
+                reads = rivals.iter().flat_map(at).collect();
+            }
             reads.retain(|read| {
                 retired
                     .iter()

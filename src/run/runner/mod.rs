@@ -148,6 +148,8 @@ pub(crate) struct Runner<'a> {
     board: Board,
     is_interrupted: Arc<AtomicBool>,
     is_unsafe: bool,
+    /// [`Self::next`] waits no longer.
+    pub deadline: Option<Instant>,
 }
 
 impl<'a> Runner<'a> {
@@ -175,6 +177,7 @@ impl<'a> Runner<'a> {
             controlled: Vec::new(),
             layers: Vec::new(),
             is_unsafe: false,
+            deadline: None,
             settings,
             events,
             sender,
@@ -213,7 +216,10 @@ impl<'a> Runner<'a> {
         &mut self,
         mut supply: impl FnMut(&Cluster) -> Result<Option<Job>, RunnerError>,
     ) -> Result<Option<Done>, RunnerError> {
-        while self.done.is_empty() && self.advance(&mut supply)? {}
+        while self.done.is_empty()
+            && self.deadline.is_none_or(|end| Instant::now() < end)
+            && self.advance(&mut supply)?
+        {}
         self.board.erase();
         Ok(self.done.pop_front())
     }

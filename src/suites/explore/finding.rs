@@ -8,7 +8,7 @@ use super::templates::template;
 use crate::report::verdict::RunVerdict;
 use crate::suites::promises::Promises;
 use crate::trial::Scenario;
-use crate::trial::claim::Claim;
+use crate::trial::claim::{Claim, Expected};
 
 /// A swarm reaches one bug by many faults, so these are no part of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -110,6 +110,21 @@ impl Signature {
             }));
         }
         all
+    }
+
+    /// What a run that failed is best known by.
+    pub(crate) fn of_run(verdict: &RunVerdict) -> Option<Self> {
+        let told = verdict.violations().0;
+        let mut all = Self::all(verdict);
+        all.retain(|one| {
+            told.iter().any(|of| of.claim == one.claim)
+                || verdict
+                    .claim(one.claim)
+                    .is_some_and(|of| of.expected == Some(Expected::Violated))
+        });
+        all.into_iter()
+            .chain(Self::suspects(verdict).filter(|_| verdict.has_symptoms()))
+            .next()
     }
 
     /// Another workload or seed may give the same bug another anomaly's name.

@@ -85,6 +85,9 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static st
     if system.explore.in_memory && (operations.upgrades() || operations.has(Procedure::Damage)) {
         return Some("the system file says explore.in-memory");
     }
+    if system.explore.does_not_start && operations.upgrades() {
+        return Some("the new version does not start even without data; `probe` says why");
+    }
     if system.explore.needs_majority && operations.has(Procedure::FullUpgrade) {
         return Some("the system file says explore.needs-majority");
     }

@@ -130,6 +130,9 @@ pub(crate) struct Exploring {
     /// The options of the old version in upgrades, such as `{ version = "1.2.0" }`. The new one is that of the other trials.
     #[serde(rename = "upgrade-from", skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrade_from: BTreeMap<String, Word>,
+    /// Whether its first contact failed, so that a failed start after an upgrade would prove nothing.
+    #[serde(skip)]
+    pub does_not_start: bool,
     /// The options of the new version in upgrades, if the other trials run the old one.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrade: BTreeMap<String, Word>,

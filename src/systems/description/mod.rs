@@ -79,7 +79,7 @@ pub(crate) struct SystemFile {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allow: Vec<Permission>,
     /// What a trial can choose under `[options]`. Steps have them as variables, the client gets
-    /// them, and `{name}` stands for them in the names of packages.
+    /// them, and `{name}` stands for them in the names of packages and in `image.program`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, Choice>,
     /// Whether every node takes writes, so that no node leads.
@@ -135,6 +135,9 @@ pub(crate) struct SystemFile {
     /// Set by schism: the directory of this file, where clients and local steps start.
     #[serde(skip_serializing_if = "is_empty")]
     pub directory: PathBuf,
+    /// Set by schism: the name of this file, if it has secrets. A stored trial reads them there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secrets_from: Option<PathBuf>,
     /// Its hosts. They become those of the trial.
     #[serde(
         rename = "host",
@@ -396,6 +399,16 @@ impl SystemFile {
         self.chosen().into_iter().fold(text.to_owned(), fill)
     }
 
+    /// A path with the options filled in. One that is absolute replaces what stands before it.
+    pub(crate) fn fill_path(&self, path: &Path) -> PathBuf {
+        path.iter()
+            .map(|part| {
+                part.to_str()
+                    .map_or(part.to_owned(), |part| self.fill_text(part).into())
+            })
+            .collect()
+    }
+
     /// A recipe of the file with the options filled in.
     pub(crate) fn fill_in(&self, recipe: &Recipe) -> Recipe {
         let mut recipe = recipe.clone();
@@ -408,6 +421,9 @@ impl SystemFile {
                     .replace(&format!("openjdk-{{{option}}}"), "default")
                     .replace(&format!("-{{{option}}}"), "");
             }
+        }
+        for path in recipe.program.iter_mut().chain(&mut recipe.directory) {
+            *path = self.fill_path(path);
         }
         recipe.filled_in(|name| self.fill_text(name))
     }

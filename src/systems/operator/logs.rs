@@ -71,6 +71,11 @@ impl Operator {
             .and_then(|run| run.wall.duration_since(UNIX_EPOCH).ok());
         let mut times = LogTimes {
             began_ms: began.map_or(0, ms),
+            prefix: self
+                .shared
+                .names
+                .prefix
+                .repeat(self.shared.names.shards.members().is_empty().into()),
             ..LogTimes::default()
         };
         let mut kept = Vec::new();

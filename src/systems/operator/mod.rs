@@ -572,7 +572,7 @@ impl Db for Operator {
                 let shard = self.shared.names.shards.of_node(stage.position(node));
                 let of_shard =
                     shard.map_or(String::new(), |shard| format!(" of shard {}", shard + 1));
-                let said = said.ok().filter(|_| stage.has_member(node))?;
+                let said = said.ok()?;
                 let (place, state) = said.split_once(' ')?;
                 let place = Value::Int(place.parse().ok()?);
                 Some(NodeState {

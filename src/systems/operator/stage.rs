@@ -534,6 +534,9 @@ impl Stage {
 
     /// What a node holds, as the step says it.
     pub(super) async fn state(&self, step: &Step, node: &Node) -> Result<String, String> {
+        if !self.has_member(node) {
+            return Err("it is no member".into());
+        }
         match self.ask(step, node).await {
             Said::Yes(state) => Ok(state),
             Said::No => Err("it cannot say what it holds".into()),

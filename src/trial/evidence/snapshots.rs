@@ -49,7 +49,8 @@ fn steps<'v>(txn: &'v Value, name: &'v str) -> impl Iterator<Item = (&'v Value, 
 }
 
 impl Held {
-    pub(crate) fn take(&mut self, op: &Op) {
+    /// Takes the result of a read.
+    pub(crate) fn take(&mut self, f: &F, key: Option<&Value>, result: &Value) {
         let mut add = |key: &Value, value: &Value| {
             let all = value.as_list().unwrap_or(std::slice::from_ref(value));
             // A message of a log comes after its offset.
@@ -61,10 +62,9 @@ impl Held {
                 .or_default()
                 .extend(all.cloned());
         };
-        match (&op.key, &op.value) {
-            _ if op.kind != Kind::Ok => {}
-            (_, txn) if op.f == "txn" => steps(txn, "r").for_each(|(key, list)| add(key, list)),
-            (Some(key), polled) if op.f == "poll" => add(
+        match (key, result) {
+            (_, txn) if *f == "txn" => steps(txn, "r").for_each(|(key, list)| add(key, list)),
+            (Some(key), polled) if *f == "poll" => add(
                 key,
                 key.as_str()
                     .and_then(|log| polled.get(log))

@@ -93,6 +93,14 @@ impl<B: Backend> Operator<'_, B> {
         if self.launch(node).await.is_err() {
             return Ok(false);
         }
+        self.director
+            .scene
+            .life
+            .shared
+            .directory
+            .roster
+            .absent()
+            .remove(&node);
         self.director.scene.group.push(node);
         self.director.scene.group.sort_unstable();
         if self.allows(Condition::Failover) {
@@ -171,6 +179,7 @@ impl<B: Backend> Operator<'_, B> {
 
     /// Replaces the node. If the file does not say how, it gets its intact files back.
     async fn mend(&mut self, node: usize, intact: &[Stored]) -> Result<(), End> {
+        self.dismiss(node).await;
         self.halt(node).await?;
         if self.system.has(&Act::Leave)
             && self.system.has(&Act::Join)

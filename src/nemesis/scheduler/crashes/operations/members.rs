@@ -30,7 +30,8 @@ impl<B: Backend> Operator<'_, B> {
             self.remove(node, replaced.len() % 4 == 0 && !self.round.is_prelude)
                 .await?;
             self.add(node).await?;
-            if self.director.leader != Some(node) {
+            // A new follower must serve anyway when the leader leaves next.
+            if self.director.leader != Some(node) && (replaced.len() % 2 == 1 || !self.elects()) {
                 self.serve(node).await?;
             }
             replaced.push(node);

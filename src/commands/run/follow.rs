@@ -1,0 +1,183 @@
+//! Measures what the violations of a campaign depend on. Nothing here changes a result.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use super::Common;
+use super::campaign::Job;
+use crate::commands::repeat::{self, Repeater};
+use crate::commands::{Console, Refused, image, verdict_in};
+use crate::hosts::disks::DISKS;
+use crate::report::account::logs;
+use crate::report::causes::{Causes, Variant};
+use crate::report::html;
+use crate::report::metric::Metric;
+use crate::report::verdict::RunVerdict;
+use crate::report::verdict::word::Word;
+use crate::report::words::about;
+use crate::run::campaign::Campaign;
+use crate::run::{self, AT_POINT};
+use crate::store::PLAN;
+use crate::suites::ablation;
+use crate::suites::explore::finding::Signature;
+use crate::trial::Scenario;
+
+const REPEATS: usize = 3;
+
+/// The trial that repeats a run.
+pub(super) fn trial_of(run: &Path) -> Result<Scenario, Refused> {
+    let file = Some(run.join(AT_POINT)).filter(|file| file.exists());
+    Scenario::load(&file.unwrap_or(run.join(PLAN)))
+        .map_err(|error| Refused::usage(error.to_string()))
+}
+
+/// Follows the first run of each symptom.
+pub(super) fn all(
+    campaign: &Campaign<'_>,
+    runs: &mut [RunVerdict],
+    job: &Job<'_>,
+    common: &Common,
+    console: &Console,
+) -> Result<(), Refused> {
+    let place = |run: &RunVerdict| {
+        let plan = campaign
+            .plans
+            .iter()
+            .find(|plan| (&plan.name, plan.seed) == (&run.name, run.seed))?;
+        (plan.uses_lab() && plan.system.described().is_some()).then(|| campaign.place_of(plan))
+    };
+    let healthy = Vec::from_iter(
+        runs.iter()
+            .filter(|run| run.word() == Word::Held)
+            .filter_map(place),
+    );
+    let mut firsts: Vec<(Signature, PathBuf, &mut RunVerdict)> = Vec::new();
+    for run in runs.iter_mut().filter(|run| run.word() == Word::Violated) {
+        let Some(place) = place(run) else { continue };
+        let signature = Signature::of_run(&verdict_in(&place)?);
+        if let Some(signature) =
+            signature.filter(|one| firsts.iter().all(|(other, ..)| other != one))
+        {
+            logs::note_healthy(&place, &healthy);
+            firsts.push((signature, place, run));
+        }
+    }
+    if firsts.is_empty() || job.follow_up.is_zero() {
+        return Ok(());
+    }
+    let mut plans = firsts
+        .iter()
+        .map(|(_, place, _)| trial_of(place))
+        .collect::<Result<Vec<_>, _>>()?;
+    image::equip_clients(&mut plans, &common.images, console.stderr)?;
+    if common.progress != run::progress::Mode::Json {
+        for (signature, _, run) in &firsts {
+            console.warn(&format!("{}: {signature}", run.name));
+        }
+        console.warn(&format!(
+            "measuring the causes for up to {}; Ctrl-C or --follow-up 0s skips that",
+            about(job.follow_up)
+        ));
+    }
+    let (end, mut left) = (Instant::now() + job.follow_up, firsts.len());
+    let work = |repeater: &mut Repeater<'_>| {
+        for ((signature, place, row), plan) in firsts.into_iter().zip(&plans) {
+            let share = end
+                .saturating_duration_since(Instant::now())
+                .div_f64(left as f64);
+            left -= 1;
+            let (mut whole, deadline) = (verdict_in(&place)?, Instant::now() + share);
+            let mut causes = Causes {
+                disks_show_it: !repeater.is_stopped() && disks_show_it(&place, deadline),
+                ..Causes::default()
+            };
+            let time = Duration::from_millis(whole.total(Metric::LoadMs).unsigned_abs());
+            causes.variants = measure(repeater, (plan, time), (&signature, &place), deadline)?;
+            let boot = format!(
+                "{} run {} --from-disks",
+                console.program,
+                run::printed(&place)
+            );
+            for verdict in [&mut whole, row] {
+                verdict.note_causes(causes.clone());
+                if causes.disks_show_it && verdict.reproduce.len() == 2 {
+                    verdict.reproduce.push(boot.clone());
+                }
+            }
+            run::write_verdict(&whole, &place).map_err(Refused::failed)?;
+            html::write_or_warn(&place);
+        }
+        Ok(0)
+    };
+    repeat::with_hosts(
+        &plans,
+        (&common.images, job.jobs, common.progress),
+        &common.runs,
+        console,
+        work,
+    )
+    .map(drop)
+}
+
+/// Each variant gets one run before any gets a second.
+fn measure(
+    repeater: &mut Repeater<'_>,
+    (plan, time): (&Scenario, Duration),
+    (signature, place): (&Signature, &Path),
+    deadline: Instant,
+) -> Result<Vec<Variant>, Refused> {
+    let all = [
+        vec![("repeats".to_owned(), plan.clone())],
+        ablation::of(plan, time),
+    ]
+    .concat();
+    let (words, plans): (Vec<_>, Vec<_>) = all.into_iter().unzip();
+    let mut variants = Vec::from_iter(words.into_iter().map(|words| Variant {
+        words,
+        shown: 0,
+        runs: 0,
+    }));
+    repeater.each(
+        plans.iter().cycle().take(plans.len() * REPEATS).cloned(),
+        deadline,
+        |repeater, attempt| {
+            let at = plans.iter().position(|plan| *plan == attempt.0.job.plan);
+            if let Some((at, is_shown)) = at.zip(attempt.decides(signature)) {
+                let one = &mut variants[at];
+                (one.shown, one.runs) = (one.shown + u32::from(is_shown), one.runs + 1);
+                repeater.say(&format!("  {} of {} {}", one.shown, one.runs, one.words));
+                if !is_shown {
+                    logs::note_healthy(place, &[attempt.place().to_owned()]);
+                }
+            }
+            Ok(false)
+        },
+    )?;
+    Ok(variants)
+}
+
+/// A lab is entered by a process without threads, so this runs the command that it will print.
+fn disks_show_it(run: &Path, deadline: Instant) -> bool {
+    let program = std::env::current_exe()
+        .ok()
+        .filter(|_| run.join(DISKS).exists());
+    let child = program.and_then(|program| {
+        let mut command = Command::new(program);
+        command.arg("run").arg(run).arg("--from-disks");
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .ok()
+    });
+    let Some(mut child) = child else {
+        return false;
+    };
+    while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    drop(child.kill());
+    child.wait().is_ok_and(|status| status.code() == Some(1))
+}

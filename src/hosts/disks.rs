@@ -1,0 +1,108 @@
+//! Copies of the data of a lab's hosts, as crashes left it.
+//!
+//! A host keeps those of its last crashes. Only a run with a finding fetches them, as `disks/NODE/FAULT-ID.tar.zst`.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use tempfile::NamedTempFile;
+
+use super::remote::Command;
+use super::{DbError, Node};
+
+/// The directory of a run.
+pub(crate) const DISKS: &str = "disks";
+/// The name of the copy that is made after the final reads.
+pub(crate) const END: &str = "end";
+const PLACE: &str = "/var/tmp/schism-disks";
+/// A host with more data than this keeps no copy.
+const MOST_MB: u32 = 256;
+const MOST_COPIES: u32 = 4;
+
+async fn run(node: &Node, script: String) -> Result<String, DbError> {
+    Ok(node
+        .remote
+        .run(&Command::shell(script).as_root())
+        .await?
+        .stdout)
+}
+
+pub(crate) async fn forget(node: &Node) -> Result<(), DbError> {
+    run(node, format!("rm -rf {PLACE}")).await.map(drop)
+}
+
+/// A copy that fails is only missing.
+pub(crate) async fn copy(node: &Node, name: &str) {
+    let script = format!(
+        "umask 077; mkdir -p {PLACE} && cd /var/lib || exit\n\
+         [ $(du -smx --exclude ./schism . | cut -f 1) -le {MOST_MB} ] || {{ rm -rf {PLACE}; exit; }}\n\
+         ls -t {PLACE}/* | tail -n +{MOST_COPIES} | xargs -r rm\n\
+         tar cSf {PLACE}/{name} --one-file-system --numeric-owner --exclude ./schism . || [ $? = 1 ] || rm {PLACE}/{name}"
+    );
+    if let Err(error) = run(node, script).await {
+        tracing::debug!("failed to {error}");
+    }
+}
+
+pub(crate) fn file(run: &Path, node: &str, name: &str) -> PathBuf {
+    run.join(DISKS).join(node).join(format!("{name}.tar.zst"))
+}
+
+/// The faults after which a run has the data of this node.
+pub(crate) fn kept(run: &Path, node: &str) -> BTreeSet<usize> {
+    let files = fs::read_dir(run.join(DISKS).join(node))
+        .into_iter()
+        .flatten()
+        .flatten();
+    files
+        .filter_map(|file| {
+            file.file_name()
+                .to_str()?
+                .strip_suffix(".tar.zst")?
+                .parse()
+                .ok()
+        })
+        .collect()
+}
+
+fn unusable(path: &Path) -> impl Fn(io::Error) -> DbError {
+    move |error| DbError::Artefact {
+        path: path.to_owned(),
+        cause: error.to_string(),
+    }
+}
+
+pub(crate) async fn fetch(node: &Node, directory: &Path) -> Result<(), DbError> {
+    for name in run(node, format!("ls {PLACE} 2>/dev/null || :"))
+        .await?
+        .lines()
+    {
+        let to = file(directory, &node.name, name);
+        let plain = NamedTempFile::new().map_err(unusable(&to))?;
+        node.remote
+            .download(&format!("{PLACE}/{name}"), plain.path())
+            .await?;
+        let made = fs::create_dir_all(directory.join(DISKS).join(&*node.name));
+        made.and_then(|()| zstd::stream::copy_encode(File::open(&plain)?, File::create(&to)?, 1))
+            .map_err(unusable(&to))?;
+    }
+    Ok(())
+}
+
+/// Replaces the data of a lab's host by a copy.
+pub(crate) async fn put(node: &Node, from: &Path) -> Result<(), DbError> {
+    let plain = NamedTempFile::new().map_err(unusable(from))?;
+    File::open(from)
+        .and_then(|file| zstd::stream::copy_decode(file, &plain))
+        .map_err(unusable(from))?;
+    node.remote
+        .upload(plain.path(), &format!("{PLACE}.tar"), 0o600)
+        .await?;
+    let script = format!(
+        "cd /var/lib || exit\nfor one in *; do [ \"$one\" = schism ] || mountpoint -q \"$one\" || rm -rf --one-file-system \"./$one\"; done\n\
+         tar xpf {PLACE}.tar --numeric-owner"
+    );
+    run(node, script).await.map(drop)
+}

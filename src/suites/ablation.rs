@@ -1,0 +1,97 @@
+//! A trial without each of the things that may have caused its violation.
+
+use std::time::Duration;
+
+use super::shrink::without_fault;
+use crate::nemesis::effects::crashes::Harm;
+use crate::nemesis::effects::operations::{Condition, Operations};
+use crate::nemesis::effects::{Effect, Kind};
+use crate::trial::Scenario;
+use crate::trial::undeclared::HARSH;
+
+/// Each with the words for its change, the smallest change first. `time` is how long the load had run.
+pub(crate) fn of(plan: &Scenario, time: Duration) -> Vec<(String, Scenario)> {
+    let mut all = Vec::new();
+    for kind in HARSH
+        .into_iter()
+        .filter(|kind| plan.faults.iter().any(|fault| fault.effect.harm() == *kind))
+    {
+        let words = match kind {
+            Kind::Clock => "with right clocks".to_owned(),
+            _ => format!(
+                "with a kill in place of the {}",
+                kind.row().name.replace('-', " ")
+            ),
+        };
+        all.push((words, plan.milder(|fault| fault.effect.harm() == kind)));
+    }
+    for (words, operations) in plan.operations().into_iter().flat_map(simpler) {
+        let mut other = plan.clone();
+        for fault in other
+            .faults
+            .iter_mut()
+            .filter(|fault| fault.effect.is_directed())
+        {
+            fault.effect = Effect::Operations(operations.clone());
+        }
+        all.push((words, other));
+    }
+    if plan.load.abandon_percent > 0 {
+        let mut other = plan.clone();
+        other.load.abandon_percent = 0;
+        all.push(("without abandoned writes".to_owned(), other));
+    }
+    for kind in Kind::ALL
+        .iter()
+        .filter(|kind| plan.has_fault(**kind) && !HARSH.contains(kind))
+    {
+        let mut other = plan.clone();
+        while let Some(fewer) = (other.faults.iter())
+            .position(|fault| fault.effect.kind() == *kind)
+            .and_then(|at| without_fault(&other, at))
+        {
+            other = fewer;
+        }
+        (other.reach, other.load.large_kb) = (Vec::new(), 0);
+        if other.faults.is_empty() {
+            other.load.time = time.max(other.load.time);
+        }
+        all.push((format!("without the {}", kind.row().name), other));
+    }
+    all.retain(|(_, other)| other != plan && other.validate().is_ok());
+    all
+}
+
+fn simpler(all: &Operations) -> Vec<(String, Operations)> {
+    let mut simpler = vec![
+        (
+            "without faults during the steps".to_owned(),
+            Operations {
+                under: vec![Condition::Nothing],
+                ..all.clone()
+            },
+        ),
+        (
+            "with a kill in place of each power loss".to_owned(),
+            Operations {
+                by: Harm::Kill,
+                ..all.clone()
+            },
+        ),
+    ];
+    for at in 0..all.procedures.len() - 1 {
+        let mut fewer = all.clone();
+        let gone = serde_json::json!(fewer.procedures.remove(at));
+        simpler.insert(
+            0,
+            (
+                format!(
+                    "without the procedure {}",
+                    gone.as_str().unwrap_or_default()
+                ),
+                fewer,
+            ),
+        );
+    }
+    simpler
+}
