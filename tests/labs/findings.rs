@@ -63,12 +63,12 @@ fn a_loss_is_measured_packed_booted_and_shown_to_be_fixed() {
 
 #[test]
 fn a_stuck_node_is_diagnosed_and_the_printed_command_finds_its_secret() {
-    let keys = "nodes = 1\nexplore.recovery = '3s'\noptions.token = 'open-sesame'\nsteps.diagnose = 'echo stuck with $TOKEN'";
+    let keys = "nodes = 1\nexplore.recovery = '3s'\noptions.secret = 'open-sesame'\nsteps.diagnose = 'echo stuck with $SECRET'";
     let changes = [
         ("nodes = 1", keys),
         (
             "data = json",
-            "again = Path('wal').exists() and os.environ['TOKEN'].endswith('sesame')\ndata = json",
+            "again = Path('wal').exists() and os.environ['SECRET'].endswith('sesame')\ndata = json",
         ),
         (
             "with lock:",

@@ -153,7 +153,7 @@ fn a_link_that_holds_data_stops_commits_until_it_is_healed() {
         ("", 0, "hold, fast"),
         (", pass-bytes = 999999999", 3, "got no data to hold"),
     ] {
-        let settings = "system = 'system.toml'\nload = { time = '9s', rate = 30, timeout = '1s' }";
+        let settings = "system = 'system.toml'\nload = { workload = 'register', time = '9s', rate = 30, timeout = '1s' }";
         place.file(
             "t.toml",
             &crate::support::program::trial(settings, &[&format!("{fault}{more}")]),

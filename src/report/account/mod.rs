@@ -190,7 +190,9 @@ impl Account {
         }
         let chain = chains(run, if shown.is_empty() { to } else { from }, to);
         let has_chain = !chain.is_empty();
-if has_chain && finding.claim == Claim::PROCEDURES { moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to])); }
+        if has_chain && finding.claim == Claim::PROCEDURES {
+            moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to]));
+        }
         steps.extend(if has_chain { chain } else { thinned(between) });
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding

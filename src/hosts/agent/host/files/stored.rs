@@ -51,7 +51,8 @@ impl Written {
                         && names.is_data(&path) =>
                 {
                     all.extend(data(&path).map(|data| Stored {
-                        kind: names.of(path.parent().unwrap_or(&path), true) + &names.of(&path, false),
+                        kind: names.of(path.parent().unwrap_or(&path), true)
+                            + &names.of(&path, false),
                         path: path.to_string_lossy().into_owned(),
                         data,
                     }));

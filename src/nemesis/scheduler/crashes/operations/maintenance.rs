@@ -96,6 +96,10 @@ impl<B: Backend> Operator<'_, B> {
             .map_or(scene.group.clone(), |leader| vec![leader]);
         let nodes = Vec::from_iter(nodes.iter().map(|node| self.nodes[*node].clone()));
         let (mut began_ms, mut ended_ms) = (0, 0);
+        // A command takes a while to start. If no write comes meanwhile, even the last one must be in the backup.
+        let rests = &scene.life.shared.directory.steering.rests;
+        rests.set(under == Condition::Outage);
+        self.sleep(POLL / 6 * u32::from(rests.is_on())).await?;
         let command = async {
             began_ms = scene.life.stamp(scene.life.board.now());
             on_all(&nodes, |node| system.take(&Act::Backup, node, leader))
@@ -105,8 +109,9 @@ impl<B: Backend> Operator<'_, B> {
             ended_ms = scene.life.stamp(scene.life.board.now());
             Ok(())
         };
-        let tried =
-            Box::pin(self.disturbed(&Act::Backup, (leader, leader), under, command)).await?;
+        let tried = Box::pin(self.disturbed(&Act::Backup, (leader, leader), under, command)).await;
+        rests.set(false);
+        let tried = tried?;
         self.results
             .backups
             .extend(tried.result.is_ok().then_some(Backup {
