@@ -8,7 +8,6 @@ use rand::RngExt;
 use super::super::End;
 use super::super::step::Then;
 use super::Operator;
-use crate::hosts::DbError;
 use crate::hosts::procedures::Act;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::crashes::Moment;
@@ -24,7 +23,7 @@ pub(super) struct Tried {
     pub met: Condition,
 }
 
-pub(super) fn in_words(error: DbError) -> String {
+pub(super) fn in_words(error: impl std::fmt::Display) -> String {
     format!("failed to {error}")
 }
 
