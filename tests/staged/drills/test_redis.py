@@ -1,9 +1,14 @@
 """Redis with TLS and a user: with replicas, with Sentinel, and as a cluster."""
 
+import contextlib
 import hashlib
 import os
 import re
+import select
+import socket
+import socketserver
 import subprocess
+import threading
 from pathlib import Path
 
 import lab
@@ -47,6 +52,27 @@ def with_replicas():
     until(lambda: on("n1", f"printf 'set x 1\ndel x\nwait 2 1000\n' | {CLI}").split()[-1] == "2")
 
 
+@contextlib.contextmanager
+def splitting(reads):
+    """A proxy that sends requests that begin with one of these commands to n3, and the rest to db.test."""
+
+    class Relay(socketserver.BaseRequestHandler):
+        def handle(self):
+            with contextlib.suppress(OSError), socket.create_connection(("db.test", 6380), 1) as primary, \
+                    socket.create_connection((IP["n3"], 6380), 1) as replica:
+                replica.sendall(b"AUTH admin\r\n")
+                replica.recv(99)
+                while data := (ready := select.select([self.request, primary, replica], [], [])[0][0]).recv(1 << 16):
+                    server = replica if b"".join(data.split()[2:3]) in reads else primary
+                    (server if ready is self.request else self.request).sendall(data)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
+        relay.daemon_threads = True
+        threading.Thread(target=relay.serve_forever, args=(0.05,), daemon=True).start()
+        yield f"127.0.0.1:{relay.server_address[1]}"
+        relay.shutdown()
+
+
 class Redis(lab.Case):
     def test_a_failover_loses_what_redis_cli_counts(self):
         with_replicas()
@@ -77,6 +103,17 @@ class Redis(lab.Case):
         said = self.drill(1, url, failover(*CRASH, ("n3", proxy % IP["n2"])), "--keep", "--timeout", "10s")
         self.assert_counts_the_loss(said, elements("n2"))
         self.assertNotIn("appendonly", said)
+
+    def test_the_loss_is_counted_although_reads_go_to_a_stale_replica(self):
+        for count in (1, 2, 3):
+            self.setUp()
+            with_replicas()
+            for host in HOSTS:
+                on(host, f"{CLI} config set port 6380")
+            with splitting([b"SMEMBERS", b"SORT", b"EVAL"][:count]) as endpoint:
+                command = f"{failover(*CRASH)} && {lab.point('n2')}"
+                said = self.drill(1, f"redis://:admin@{endpoint}", command, "--keep", "--no-discovery")
+            self.assert_counts_the_loss(said, elements("n2"))
 
     def test_eviction_is_no_loss(self):
         with_replicas()

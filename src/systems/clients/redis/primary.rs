@@ -50,20 +50,54 @@ pub(super) async fn read_set(
             _ => refusal,
         });
     }
-    let mut reply = RedisReply::Error("the read was served by a replica that is behind".to_owned());
-    for _ in 0..REREADS.0 {
-        match open.ask_all(read).await? {
-            RedisReply::List(items) if !items.contains(&RedisReply::Text(mark.clone())) => {
-                tokio::time::sleep(REREADS.1).await
-            }
-            fresh => {
-                reply = fresh;
-                break;
-            }
-        }
-    }
+    let reply = read_marked(open, key, read, &mark).await?;
     open.ask(&["SREM", key, &mark]).await?;
     Ok(reply)
+}
+
+/// If a proxy sends plain reads to a stale replica, this tries the reads that proxies take for writes.
+async fn read_marked(
+    open: &mut Connection,
+    key: &str,
+    read: &[Words],
+    mark: &str,
+) -> io::Result<RedisReply> {
+    let mark = RedisReply::Text(mark.to_owned());
+    for _ in 0..REREADS.0 {
+        match open.ask_all(read).await? {
+            RedisReply::List(items) if !items.contains(&mark) => {
+                tokio::time::sleep(REREADS.1).await
+            }
+            fresh => return Ok(fresh),
+        }
+    }
+    let ways: [&[&[&str]]; 3] = [
+        &[&["SORT", key, "ALPHA"]],
+        &[&["EVAL", "return redis.call('SMEMBERS', KEYS[1])", "1", key]],
+        &[
+            &["MULTI"],
+            &["SREM", key, MARK],
+            &["SMEMBERS", key],
+            &["EXEC"],
+        ],
+    ];
+    for way in ways {
+        let commands = way
+            .iter()
+            .map(|words| words.iter().map(|word| (*word).to_owned()).collect());
+        let RedisReply::List(mut items) = open.ask_all(&Vec::from_iter(commands)).await? else {
+            continue;
+        };
+        if let Some(RedisReply::List(members)) = items.last_mut() {
+            items = std::mem::take(members);
+        }
+        if items.contains(&mark) {
+            return Ok(RedisReply::List(items));
+        }
+    }
+    Ok(RedisReply::Error(
+        "the read was served by a replica that is behind".to_owned(),
+    ))
 }
 
 /// Any read can meet the mark of another.
