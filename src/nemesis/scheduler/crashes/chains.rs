@@ -23,6 +23,8 @@ pub(super) enum Opening {
     Lag,
     /// The leader is killed, and started again at once.
     Bounce,
+    /// The same as `Lag`, and then the coordinator hears only the follower that is behind.
+    Unheard,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,8 +35,8 @@ pub(super) struct Chain {
 }
 
 /// Five chains in a random order. Four have the shapes of known bugs: a stale reply, a forgotten vote and Raft's figure 8,
-/// which comes twice since both of its cuts must land.
-pub(super) fn round(rng: &mut ChaCha8Rng) -> Vec<Chain> {
+/// which comes twice since both of its cuts must land. A coordinator adds a chain for each opening.
+pub(super) fn round(rng: &mut ChaCha8Rng, has_coordinator: bool) -> Vec<Chain> {
     use Cut::{DoomedLeader, LateVote, OneBatch};
     let known = [
         vec![(LateVote, false)],
@@ -60,6 +62,22 @@ pub(super) fn round(rng: &mut ChaCha8Rng) -> Vec<Chain> {
         })),
     });
     all.shuffle(rng);
+    if has_coordinator {
+        // Its failovers are slow, so these come early.
+        for (at, opening) in [
+            (1, Opening::Unheard),
+            (2, Opening::Bounce),
+            (4, Opening::Lag),
+        ] {
+            all.insert(
+                at,
+                Chain {
+                    opening,
+                    cuts: vec![(DoomedLeader, false)],
+                },
+            );
+        }
+    }
     all
 }
 
@@ -83,7 +101,10 @@ mod tests {
         for seed in 0..100 {
             let rng = &mut ChaCha8Rng::seed_from_u64(seed);
             let (group, mut out) = (Vec::from_iter(0..rng.random_range(3..8)), Vec::new());
-            for _ in round(rng).iter().flat_map(|chain| &chain.cuts) {
+            for _ in round(rng, seed % 2 == 0)
+                .iter()
+                .flat_map(|chain| &chain.cuts)
+            {
                 let quorum =
                     Vec::from_iter(group.iter().copied().filter(|node| !out.contains(node)));
                 let candidate = *quorum.choose(rng).unwrap();

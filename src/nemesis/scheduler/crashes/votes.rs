@@ -22,8 +22,6 @@ use crate::nemesis::fault::Fault;
 const QUIET: Duration = Duration::from_millis(130);
 /// How long a message and the writes that it causes may take.
 const MESSAGE: Duration = Duration::from_millis(200);
-/// The longest wait for a late vote.
-const BACKOFF: Duration = Duration::from_secs(4);
 /// How often a cut is tried with one quorum. Votes can split, and candidates lose.
 const TRIES: usize = 14;
 /// After `time`, chains go on until this many cuts have landed.
@@ -71,7 +69,10 @@ impl<B: Backend> Director<'_, B> {
             loser: None,
         };
         while self.scene.group.len() >= 3 {
-            let round = chains::round(&mut self.scene.life.shared.rng.borrow_mut());
+            let round = chains::round(
+                &mut self.scene.life.shared.rng.borrow_mut(),
+                !self.coordinators().is_empty(),
+            );
             for chain in round {
                 let landed = self.tally.coverage.elections.unwrap_or(0);
                 let limit = if landed < ENOUGH {
@@ -96,7 +97,7 @@ impl<B: Backend> Director<'_, B> {
         };
         match chain.opening {
             Opening::Plain => {}
-            Opening::Lag => {
+            Opening::Lag | Opening::Unheard => {
                 self.cut(self.scene.minority(self.scene.others(&[leader])))
                     .await?;
                 self.settle().await?;
@@ -107,15 +108,31 @@ impl<B: Backend> Director<'_, B> {
             }
         }
         let leader = self.leader.unwrap_or(leader);
+        let scene = &self.scene.again();
+        let (entry, template) = scene.template(Part::Partition);
+        let (mut fault, mut unheard) = (template.clone(), None);
+        if chain.opening == Opening::Unheard && self.cut.is_some() {
+            let ahead = scene.others(&[self.cut_off(), vec![leader]].concat());
+            fault
+                .effect
+                .set_senders(scene.life.names(&self.coordinators()));
+            let words = format!(
+                "the coordinator could not hear {}",
+                scene.life.names(&ahead).join(" and ")
+            );
+            self.tell(words.clone());
+            unheard = Some(scene.begin((entry, &fault), ahead, words).await);
+        }
         self.tell(format!("the leader {} was partitioned", self.name(leader)));
-        // It gets a backlog that it cannot commit.
-        shared
-            .directory
-            .steering
-            .surges
-            .during(self.leave_out(leader, true, &[]))
-            .await?;
-        Box::pin(self.interrupt(&chain.cuts, learnt)).await?;
+        let interrupted = async {
+            // It gets a backlog that it cannot commit.
+            let surges = &shared.directory.steering.surges;
+            surges.during(self.leave_out(leader, true, &[])).await?;
+            Box::pin(self.interrupt(&chain.cuts, learnt)).await
+        }
+        .await;
+        scene.heal(unheard).await;
+        interrupted?;
         self.release().await?;
         self.audit().await?;
         if let Some(leader) = self.leader {
@@ -131,6 +148,14 @@ impl<B: Backend> Director<'_, B> {
         self.scene.within(MESSAGE * 3, |_| false).await;
         shared.audit.ask();
         self.settle().await.map(drop)
+    }
+
+    /// The nodes that are neither replicas nor proxies.
+    fn coordinators(&self) -> Vec<usize> {
+        let layout = &self.scene.life.shared.layout;
+        Vec::from_iter(
+            (layout.data..layout.nodes.len()).filter(|node| !layout.proxies.contains(node)),
+        )
     }
 
     /// Heals the voter's link first, so that its reply arrives before any news of the others.
@@ -155,7 +180,10 @@ impl<B: Backend> Director<'_, B> {
         self.tell(words);
         // TCP sends it again within as long as it has waited.
         scene
-            .within((scene.life.board.now() - last.at).min(BACKOFF), |_| false)
+            .within(
+                (scene.life.board.now() - last.at).min(self.crashes.patience()),
+                |_| false,
+            )
             .await;
         scene.end(&link).await;
         healed
