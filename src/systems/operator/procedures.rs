@@ -23,7 +23,7 @@ impl Operator {
         match act {
             Act::Action(name) => Some(Step {
                 run: format!(
-                    "(\n{}\n) || exit\n(\n{}\n) || {{ echo its proof fails >&2; exit 1; }}",
+                    "(\n{}\n)\ncode=$?; [ $code = 0 ] || exit $code\n(\n{}\n)\n[ $? = 0 ] || {{ echo its proof fails >&2; exit 1; }}",
                     facts.actions.get(name)?,
                     facts.proofs.get(name).map_or(":", String::as_str)
                 ),

@@ -38,9 +38,11 @@ const RESERVED: [&str; 10] = [
 ];
 
 /// A shell script: runs a step. If that fails, the end of its output joins its errors, since programs write them there, too.
+/// The step stands in no `&&` or `||` list, where a shell would ignore its `set -e`.
 const SHOW_FAILURE: &str = r#"
 said=$(mktemp 2>/dev/null) || { schism_step; exit; }
-schism_step >"$said" && code=0 || code=$?
+set +e
+schism_step >"$said"; code=$?
 if [ $code = 0 ]; then cat "$said"; else tail -n 3 "$said" >&2; fi
 rm -f "$said"; exit $code
 "#;

@@ -110,7 +110,7 @@ pub(super) fn leader(plan: &Scenario) -> &'static str {
 
 /// The calibration has shown that an action works. A cluster under faults may refuse it.
 pub(super) fn tolerant(action: &str) -> String {
-    format!("(\n{}\n) || true", action.trim())
+    format!("(\n{}\n); true", action.trim())
 }
 
 impl Swarm {
