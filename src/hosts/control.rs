@@ -6,14 +6,24 @@ use super::daemon::Daemon;
 use super::docker::Container;
 use super::{DbError, Job, Node};
 
+/// How a process is shut down.
+pub(crate) struct Shutdown<'a> {
+    pub signal: &'a str,
+    /// After this time it is killed.
+    pub grace: Duration,
+    /// Called when the signal was sent, if the backend can tell.
+    pub signalled: &'a (dyn Fn() + Sync),
+    /// The same when it had to be killed.
+    pub forced: &'a (dyn Fn() + Sync),
+}
+
 /// Each method returns its proof.
 pub(crate) trait ProcessControl: Send + Sync {
     fn find(&self) -> Job<'_, String>;
 
     fn kill(&self) -> Job<'_, String>;
 
-    /// Shuts it down, and kills it after `grace`. Calls `signalled` if it can tell when the signal was sent.
-    fn stop<'a>(&'a self, grace: Duration, signalled: &'a (dyn Fn() + Sync)) -> Job<'a, String>;
+    fn stop<'a>(&'a self, how: Shutdown<'a>) -> Job<'a, String>;
 
     /// The pause ends by itself if schism dies: after `limit` at the latest.
     fn pause(&self, limit: Duration) -> Job<'_, String>;
@@ -50,15 +60,17 @@ impl ProcessControl for Signals<'_> {
         Box::pin(self.daemon.kill(self.node))
     }
 
-    fn stop<'a>(&'a self, grace: Duration, signalled: &'a (dyn Fn() + Sync)) -> Job<'a, String> {
+    fn stop<'a>(&'a self, how: Shutdown<'a>) -> Job<'a, String> {
         let (Self { node, daemon }, name) = (self, &self.node.name);
+        let Shutdown { signal, grace, .. } = how;
         Box::pin(async move {
-            let processes = daemon.terminate(node).await?;
-            signalled();
+            let processes = daemon.terminate(node, signal).await?;
+            (how.signalled)();
             Ok(match daemon.await_exit(node, &processes, grace).await? {
-                true => format!("{name} exited after SIGTERM"),
+                true => format!("{name} exited after SIG{signal}"),
                 false => {
-                    format!("{name} did not exit within {grace:?} of SIGTERM, so it was killed")
+                    (how.forced)();
+                    format!("{name} did not exit within {grace:?} of SIG{signal}, so it was killed")
                 }
             })
         })
@@ -107,8 +119,8 @@ impl ProcessControl for Engine<'_> {
         self.job("kill it", self.container.end(None))
     }
 
-    fn stop<'a>(&'a self, grace: Duration, _: &'a (dyn Fn() + Sync)) -> Job<'a, String> {
-        self.job("stop it", self.container.end(Some(grace)))
+    fn stop<'a>(&'a self, how: Shutdown<'a>) -> Job<'a, String> {
+        self.job("stop it", self.container.end(Some(how.grace)))
     }
 
     fn pause(&self, _: Duration) -> Job<'_, String> {

@@ -148,14 +148,14 @@ impl Daemon {
         self.signal(node, "kill_family", &[]).await
     }
 
-    /// Sends SIGTERM to the main process; returns it and its descendants, for [`Self::await_exit`].
-    pub(crate) async fn terminate(&self, node: &Node) -> Result<String, DbError> {
+    /// Sends a signal to the main process; returns it and its descendants, for [`Self::await_exit`].
+    pub(crate) async fn terminate(&self, node: &Node, signal: &str) -> Result<String, DbError> {
         // The shell of `process.run` passes no signal on.
         let whom = match &self.found {
             Found::PidFile(file) if file.starts_with(SERVER) => "session",
             _ => "process",
         };
-        self.signal(node, "terminate", &[whom]).await
+        self.signal(node, "terminate", &[whom, signal]).await
     }
 
     /// Waits until these processes have exited; returns whether they did. After `grace` they are killed.

@@ -5,7 +5,7 @@ mod ansible;
 pub(crate) mod attached;
 pub mod connect;
 pub mod containers;
-mod control;
+pub(crate) mod control;
 pub mod daemon;
 pub(crate) mod disks;
 pub(crate) mod docker;
@@ -290,6 +290,12 @@ pub trait Processes: Send + Sync {
     /// Finds it, without doing anything to it.
     fn find<'a>(&'a self, node: &'a Node) -> Job<'a, String> {
         Box::pin(async move { self.daemon(node).identify(node).await })
+    }
+
+    /// The signal that shuts it down, without `SIG`.
+    #[doc(hidden)]
+    fn stop_signal(&self) -> &'static str {
+        "TERM"
     }
 
     /// Has it start with other options of the system from now on.

@@ -195,6 +195,8 @@ pub(crate) struct Witness {
     steps: AtomicUsize,
     /// See [`Self::follow_restart`].
     followers: Mutex<JoinSet<()>>,
+    /// The nodes that ignored a stop, and were killed.
+    forced_stops: Mutex<Vec<usize>>,
 }
 
 fn shortened(line: &str) -> String {
@@ -223,7 +225,17 @@ impl Witness {
             seen: Mutex::default(),
             steps: AtomicUsize::default(),
             followers: Mutex::default(),
+            forced_stops: Mutex::default(),
         }
+    }
+
+    pub(crate) fn note_forced_stop(&self, node: usize) {
+        held(&self.forced_stops).push(node);
+    }
+
+    /// Those since the last call.
+    pub(crate) fn take_forced_stops(&self) -> Vec<usize> {
+        std::mem::take(&mut held(&self.forced_stops))
     }
 
     /// Begins to observe all nodes, which are ready.

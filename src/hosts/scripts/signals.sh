@@ -53,13 +53,13 @@ kill_family() {
   await_gone "$pid" $kids
 }
 
-# terminate PAUSED process|session: prints the processes that should exit.
+# terminate PAUSED process|session SIGNAL: prints the processes that should exit.
 terminate() {
   forget "$1"
   all="$pid $(children)"
   case $2 in
-    session) kill -TERM $(ids $(session_files)) 2>/dev/null ;;
-    *) kill -TERM "$pid" || exit 1 ;;
+    session) kill -s "$3" $(ids $(session_files)) 2>/dev/null ;;
+    *) kill -s "$3" "$pid" || exit 1 ;;
   esac
   kill -CONT $all 2>/dev/null
   echo $all

@@ -83,9 +83,15 @@ impl Injection for Stop {
 
 impl Stop {
     async fn stop(&self, site: &Site<'_>) -> Proof {
-        let (node, grace) = (site.node(), self.grace.map_or(GRACE, |span| span.0));
-        let control = node.control(site.processes()?.daemon(node));
-        take_down(site, control.stop(grace, &|| site.spot.applied())).await
+        let (node, process) = (site.node(), site.processes()?);
+        let how = crate::hosts::control::Shutdown {
+            signal: process.stop_signal(),
+            grace: self.grace.map_or(GRACE, |span| span.0),
+            signalled: &|| site.spot.applied(),
+            forced: &|| site.witness.note_forced_stop(site.spot.node),
+        };
+        let control = node.control(process.daemon(node));
+        take_down(site, control.stop(how)).await
     }
 }
 

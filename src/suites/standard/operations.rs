@@ -46,6 +46,7 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
             fitted.procedures.push(Procedure::Rollback);
         } else if fitted.has(Procedure::FullUpgrade)
             && system.survives_on_one(ROLLBACK)
+            && system.mixes_versions()
             && trial.data_count() > 1
         {
             fitted.procedures.insert(0, Procedure::PartialRollback);
@@ -87,6 +88,12 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static st
     }
     if system.explore.does_not_start && operations.upgrades() {
         return Some("the new version does not start even without data; `probe` says why");
+    }
+    if !system.mixes_versions()
+        && operations.has(Procedure::RollingUpgrade)
+        && trial.data_count() > 1
+    {
+        return Some("the system file says rolling-upgrades = false");
     }
     if system.explore.needs_majority && operations.has(Procedure::FullUpgrade) {
         return Some("the system file says explore.needs-majority");

@@ -225,3 +225,20 @@ fn a_fixed_primary_gets_no_failover_trial_unless_it_is_named() {
     let named = Standard::of(&base, &speaks, &["deposed-leader".into()]).unwrap();
     assert_eq!(named.trials.len(), 1);
 }
+
+#[test]
+fn versions_that_cannot_mix_are_upgraded_only_at_once() {
+    let upgrades = |base: &Scenario| {
+        let names = set_of(base).into_iter().map(|trial| trial.name);
+        Vec::from_iter(names.filter(|name| name.ends_with("-upgrade")))
+    };
+    let mut base = system(Path::new("postgresql")).unwrap().unwrap();
+    assert_eq!(
+        upgrades(&base),
+        ["postgresql-full-upgrade", "postgresql-single-upgrade"]
+    );
+    // That holds for the old version of the promise, and for no other.
+    base.system.described_mut().unwrap().explore.upgrade_from =
+        crate::settings::of_data(serde_json::json!({"version": "15.0"})).unwrap();
+    assert_eq!(upgrades(&base)[0], "postgresql-rolling-upgrade");
+}

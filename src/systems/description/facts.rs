@@ -130,6 +130,9 @@ pub(crate) struct Exploring {
     /// The options of the old version in upgrades, such as `{ version = "1.2.0" }`. The new one is that of the other trials.
     #[serde(rename = "upgrade-from", skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrade_from: BTreeMap<String, Word>,
+    /// Whether nodes of the old and the new version can work together. Default: true.
+    #[serde(rename = "rolling-upgrades", skip_serializing_if = "Option::is_none")]
+    pub rolling_upgrades: Option<bool>,
     /// Whether its first contact failed, so that a failed start after an upgrade would prove nothing.
     #[serde(skip)]
     pub does_not_start: bool,
@@ -181,6 +184,17 @@ impl SystemFile {
         all.find(|options| !options.is_empty())
             .cloned()
             .unwrap_or_default()
+    }
+
+    /// Whether the old version and the new one may run in one cluster.
+    pub(crate) fn mixes_versions(&self) -> bool {
+        let old = self.old_version();
+        let mut of_old = self
+            .fitting_promises()
+            .filter(|promise| promise.upgrade_from == old);
+        (self.explore.rolling_upgrades)
+            .or_else(|| of_old.find_map(|promise| promise.rolling_upgrades))
+            .unwrap_or(true)
     }
 
     /// The image for the chosen options.

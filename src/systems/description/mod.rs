@@ -187,6 +187,9 @@ pub(crate) struct Quote {
     /// The default of `explore.upgrade-from` with these options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrade_from: BTreeMap<String, Word>,
+    /// The default of `explore.rolling-upgrades` in upgrades from that version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rolling_upgrades: Option<bool>,
     /// Where they stand.
     pub source: String,
 }

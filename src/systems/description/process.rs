@@ -34,6 +34,35 @@ pub(crate) struct Process {
     /// Whether another process stops and starts it by design, so that its end is no crash.
     #[serde(skip_serializing_if = "is_default")]
     pub may_restart: bool,
+    /// The signal that shuts it down cleanly while clients are connected. A container has its own.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stop_signal: StopSignal,
+}
+
+/// A signal that asks a server to exit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "UPPERCASE")]
+pub(crate) enum StopSignal {
+    #[default]
+    Term,
+    Int,
+    Quit,
+    Hup,
+    Usr1,
+    Usr2,
+}
+
+impl StopSignal {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Term => "TERM",
+            Self::Int => "INT",
+            Self::Quit => "QUIT",
+            Self::Hup => "HUP",
+            Self::Usr1 => "USR1",
+            Self::Usr2 => "USR2",
+        }
+    }
 }
 
 impl named::Named for Process {

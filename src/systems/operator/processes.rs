@@ -104,6 +104,10 @@ impl Processes for Control {
         Box::pin(async move { node.control(self.daemon(node)).find().await })
     }
 
+    fn stop_signal(&self) -> &'static str {
+        self.process.stop_signal.name()
+    }
+
     fn change_options(&self, node: &Node, options: &Chosen) {
         let mut changed = held(&self.stage.shared.changed);
         let of_node = changed.entry(Arc::clone(&node.name)).or_default();

@@ -8,6 +8,7 @@ use crate::hosts::remote::{ask_all, on_all};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::operations::{Condition, Procedure};
 use crate::nemesis::effects::process::chosen;
+use crate::nemesis::scheduler::life::Life;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Version {
@@ -120,6 +121,16 @@ impl<B: Backend> Operator<'_, B> {
         Ok(())
     }
 
+    /// Nothing more is expected of the nodes that are down.
+    async fn abandon(&mut self, down: &Life<'_, B>, why: String) -> End {
+        let nodes = down.nodes.borrow().clone();
+        for node in nodes {
+            self.dismiss(node).await;
+        }
+        self.scene().end(down).await;
+        self.give_up(why)
+    }
+
     async fn switch(
         &mut self,
         part: Part,
@@ -130,6 +141,17 @@ impl<B: Backend> Operator<'_, B> {
         let (scene, leader) = (self.scene(), self.leader());
         let down = self.down(part, nodes.to_vec()).await;
         let healed = self.director.cut(Vec::new()).await;
+        if let Some(node) = scene.hosts.witness.take_forced_stops().first() {
+            let why = format!(
+                "{} did not stop cleanly, and was killed; name the signal that stops it in process.stop-signal",
+                self.name(*node)
+            );
+            // A tool that converts files may ruin those of a crash.
+            if self.system.has(&Act::Upgrade) {
+                return Err(self.abandon(&down, why).await);
+            }
+            self.director.tally.coverage.limits.insert(why);
+        }
         let (options, word) = match version {
             Version::Old => (&self.plan.old, "old"),
             Version::New => (&self.plan.options, "new"),
@@ -149,11 +171,7 @@ impl<B: Backend> Operator<'_, B> {
         })
         .await;
         if let Err(error) = converted {
-            for node in nodes {
-                self.dismiss(*node).await;
-            }
-            scene.end(&down).await;
-            return Err(self.give_up(in_words(error)));
+            return Err(self.abandon(&down, in_words(error)).await);
         }
         self.director.tell(format!(
             "{} started on the {word} version",
