@@ -20,7 +20,11 @@ fn a_backup_without_the_log_is_incomplete() {
         STORE,
         &changes,
         "backups",
-        &["Incomplete backup", "acknowledged before it", "it lacks"],
+        &[
+            "A backup lacked acknowledged writes",
+            "acknowledged before it",
+            "it lacks",
+        ],
     );
 }
 
@@ -67,6 +71,29 @@ data = json";
 }
 
 #[test]
+fn a_conversion_needs_a_clean_stop_and_must_succeed() {
+    let keys = with("explore.upgrade-from.bug = 'old'\nsteps.upgrade = 'set -e; true; echo done'");
+    let ignores = "import signal
+signal.signal(signal.SIGTERM, signal.SIG_IGN)
+signal.signal(signal.SIGINT, lambda *_: os._exit(0))
+data = json";
+    let changes = [
+        ("nodes = 1", &*keys),
+        ("data = json", ignores),
+        ("process.run", "process.stop-signal = 'INT'\nprocess.run"),
+        ("true; echo", "false; echo"),
+    ];
+    for (count, code, part) in [
+        (2, 2, "process.stop-signal"),
+        (3, 0, "HELD"),
+        (4, 2, "failed to do the step upgrade"),
+    ] {
+        let only = "--only rolling-upgrade";
+        run(STORE, &changes[..count], only, code, &[part]);
+    }
+}
+
+#[test]
 fn an_upgrade_that_changes_nothing_is_not_tested() {
     let keys = with("options.version = '2'\nsteps.version = 'echo 2'");
     let only = "--only rolling-upgrade --upgrade-from version=1";
@@ -108,9 +135,25 @@ fn an_action_crashes_at_its_own_points_and_must_take_effect() {
     );
 }
 
-/// All nodes forward to the first, and the list of members is a directory beside the system file.
 #[test]
-fn members_must_agree_and_a_removal_must_show() {
+fn an_action_that_a_crash_interrupts_is_finished_before_writes_are_demanded() {
+    let keys = with("explore.actions.move = 'curl -sf $ADDRESS:$PORT/move'");
+    let moves = "with lock:
+            if self.path == '/move':
+                Path('moving').write_text('x')
+                Path('moving').unlink()
+            if self.command == 'PUT' and Path('moving').exists(): return self.send_error(503)";
+    let changes = [
+        ("nodes = 1", &*keys),
+        ("> 2000", "> 1e9"),
+        ("with lock:", moves),
+    ];
+    let parts = ["HELD", "with a crash inside"];
+    run(STORE, &changes, "--only actions", 0, &parts);
+}
+
+/// All nodes forward to the first, and the list of members is a directory beside the system file.
+fn with_members(last: (&'static str, &'static str)) -> [(&'static str, &'static str); 4] {
     let forwards = "if os.environ['INDEX'] != '1':
             first = 'http://' + os.environ['ENDPOINTS'].split(',')[0] + self.path
             body = urllib.request.urlopen(urllib.request.Request(first, body, method=self.command)).read()
@@ -123,12 +166,18 @@ steps.form = { here = true, run = 'rm -rf m; mkdir m; cd m; touch $NODES' }
 steps.leave = { here = true, run = 'rm -f m/$NODE' }
 steps.join = { here = true, run = 'touch m/$NODE' }
 steps.members = { here = true, run = 'ls m' }";
-    let mut changes = [
-        IMPORTS,
-        ("nodes = 1", keys),
-        ("with lock:", forwards),
-        ("'ls m'", "'ls m | head -n $((9 - 2 * INDEX))'"),
-    ];
+    [IMPORTS, ("nodes = 1", keys), ("with lock:", forwards), last]
+}
+
+#[test]
+fn nodes_that_have_left_need_no_final_reads() {
+    let changes = with_members(("client.forwards = true", "client.final-reads = 'each-node'"));
+    run(STORE, &changes, "--only grow-and-shrink", 0, &["HELD"]);
+}
+
+#[test]
+fn members_must_agree_and_a_removal_must_show() {
+    let mut changes = with_members(("'ls m'", "'ls m | head -n $((9 - 2 * INDEX))'"));
     finds(
         STORE,
         &changes,

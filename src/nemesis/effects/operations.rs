@@ -110,6 +110,14 @@ impl Operations {
         self.procedures.iter().any(|one| one.changes_version())
     }
 
+    /// Whether nodes are down or no members for a time, without a fault of their own in the history.
+    pub(crate) fn takes_nodes_out(&self) -> bool {
+        use Procedure::{Damage, Replace, Resize, Restart};
+        [Replace, Resize, Damage, Restart]
+            .into_iter()
+            .any(|one| self.has(one))
+    }
+
     /// How many nodes are no members at first.
     pub(crate) fn spare(&self) -> u32 {
         if self.has(Procedure::Resize) { 2 } else { 0 }
@@ -218,6 +226,19 @@ pub(crate) enum Flaw {
     MemberDisagreement,
     ForgottenChange,
     SilentDamage,
+}
+
+impl Flaw {
+    /// Its consequence, for a headline.
+    pub(crate) fn harm(self) -> &'static str {
+        match self {
+            Self::IncompleteBackup => "a backup lacked acknowledged writes",
+            Self::TornBackup => "a backup was no consistent snapshot",
+            Self::MemberDisagreement => "the nodes disagreed on their members",
+            Self::ForgottenChange => "a restart undid a membership change",
+            Self::SilentDamage => "a damaged node kept wrong data, and said that it was healthy",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

@@ -146,6 +146,7 @@ impl<T: Observable> Phases<'_, T> {
                     && replicas.difference().is_some();
                 let settling = Settling {
                     stable,
+                    former: self.former_members(),
                     may_lag: self.plan.may_lag(),
                     unchanged_ms: has_lasted.then(|| (began - since) / 1_000_000),
                     unready: equal.unready().collect(),
@@ -179,6 +180,13 @@ impl<T: Observable> Phases<'_, T> {
             .zip(names)
             .filter(|(at, _)| directory.roster.has(*at));
         members.map(|(_, name)| name).collect()
+    }
+
+    /// A node whose procedure ended half-way is none of them: it may have the only copy of a write.
+    fn former_members(&self) -> Vec<String> {
+        let spare = self.testbed.directory().roster.spare.get() as usize;
+        let names = &self.testbed.names()[..self.plan.data_count()];
+        Vec::from_iter(names[names.len() - spare..].iter().map(ToString::to_string))
     }
 
     /// The nodes that are not read, because only the leader counts. None of a shard in which no node leads.

@@ -80,15 +80,23 @@ pub(super) struct Outcomes<'c> {
 }
 
 impl<'c> Outcomes<'c> {
-    /// With `asks_followers`, reads also go to followers that are meant to refuse them.
+    /// With `asks_followers`, reads also go to followers that are meant to refuse them. With `lacks_nodes`, an operator's
+    /// procedures count as one long fault.
     pub(super) fn of(
         calls: &'c Calls,
         events: &[Event<'_>],
         load: Option<(Nanos, Nanos)>,
-        asks_followers: bool,
+        (asks_followers, lacks_nodes): (bool, bool),
     ) -> Self {
         let (start, end) = load.unwrap_or((0, Nanos::MAX));
-        let broken = broken(events);
+        let mut broken = broken(events);
+        let is_of_operator =
+            |event: &&Event<'_>| *event.f == crate::nemesis::effects::Kind::Operations.row().name;
+        if let Some(all) = events.iter().find(is_of_operator).filter(|_| lacks_nodes) {
+            broken.retain(|(from, _)| !(all.began..=all.ended).contains(from));
+            let at = broken.partition_point(|(from, _)| *from < all.began);
+            broken.insert(at, (all.began, all.ended));
+        }
         let names = calls.fs.list();
         let mut tallies = vec![(Tally::default(), Tally::default()); names.len()];
         let (mut writes, mut failed) = (0, Vec::new());
@@ -293,7 +301,7 @@ mod tests {
                 };
             }
             let calls = Calls::of(&History::new(ops).unwrap());
-            let load = Outcomes::of(&calls, &[], None, false);
+            let load = Outcomes::of(&calls, &[], None, (false, false));
             assert_eq!(
                 (load.failing().is_some(), load.is_contended()),
                 (is_failing, is_contended),

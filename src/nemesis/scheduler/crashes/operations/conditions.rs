@@ -125,17 +125,18 @@ impl<B: Backend> Operator<'_, B> {
                     else {
                         return Ok(Condition::Nothing);
                     };
-                    // Until a promotion has ended no node takes writes, and the old leader must stay partitioned.
-                    let then = if *act == Act::Promote {
-                        Then::WAIT
-                    } else {
-                        Then::REJOIN
-                    };
-                    Box::pin(
-                        self.director
-                            .crash(worker, Moment::Compaction, Some(hit), then),
-                    )
+                    // The cluster may take no writes until the command has been finished.
+                    Box::pin(self.director.crash(
+                        worker,
+                        Moment::Compaction,
+                        Some(hit),
+                        Then::WAIT,
+                    ))
                     .await?;
+                    // The old leader of a promotion must stay partitioned.
+                    if *act != Act::Promote {
+                        self.recover().await?;
+                    }
                     return Ok(under);
                 }
             }
@@ -170,8 +171,10 @@ impl<B: Backend> Operator<'_, B> {
         under: Condition,
     ) -> Result<Tried, End> {
         let mut tried = self.step(act, node, under).await?;
-        let deadline = self.now() + self.patience() / 2;
-        while tried.result.is_err() && self.now() < deadline {
+        let (mut tries, deadline) = (1, self.now() + self.patience() / 2);
+        // The wait for writes can take all the time.
+        while tried.result.is_err() && (self.now() < deadline || tries < 3) {
+            tries += 1;
             self.sleep(super::POLL * 3).await?;
             self.recover().await?;
             tried.result = self

@@ -82,7 +82,10 @@ impl<B: Backend> Operator<'_, B> {
             }
             self.director.audit().await?;
         }
-        Ok(format!("took {} backups", self.results.backups.len()))
+        Ok(match self.results.backups.len() {
+            1 => "took 1 backup".to_owned(),
+            count => format!("took {count} backups"),
+        })
     }
 
     /// At the leader, since a follower may lag. Without one, each node has its own backup.
