@@ -36,6 +36,9 @@ pub(crate) struct Exposure {
     /// What an operator's procedures proved.
     #[serde(skip_serializing_if = "is_default")]
     pub proved: Vec<String>,
+    /// The version that nodes ran after an upgrade.
+    #[serde(skip_serializing_if = "is_default")]
+    pub upgraded_to: Option<String>,
     /// How many keys have a lost write.
     #[serde(skip_serializing_if = "is_default")]
     pub lost_keys: usize,
@@ -105,6 +108,7 @@ impl Exposure {
             });
         let (system, unpromised) = (plan.system.described()?, plan.unpromised());
         let survives = unpromised.iter().flat_map(|_| system.survived());
+        let seen = Observed::of(calls).unwrap_or_default().seen;
         Some(Self {
             coverage: tally.map(|tally| tally.coverage),
             crash,
@@ -115,9 +119,8 @@ impl Exposure {
                 )
                 .len(),
             },
-            proved: Observed::of(calls)
-                .map(|all| all.seen.proved())
-                .unwrap_or_default(),
+            proved: seen.proved(),
+            upgraded_to: (seen.builds.values()).find_map(|all| all.get(1)?.version.clone()),
             unpromised,
             survives: survives.map(str::to_owned).collect(),
             did_not_form: unpromised.is_some() && verdict.coverage.values().all(|all| all.ok == 0),

@@ -12,6 +12,7 @@ use super::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
 use super::words::{capital, many, micros, permille, spaced};
 use super::{anomaly, conditions, isolation, promise};
 use crate::databases;
+use crate::nemesis::effects::operations::Flaw;
 use crate::systems::{Promise, SystemName};
 use crate::trial::claim::Claim;
 
@@ -213,10 +214,10 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
         "invariants" => "an invariant was broken".into(),
         "assertions" => "an assertion in the server failed".into(),
         "procedures" => {
-            let what = verdict
+            let flaw = verdict
                 .first_finding(claim)
-                .map(|first| format!(": {}", spaced(&first.anomaly)));
-            format!("a procedure went wrong{}", what.unwrap_or_default())
+                .and_then(|first| crate::settings::of_data(first.anomaly.clone().into()).ok());
+            flaw.map_or("a procedure went wrong", Flaw::harm).into()
         }
         "fails-over" => "the majority took no write without the leader".into(),
         "convergence" => "the replicas diverged".into(),
@@ -374,9 +375,10 @@ pub(crate) fn system(verdict: &RunVerdict) -> String {
         }
     };
     let name = super::remedy::product(verdict).unwrap_or_else(|| name.to_owned());
-    match &environment.version {
-        Some(version) => format!("{name} {version}"),
-        None => name,
+    match (&environment.version, verdict.exposure().upgraded_to) {
+        (Some(old), Some(new)) if *old != new => format!("{name} {old} to {new}"),
+        (Some(version), _) => format!("{name} {version}"),
+        (None, _) => name,
     }
 }
 

@@ -67,6 +67,8 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
                 })
         }
     };
+    // Procedures move the leader, which may be back in the end.
+    let kept_leader = kept_leader && plan.operations().is_none();
     if !plan.faults.iter().any(is_crash) && !plan.has_failover() {
         vec![Event::Failover]
     } else if plan.faults.iter().all(is_crash) && kept_leader {

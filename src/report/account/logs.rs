@@ -3,6 +3,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::io::Read;
 use std::path::Path;
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
 
 use super::Account;
 use crate::hosts::uncaught::{is_filler, time_at};
@@ -42,7 +45,7 @@ pub(crate) struct Line {
 
 impl Line {
     /// Its text after a leading date and time; of a JSON record, from the message on.
-    pub(crate) fn message(&self) -> &str {
+    fn message(&self) -> &str {
         if self.text.starts_with('{')
             && let Some((_, message)) = ["\"msg\":", "\"message\":"]
                 .iter()
@@ -55,6 +58,22 @@ impl Line {
         stamp
             .and_then(|at| self.text[at..].split_once([' ', '\t']))
             .map_or(&self.text, |(_, message)| message)
+    }
+
+    /// Its message without the zone, the thread and the logger that come first, and would fill a terminal's line. A level stays.
+    pub(crate) fn gist(&self) -> String {
+        static FIELD: LazyLock<Regex> = LazyLock::new(|| {
+            let level =
+                r"\[?(?i:trace|debug|info|notice|warn|warning|error|fatal|inf|wrn|err|ftl)\]?";
+            let source = r"UTC|-|\[(?:[^\[\]]|\[[^\[\]]*\])*\]|(?:[a-z]\w*\.){2,}[A-Z][\w$]*";
+            Regex::new(&format!(r"^\s*(?:({level})|{source})\s+")).expect("the pattern is valid")
+        });
+        let (mut rest, mut gist) = (self.message(), String::new());
+        while let Some(field) = FIELD.captures(rest) {
+            gist.extend(field.get(1).map(|level| format!("{} ", level.as_str())));
+            rest = &rest[field[0].len()..];
+        }
+        gist + &rest.replace('\t', " ")
     }
 
     pub(crate) fn time(&self) -> String {
@@ -321,6 +340,31 @@ mod tests {
                 is_routine: false,
             };
             assert_eq!(line.message(), message);
+        }
+    }
+
+    #[test]
+    fn a_gist_has_no_thread_and_no_logger() {
+        for (text, gist) in [
+            (
+                "[Peer[id=1](a)] WARN org.apache.zookeeper.SnapLog - No snapshot [x] found",
+                "WARN No snapshot [x] found",
+            ),
+            (
+                "2026-01-01 12:00:01.250 UTC [89] FATAL:  empty",
+                "FATAL:  empty",
+            ),
+            ("[7] 2026/01/01 12:00:01.2 [WRN] orphaned", "[WRN] orphaned"),
+            ("java.io.IOException: full", "java.io.IOException: full"),
+        ] {
+            let line = Line {
+                at_ms: None,
+                node: String::new(),
+                text: text.into(),
+                is_marked: false,
+                is_routine: false,
+            };
+            assert_eq!(line.gist(), gist);
         }
     }
 

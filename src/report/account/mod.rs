@@ -93,6 +93,18 @@ fn chains(run: &Recorded, from: Nanos, to: Nanos) -> Vec<Step> {
         .collect()
 }
 
+/// When a procedure went wrong. No event of the history has that time.
+fn breached_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
+    let claim = run.verdict.claim(Claim::PROCEDURES)?;
+    let at = claim.findings.iter().position(|id| *id == finding.id)?;
+    let seen = crate::trial::evidence::Observed::of(&run.calls)?.seen;
+    seen.operations()?
+        .breaches
+        .get(at)?
+        .at_ms
+        .checked_mul(1_000_000)
+}
+
 /// When the crash of a finding was noticed.
 fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
     let node = finding
@@ -169,8 +181,8 @@ impl Account {
         let times = steps.iter().map(|step| step.at);
         let (from, to) = times.clone().min().zip(times.max()).unwrap_or((
             0,
-            finding
-                .noticed(&run.calls)
+            breached_at(run, finding)
+                .or_else(|| finding.noticed(&run.calls))
                 .or_else(|| crashed_at(run, finding))
                 .unwrap_or(run.length()),
         ));

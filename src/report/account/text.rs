@@ -14,6 +14,19 @@ fn cut(text: &str, width: usize) -> String {
     }
 }
 
+/// A log line, whose cause often comes last. Its second line begins below the node.
+fn two_lines(text: &str, width: usize) -> String {
+    const INDENT: usize = 19;
+    let text = one_line(text);
+    let Some((end, _)) = text.char_indices().nth(width) else {
+        return text + "\n";
+    };
+    let space = text[..end].rfind(' ').filter(|at| *at > end * 2 / 3);
+    let (first, rest) = text.split_at(space.unwrap_or(end));
+    let rest = format!("{:INDENT$}{}", "", rest.trim_start());
+    format!("{}\n{}", first.trim_end(), cut(&rest, width))
+}
+
 impl Account {
     /// With at most this many lines of the logs.
     pub(crate) fn text(&self, run: &Recorded, log_lines: usize, width: usize) -> String {
@@ -62,15 +75,13 @@ impl Account {
             .filter(|line| !line.is_routine)
         {
             let label = if line.is_marked { "log *" } else { "log" };
-            text += &cut(
-                &format!(
-                    "  {label:<6}{:>9}  {}: {}",
-                    line.time(),
-                    line.node,
-                    line.message().replace('\t', " ")
-                ),
-                width,
+            let whole = format!(
+                "  {label:<6}{:>9}  {}: {}",
+                line.time(),
+                line.node,
+                line.gist()
             );
+            text += &two_lines(&whole, width);
         }
         text
     }

@@ -29,6 +29,8 @@ pub(crate) struct Set<'a> {
     pub situations: Option<Situations>,
     pub runs: &'a [RunVerdict],
     omitted: Option<String>,
+    /// The names of the runs that begin with an old version.
+    upgrades: Vec<&'a str>,
 }
 
 pub(crate) struct Row<'a> {
@@ -121,13 +123,14 @@ impl<'a> Set<'a> {
     /// None unless the runs of that campaign are all standard trials of one system.
     pub(crate) fn of(directory: &Path, runs: &'a [RunVerdict], code: u8) -> Option<Self> {
         let first = runs.first()?;
-        let mut tried = Vec::new();
-        let is_of_set = |run: &RunVerdict| {
+        let (mut tried, mut upgrades) = (Vec::new(), Vec::new());
+        let is_of_set = |run: &'a RunVerdict| {
             run.label.as_ref().map(|label| &label.mode)
                 == first.label.as_ref().map(|label| &label.mode)
                 && crate::trial::check_name(&run.name).is_ok()
                 && Scenario::load(&place(directory, run).join(PLAN)).is_ok_and(|plan| {
                     tried.extend_from_slice(&plan.reach);
+                    upgrades.extend(plan.upgrades().then_some(&*run.name));
                     plan.policy().is_of_set
                 })
         };
@@ -140,6 +143,7 @@ impl<'a> Set<'a> {
             situations: situations::of_runs(runs),
             runs,
             omitted: super::campaign::omitted(directory),
+            upgrades,
         };
         if let Some(all) = &mut set.situations {
             all.list
@@ -217,11 +221,10 @@ impl<'a> Set<'a> {
         describe::system(
             self.runs
                 .iter()
-                // An upgrade begins with another version.
                 .max_by_key(|run| {
                     (
                         run.environment.version.is_some(),
-                        run.exposure().proved.is_empty(),
+                        !self.upgrades.contains(&&*run.name),
                     )
                 })
                 .expect("it has a run"),
