@@ -81,6 +81,15 @@ pub(super) fn round(rng: &mut ChaCha8Rng, has_coordinator: bool) -> Vec<Chain> {
     all
 }
 
+/// One chain of this many cuts. Most of a short chain's time goes to its reads, so this interrupts far more elections a minute.
+pub(super) fn long(rng: &mut ChaCha8Rng, cuts: usize) -> Chain {
+    let all = [Cut::LateVote, Cut::DoomedLeader, Cut::OneBatch];
+    Chain {
+        opening: Opening::Plain,
+        cuts: Vec::from_iter((0..cuts).filter_map(|_| Some((*all.choose(rng)?, false)))),
+    }
+}
+
 /// The nodes to partition, so that a bare quorum is left: the last candidate, and then those that were in its quorum.
 pub(super) fn left_out(group: &[usize], candidate: usize, were_out: &[usize]) -> Vec<usize> {
     let mut nodes = group.to_vec();
@@ -101,10 +110,8 @@ mod tests {
         for seed in 0..100 {
             let rng = &mut ChaCha8Rng::seed_from_u64(seed);
             let (group, mut out) = (Vec::from_iter(0..rng.random_range(3..8)), Vec::new());
-            for _ in round(rng, seed % 2 == 0)
-                .iter()
-                .flat_map(|chain| &chain.cuts)
-            {
+            let all = [round(rng, seed % 2 == 0), vec![long(rng, 12)]].concat();
+            for _ in all.iter().flat_map(|chain| &chain.cuts) {
                 let quorum =
                     Vec::from_iter(group.iter().copied().filter(|node| !out.contains(node)));
                 let candidate = *quorum.choose(rng).unwrap();

@@ -69,10 +69,14 @@ impl<B: Backend> Director<'_, B> {
             loser: None,
         };
         while self.scene.group.len() >= 3 {
-            let round = chains::round(
-                &mut self.scene.life.shared.rng.borrow_mut(),
-                !self.coordinators().is_empty(),
-            );
+            let (rng, landed) = (&self.scene.life.shared.rng, self.tally.coverage.elections);
+            let round = match landed {
+                // Elections are slow here, and the known shapes have had their turn.
+                Some(landed @ 1..ENOUGH) if self.elapsed() >= self.crashes.time() => {
+                    vec![chains::long(&mut rng.borrow_mut(), ENOUGH + 1 - landed)]
+                }
+                _ => chains::round(&mut rng.borrow_mut(), !self.coordinators().is_empty()),
+            };
             for chain in round {
                 let landed = self.tally.coverage.elections.unwrap_or(0);
                 let limit = if landed < ENOUGH {
