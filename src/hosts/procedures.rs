@@ -91,6 +91,8 @@ pub trait Procedures: Send + Sync {
     fn replica<'a>(&'a self, node: &'a Node) -> Job<'a, Option<String>>;
     /// Takes a node for promoted, although its step did not say so.
     fn adopt(&self, leader: usize);
+    /// Starts the client programs again. A driver may never connect to a new node at the address of one that it saw leave.
+    fn renew_clients(&self);
     /// Fetches what the step `backup` has left on these nodes, as the next backup.
     fn fetch_backup<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, ()>;
     /// Wipes the cluster, and starts it from the backup at this position.

@@ -176,6 +176,33 @@ fn nodes_that_have_left_need_no_final_reads() {
 }
 
 #[test]
+fn a_driver_that_shuns_a_replaced_node_accuses_no_one() {
+    let client = format!(
+        "client.program = ['python3', '-c', '''
+import http.client, json, os, sys
+sys.path.insert(0, '{}/examples/clients')
+import schism
+removed = set()
+class Client:
+    def __init__(self, node, run): self.node = node
+    def read(self, key, method='GET', body=None):
+        if not os.path.exists('m/' + self.node.name): removed.add(self.node.name)
+        if self.node.name in removed: raise schism.Fail('it has left')
+        link = http.client.HTTPConnection(self.node.address, self.node.port, timeout=2)
+        link.request(method, '/' + key, body)
+        return json.load(link.getresponse())
+    def write(self, key, value): self.read(key, 'PUT', b'%d' % value)
+schism.serve(Client, clients=100)
+''']",
+        env!("CARGO_MANIFEST_DIR")
+    );
+    let http = &STORE.1[STORE.1.find("[client.http]").unwrap()..];
+    let [imports, keys, forwards, _] = with_members(("", ""));
+    let changes = [imports, keys, forwards, (http, &client)];
+    run(STORE, &changes, "--only replace-members", 0, &["HELD"]);
+}
+
+#[test]
 fn members_must_agree_and_a_removal_must_show() {
     let mut changes = with_members(("'ls m'", "'ls m | head -n $((9 - 2 * INDEX))'"));
     finds(

@@ -440,6 +440,13 @@ impl Programs {
         }
     }
 
+    /// Replaces all its processes.
+    pub(crate) fn renew(&self) {
+        for process in std::mem::take(&mut *lock(&self.running)) {
+            process.must_end.notify_one();
+        }
+    }
+
     /// A process with room for one more client.
     async fn room(self: &Arc<Self>, deadline: Instant) -> Option<Arc<Process>> {
         loop {

@@ -7,6 +7,7 @@ use tempfile::{NamedTempFile, TempPath};
 
 use super::outputs::Outputs;
 use super::{INSTALL_LIMIT, Operator, held};
+use crate::hosts::procedures::Procedures;
 use crate::hosts::remote::{Command, on_all};
 use crate::hosts::{DbError, Node};
 use crate::systems::description::Step;
@@ -93,6 +94,7 @@ impl Operator {
         .await?;
         self.start_roles(nodes, Duration::ZERO, restore.is_none())
             .await?;
+        self.renew_clients();
         let leader = &nodes[self.some_leader(data).await];
         stage.step("import", import.as_ref(), leader, None).await?;
         on_all(data, remove).await.map(drop)

@@ -181,6 +181,12 @@ impl Procedures for Operator {
         })
     }
 
+    fn renew_clients(&self) {
+        if let Some(programs) = &self.shared.programs {
+            programs.renew();
+        }
+    }
+
     fn adopt(&self, leader: usize) {
         *held(&self.promoted) = Some(leader);
         self.directory.announce(leader);

@@ -161,6 +161,7 @@ impl<B: Backend> Operator<'_, B> {
             return Err(End::Over);
         }
         self.admit(node).await;
+        self.system.renew_clients();
         if self.system.has(&Act::Joined) {
             Box::pin(self.change(&Act::Joined, node)).await?;
         }
