@@ -120,7 +120,11 @@ impl Exposure {
                 .len(),
             },
             proved: seen.proved(),
-            upgraded_to: (seen.builds.values()).find_map(|all| all.get(1)?.version.clone()),
+            // A new version that does not start cannot name itself.
+            upgraded_to: (seen.builds.values())
+                .find_map(|all| all.get(1)?.version.clone())
+                .or_else(|| Some(plan.operations()?.options.get("version")?.to_string()))
+                .filter(|version| !version.is_empty()),
             unpromised,
             survives: survives.map(str::to_owned).collect(),
             did_not_form: unpromised.is_some() && verdict.coverage.values().all(|all| all.ok == 0),

@@ -1,6 +1,6 @@
 //! The nodes' log lines around a finding, merged on the run's clock.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io::Read;
 use std::path::Path;
 use std::sync::LazyLock;
@@ -132,10 +132,10 @@ fn plain(text: &str) -> String {
 }
 
 /// The records of a log, each with the number of its first line. Where records have a time, a line without one continues
-/// the last; frames of a stack are left out.
+/// the last; frames of a stack and banners are left out.
 fn records(log: &str) -> Vec<(usize, String)> {
     let mut all: Vec<(usize, String)> = Vec::new();
-    let mut is_open = false;
+    let (mut is_open, banners) = (false, banners(log));
     for (number, line) in log.lines().enumerate() {
         let has_time = time_at(line).is_some();
         match all
@@ -143,7 +143,7 @@ fn records(log: &str) -> Vec<(usize, String)> {
             .filter(|(first, _)| is_open && !has_time && number < first + RECORD_LINES)
         {
             _ if line.trim().is_empty() => is_open = false,
-            Some(_) if is_filler(line) => {}
+            Some(_) if is_filler(line) || banners.contains(line) => {}
             Some((_, record)) => *record += &format!(" | {line}"),
             None => {
                 all.push((number, line.to_owned()));
@@ -152,6 +152,19 @@ fn records(log: &str) -> Vec<(usize, String)> {
         }
     }
     all
+}
+
+/// The lines without a time that follow records of several kinds, and so belong to none. Each start may print one.
+fn banners(log: &str) -> BTreeSet<&str> {
+    let (mut follows, mut last) = (BTreeMap::<&str, BTreeSet<String>>::new(), "");
+    for line in log.lines() {
+        match time_at(line) {
+            Some(_) => last = line,
+            None => follows.entry(line).or_default().extend([form(last)]),
+        }
+    }
+    follows.retain(|_, kinds| kinds.len() > ROUTINE);
+    follows.into_keys().collect()
 }
 
 fn is_warning(line: &str) -> bool {
@@ -341,6 +354,16 @@ mod tests {
             };
             assert_eq!(line.message(), message);
         }
+    }
+
+    #[test]
+    fn a_banner_continues_no_record_and_a_cause_does() {
+        let log = String::from_iter(["one", "two", "three", "four"].map(|word| {
+            format!("12:00:01 {word}\nWARNING: an old flag\n12:00:02 failed\nError: gone\n")
+        }));
+        let all = records(&log);
+        assert_eq!(all[0].1, "12:00:01 one");
+        assert_eq!(all[7].1, "12:00:02 failed | Error: gone");
     }
 
     #[test]

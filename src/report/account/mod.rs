@@ -21,6 +21,8 @@ use crate::trial::claim::Claim;
 
 /// This many operations of a proof are told, and this many faults and elections between them.
 const MOST: (usize, usize) = (4, 5);
+/// Before a crash or an outage, log lines count from the last so many faults on.
+const RECENT: usize = 3;
 /// This many findings of a claim are compared.
 const CANDIDATES: usize = 20;
 
@@ -195,7 +197,9 @@ impl Account {
         let mut between = faults.steps(from, to);
         between.extend(elections(run).filter(|step| (from..=to).contains(&step.at)));
         between.sort_by_key(|step| step.at);
-        moments.extend(between.iter().rev().map(|step| step.at));
+        // Without operations nothing bounds the time, and the first faults of a run tell little of its end.
+        let recent = if shown.is_empty() { RECENT } else { usize::MAX };
+        moments.extend(between.iter().rev().take(recent).map(|step| step.at));
         steps.extend(shape.pending(&run.calls, to));
         if finding.claim == Claim::NO_CRASH {
             moments.splice(..0, faults.last_start(to));
