@@ -268,7 +268,8 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
             "{subject} lost {lost} of {all} acknowledged writes{circumstance}{}.",
             on_keys(verdict)
         ));
-        sentences.extend(extent(verdict));
+        // An upgrade loses what is old, and not what came within some time.
+        sentences.extend(extent(verdict).filter(|_| verdict.exposure().upgraded_to.is_none()));
     }
     if is_stale {
         let stale = thousands(stale);

@@ -29,6 +29,25 @@ fn a_backup_without_the_log_is_incomplete() {
 }
 
 #[test]
+fn the_report_of_a_backup_has_its_steps() {
+    let keys =
+        with("steps.backup = 'head -n -9 wal >$BACKUP/wal'\nsteps.restore = 'cp $BACKUP/* .'");
+    let changes = [("nodes = 1", &*keys), ("> 2000", "> 1e9")];
+    let place = run(STORE, &changes, "--only backups", 1, &[]);
+    place.run(0, "pack latest --out a.tgz");
+    let mut tar = std::process::Command::new("tar");
+    tar.args(["xOf", "a.tgz", "--wildcards", "*/REPORT.md"]);
+    let report = crate::support::program::output(0, tar.current_dir(&place.0));
+    let parts = [
+        "## The procedures",
+        "n1 ran the step backup",
+        "head -n -9 wal",
+        "cp $BACKUP/* .",
+    ];
+    crate::support::program::has(&report, &parts);
+}
+
+#[test]
 fn a_restore_into_a_cluster_that_kept_its_data_is_not_tested() {
     let keys = with("steps.backup = 'date >$BACKUP/x'\nsteps.restore = 'true'");
     let changes = [

@@ -1,6 +1,7 @@
 //! The bug report of an archive, in Markdown. What a server or a user wrote stands in code blocks.
 
 use crate::hosts::disks::DISKS;
+use crate::nemesis::effects::operations::Procedure;
 use crate::report::account::Account;
 use crate::report::escape::one_line;
 use crate::report::recorded::Recorded;
@@ -46,6 +47,7 @@ pub(super) fn text(run: &Recorded, plan: &Scenario) -> Option<String> {
             .join(" "),
     );
     text += &format!("## What happened\n\n{}", counterexample(run));
+    text.extend(procedures(run, plan));
     text += &format!(
         "## How often\n\n{}",
         prose(&verdict.causes().rates().map_or(
@@ -67,7 +69,7 @@ pub(super) fn text(run: &Recorded, plan: &Scenario) -> Option<String> {
 
 fn counterexample(run: &Recorded) -> String {
     let mut text = match (Account::lead(run), run.verdict.findings.first()) {
-        (Some(account), _) => block(&account.text(run, 6, WIDTH)),
+        (Some(account), _) => block(&account.text(run, 12, WIDTH)),
         (_, Some(first)) => block(&terminal::describe(
             &run.verdict,
             first,
@@ -97,15 +99,53 @@ fn counterexample(run: &Recorded) -> String {
                 let lines = Vec::from_iter(log.text.lines());
                 let at = lines.iter().position(|line| line.contains(fatal))?;
                 Some(String::from_iter(
-                    lines[at.saturating_sub(3)..]
+                    lines[at.saturating_sub(12)..]
                         .iter()
-                        .take(22)
+                        .take(31)
                         .map(|line| format!("{line:.900}\n")),
                 ))
             })
     });
     text.extend(stack.map(|stack| format!("Its log:\n\n{}", block(&stack))));
+    let others = (run.verdict.claims.iter())
+        .filter_map(|claim| run.verdict.first_finding(claim))
+        .map(|first| format!("{} {} ({})\n", first.id, first.anomaly, first.claim));
+    let others = Vec::from_iter(others);
+    if others.len() > 1 {
+        let all = block(&others.concat());
+        text += &format!("The first finding of each violated claim:\n\n{all}");
+    }
     text
+}
+
+/// All that an operator did, and the commands. An earlier step may be the cause.
+fn procedures(run: &Recorded, plan: &Scenario) -> Option<String> {
+    let (operations, system) = plan.operations().zip(plan.system.described())?;
+    let tally = Observed::of(&run.calls)?.seen.at_points?;
+    let told = tally.story.iter().map(|one| {
+        let seconds = one.at_ms as f64 / 1e3;
+        format!("{seconds:7.1} s  {}\n", one_line(&one.words))
+    });
+    let mut text = format!("## The procedures\n\n{}", block(&String::from_iter(told)));
+    text.extend(
+        (tally.operations.and_then(|all| all.untested))
+            .map(|why| format!("Not finished:\n\n{}", block(&why))),
+    );
+    let steps = settings::to_data(&system.steps);
+    let mut names = Vec::from_iter(operations.procedures.iter().flat_map(|one| one.steps()));
+    names.dedup();
+    for name in names {
+        text.extend(
+            (steps[name]["run"].as_str())
+                .map(|command| format!("The step `{name}`:\n\n{}", block(command))),
+        );
+    }
+    if operations.has(Procedure::Actions) {
+        for (name, command) in &system.explore.actions {
+            text += &(prose(&format!("The action {name}:")) + &block(command));
+        }
+    }
+    Some(text)
 }
 
 fn set_up(run: &Recorded, plan: &Scenario) -> String {
@@ -126,7 +166,12 @@ fn set_up(run: &Recorded, plan: &Scenario) -> String {
     );
     text.extend(plan.faults.iter().take(6).map(|fault| {
         let mut keys = settings::to_data(fault);
-        keys.as_object_mut().map(|keys| keys.remove("tried"));
+        // The procedures show which crashes there were.
+        let noise = match fault.effect.operations() {
+            Some(_) => "by",
+            None => "tried",
+        };
+        keys.as_object_mut().map(|keys| keys.remove(noise));
         format!("fault: {keys}\n")
     }));
     let roles = plan

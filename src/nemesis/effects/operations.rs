@@ -55,6 +55,20 @@ pub(crate) enum Procedure {
 }
 
 impl Procedure {
+    /// The steps of a system file that carry it out, or check it.
+    pub(crate) fn steps(self) -> &'static [&'static str] {
+        match self {
+            Self::Actions => &[],
+            Self::Replace | Self::Resize => &["leave", "join", "joined", "members"],
+            Self::Promotion => &["promote", "rejoin"],
+            Self::RollingUpgrade | Self::FullUpgrade | Self::PartialRollback | Self::Rollback => {
+                &["upgrade", "upgraded"]
+            }
+            Self::Backup => &["backup", "restore", "import"],
+            Self::Damage | Self::Restart => &["ready", "settled", "state"],
+        }
+    }
+
     pub(crate) fn changes_version(self) -> bool {
         matches!(
             self,
@@ -236,7 +250,9 @@ impl Flaw {
             Self::TornBackup => "a backup was no consistent snapshot",
             Self::MemberDisagreement => "the nodes disagreed on their members",
             Self::ForgottenChange => "a restart undid a membership change",
-            Self::SilentDamage => "a damaged node kept wrong data, and said that it was healthy",
+            Self::SilentDamage => {
+                "a damaged node differed from its peers, and said that it was healthy"
+            }
         }
     }
 }

@@ -127,8 +127,8 @@ impl<B: Backend> Operator<'_, B> {
             Likeness::Differs(own, others) => {
                 let name = self.name(node);
                 Err(self.breach(Flaw::SilentDamage, vec![
-                    format!("its peers hold {others}"),
-                    format!("{name} holds {own}"),
+                    format!("the state of its peers is “{others}”"),
+                    format!("the state of {name} is “{own}”"),
                     format!("On {name}, {what}. It says that it is healthy, but its data differs from that of its peers."),
                 ]))
             }
