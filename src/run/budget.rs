@@ -165,6 +165,9 @@ impl Budget {
 
 /// Half of what the healthy cluster took, since faults take nodes away. A read counts as a third of a write.
 fn fit_load(plan: &mut Scenario, pace: &Pace) {
+    let mut crashes = plan.faults.iter().filter_map(|one| one.effect.crashes());
+    // A deposed leader's backlog has one write for each client. At a low rate most of them are idle.
+    let backlog = (crashes.any(|one| one.cuts_elections())).then_some(plan.load.clients);
     let (Some(taken), load) = (pace.load, &mut plan.load) else {
         return;
     };
@@ -189,6 +192,7 @@ fn fit_load(plan: &mut Scenario, pace: &Pace) {
         whole(Duration::from_secs(8) * load.clients / taken.writes_per_s)
             .min(Duration::from_secs(8)),
     );
+    load.clients = backlog.unwrap_or(load.clients);
 }
 
 fn whole(time: Duration) -> Duration {
@@ -246,7 +250,11 @@ mod tests {
             (budget(600, 1, Some(7200)), 1, 2, [8, 300, 900]),
         ] {
             for trial in &trials {
-                budget.fitted(trial, budget.time).validate().unwrap();
+                let fitted = budget.fitted(trial, budget.time);
+                fitted.validate().unwrap();
+                if trial.name == "interrupted-elections" {
+                    assert_eq!(fitted.load.clients, 40);
+                }
             }
             let Scenario { load, faults, .. } = budget.fitted(trial, budget.time);
             let crashes = faults[0].effect.crashes().unwrap();

@@ -35,8 +35,8 @@ struct Writers {
 }
 
 struct Learnt {
-    /// How many writes a vote takes.
-    vote: u64,
+    /// The fewest writes that a vote has taken. A thawed voter may also get a repeated request, or campaign itself.
+    vote: Option<u64>,
     /// The last cut of this chain.
     last: Option<Landed>,
     /// A candidate whose log is too old for this quorum.
@@ -64,7 +64,7 @@ impl<B: Backend> Director<'_, B> {
     pub(super) async fn interrupt_elections(&mut self) -> Result<(), End> {
         self.tally.coverage.elections = Some(0);
         let mut learnt = Learnt {
-            vote: 1,
+            vote: None,
             last: None,
             loser: None,
         };
@@ -254,7 +254,7 @@ impl<B: Backend> Director<'_, B> {
             files::arm(
                 &nodes[node],
                 Trap {
-                    skip: learnt.vote - 1,
+                    skip: learnt.vote.unwrap_or(1) - 1,
                     thaws: true,
                     ..at_write()
                 },
@@ -307,7 +307,8 @@ impl<B: Backend> Director<'_, B> {
                     .map(|()| Tried::Again);
             }
             if cut == Cut::DoomedLeader {
-                learnt.vote = writes;
+                tracing::debug!("a vote took {writes} writes");
+                learnt.vote = Some(learnt.vote.map_or(writes, |fewest| fewest.min(writes)));
             }
             learnt.last = Some(Landed {
                 cut,
