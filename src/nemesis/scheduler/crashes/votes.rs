@@ -307,7 +307,7 @@ impl<B: Backend> Director<'_, B> {
                     .map(|()| Tried::Again);
             }
             if cut == Cut::DoomedLeader {
-                tracing::debug!("a vote took {writes} writes");
+                tracing::info!("a vote took {writes} writes");
                 learnt.vote = Some(learnt.vote.map_or(writes, |fewest| fewest.min(writes)));
             }
             learnt.last = Some(Landed {

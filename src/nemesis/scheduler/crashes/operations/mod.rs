@@ -246,7 +246,13 @@ impl<'a, B: Backend> Operator<'a, B> {
         End::Over
     }
 
-    fn breach(&mut self, anomaly: Flaw, because: Vec<String>) -> End {
+    fn breach(&mut self, anomaly: Flaw, mut because: Vec<String>) -> End {
+        if let Some(last) = because.last_mut()
+            && self.round.is_prelude
+            && self.plan.upgrades()
+        {
+            *last += " That was the old version, before the upgrade.";
+        }
         let at_ms = self.stamp();
         self.results.breaches.push(Breach {
             anomaly,
