@@ -398,4 +398,19 @@ mod tests {
             assert_eq!(summary.word().code(), code);
         }
     }
+
+    #[test]
+    fn a_search_with_mostly_undecided_episodes_is_no_pass() {
+        for (clean, undecided, code) in [(5, 0, 0), (5, 5, 0), (5, 6, 2), (0, 1, 2)] {
+            let summary = Summary {
+                episodes: [
+                    (Outcome::Clean.name(), clean),
+                    (Outcome::Undecided.name(), undecided),
+                ]
+                .into(),
+                ..Summary::default()
+            };
+            assert_eq!(summary.word().code(), code, "{clean} and {undecided}");
+        }
+    }
 }

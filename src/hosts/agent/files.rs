@@ -89,10 +89,8 @@ pub(crate) struct Trap {
     pub needs_tear: bool,
     /// How long the other threads go on while the caller is held, as if the call were slow.
     pub linger: Duration,
-    /// It springs only if none of its calls was made for this long, since it was set,
+    /// It springs only if none of its calls was made for this long, since it was set.
     pub quiet: Duration,
-    /// and lets this many pass first.
-    pub skip: u64,
     /// Whether setting it thaws the servers, so that none of their calls slips through.
     pub thaws: bool,
 }

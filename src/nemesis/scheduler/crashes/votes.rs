@@ -24,6 +24,8 @@ const QUIET: Duration = Duration::from_millis(130);
 const MESSAGE: Duration = Duration::from_millis(200);
 /// How often a cut is tried with one quorum. Votes can split, and candidates lose.
 const TRIES: usize = 14;
+/// The most writes that a vote may take.
+const VOTE_WRITES: usize = 12;
 /// After `time`, chains go on until this many cuts have landed.
 const ENOUGH: usize = 20;
 
@@ -35,8 +37,6 @@ struct Writers {
 }
 
 struct Learnt {
-    /// The fewest writes that a vote has taken. A thawed voter may also get a repeated request, or campaign itself.
-    vote: Option<u64>,
     /// The last cut of this chain.
     last: Option<Landed>,
     /// A candidate whose log is too old for this quorum.
@@ -64,7 +64,6 @@ impl<B: Backend> Director<'_, B> {
     pub(super) async fn interrupt_elections(&mut self) -> Result<(), End> {
         self.tally.coverage.elections = Some(0);
         let mut learnt = Learnt {
-            vote: None,
             last: None,
             loser: None,
         };
@@ -251,16 +250,10 @@ impl<B: Backend> Director<'_, B> {
         let voters = Vec::from_iter(quorum.iter().copied().filter(|node| *node != candidate));
         let mut voter = writers.second.filter(|_| learnt.loser != Some(candidate));
         if let Some(node) = voter.filter(|_| cut == Cut::OneBatch) {
-            files::arm(
-                &nodes[node],
-                Trap {
-                    skip: learnt.vote.unwrap_or(1) - 1,
-                    thaws: true,
-                    ..at_write()
-                },
-            )
-            .await?;
-            voter = files::sprung(&nodes[node], MESSAGE).await?.and(voter);
+            if !scene.step_to_first_batch(candidate, node).await? {
+                scene.await_candidates(&[candidate]).await?;
+                voter = None;
+            }
         }
         let Some(voter) = voter else {
             return scene.await_candidates(&voters).await.map(|()| Tried::Again);
@@ -275,27 +268,18 @@ impl<B: Backend> Director<'_, B> {
             ..template.clone()
         };
         let thaw = async {
-            let (before, released) = tokio::join!(
-                scene.writes_of(voter),
-                files::release(&nodes[candidate], false)
-            );
+            let released = files::release(&nodes[candidate], false).await;
             scene.until_applied().await;
             scene.await_candidates(&voters).await?;
             released?;
             scene.within(MESSAGE / 2, |_| false).await;
-            let asked = [candidate];
-            let (after, leader) =
-                tokio::join!(scene.writes_of(voter), scene.life.backend.leader(&asked));
-            Ok::<_, End>((
-                after?.saturating_sub(before?) + 1,
-                leader.is_ok_and(|leader| leader.is_some()),
-            ))
+            Ok::<_, End>(scene.leads(candidate).await)
         };
         let why = format!("{} wrote after {}", self.name(voter), self.name(candidate));
         let (link, thawed) =
             tokio::join!(biased; scene.begin((entry, &fault), vec![candidate], why), thaw);
         let tried = async {
-            let (writes, leads) = thawed?;
+            let leads = thawed?;
             if !leads && cut != Cut::LateVote {
                 learnt.loser = learnt
                     .last
@@ -305,10 +289,6 @@ impl<B: Backend> Director<'_, B> {
                     .await_candidates(&[candidate])
                     .await
                     .map(|()| Tried::Again);
-            }
-            if cut == Cut::DoomedLeader {
-                tracing::info!("a vote took {writes} writes");
-                learnt.vote = Some(learnt.vote.map_or(writes, |fewest| fewest.min(writes)));
             }
             learnt.last = Some(Landed {
                 cut,
@@ -483,6 +463,38 @@ impl<B: Backend> Scene<'_, B> {
             writers
         });
         all.into_iter().collect::<Result<(), End>>().and(writers)
+    }
+
+    /// Takes a frozen voter from write to write, until one follows the candidate's victory. Returns whether it is frozen there.
+    /// A vote takes more writes in a new term, so they cannot be counted.
+    async fn step_to_first_batch(&self, candidate: usize, voter: usize) -> Result<bool, End> {
+        let nodes = &self.hosts.cluster.nodes;
+        // Its trap would hold it at its first entry.
+        let (released, before) = tokio::join!(
+            files::release(&nodes[candidate], false),
+            self.writes_of(candidate)
+        );
+        let before = released.map_err(End::from).and(before)?;
+        for _ in 0..VOTE_WRITES {
+            let next = Trap {
+                thaws: true,
+                ..at_write()
+            };
+            files::arm(&nodes[voter], next).await?;
+            if files::sprung(&nodes[voter], MESSAGE * 2).await?.is_none() {
+                break;
+            }
+            // Most leaders begin with an entry, which is quicker to see than their role.
+            if self.writes_of(candidate).await? > before || self.leads(candidate).await {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn leads(&self, node: usize) -> bool {
+        let leader = self.life.backend.leader(&[node]).await;
+        leader.is_ok_and(|leader| leader.is_some())
     }
 
     /// Waits until the part that has just begun is in force. Its proof takes longer.

@@ -74,14 +74,11 @@ impl Trapper {
         let Some(trap) = self.armed.take_if(|trap| {
             let is_wanted = trap.at.iter().any(|at| (at.0, &at.1) == (side, point))
                 || trap.at_any.contains(&(side, point.call)) && !trap.except.contains(site);
-            let is_due = is_wanted
+            is_wanted
                 && self
                     .quiet_since
                     .replace(Instant::now())
-                    .is_none_or(|since| since.elapsed() >= trap.quiet);
-            let springs = is_due && trap.skip == 0;
-            trap.skip = trap.skip.saturating_sub(is_due.into());
-            springs
+                    .is_none_or(|since| since.elapsed() >= trap.quiet)
         }) else {
             return false;
         };
