@@ -24,16 +24,16 @@ fn refusal(condition: &str) -> String {
 #[track_caller]
 fn assert_run(trial: &str, keys: &str, changes: &[(&str, &str)], code: i32, parts: &[&str]) {
     let place = Place::new("verdicts");
-    let mut store = include_str!("crashes/store.py").to_owned();
+    let mut texts = [
+        include_str!("crashes/store.py").to_owned(),
+        format!("{keys}\n{}", include_str!("crashes/system.toml")),
+    ];
     for (old, new) in [("data = json", PRELUDE)].iter().chain(changes) {
-        assert!(store.contains(old), "{old}");
-        store = store.replace(old, new);
+        let text = texts.iter_mut().find(|text| text.contains(old)).expect(old);
+        *text = text.replace(old, new);
     }
-    place.file("store.py", &store);
-    place.file(
-        "system.toml",
-        &format!("{keys}\n{}", include_str!("crashes/system.toml")),
-    );
+    place.file("store.py", &texts[0]);
+    place.file("system.toml", &texts[1]);
     let mut run = place.command(&format!("run system.toml --only {trial}"));
     let said = output(code, run.envs(std::env::vars()));
     has(&Vec::from_iter(said.split_whitespace()).join(" "), parts);
@@ -154,4 +154,32 @@ fn one_failed_recovery_in_ten_counts() {
 fn crash_points_without_a_file_are_not_tested() {
     let hides = ("bug == \"hides-files\"", "True");
     assert_run("crash-points", "", &[hides], 2, &["NOT TESTED"]);
+}
+
+/// The first of three nodes has the data, and serves only while it reaches both others.
+#[test]
+fn crashes_without_a_quorum_through_the_victim_are_not_tested() {
+    let forwards = "import socket, urllib.request
+        peers = os.environ['ADDRESSES'].split()
+        if os.environ['INDEX'] != '1':
+            request = urllib.request.Request(f'http://{peers[0]}:7000{self.path}', body, method=self.command)
+            body = urllib.request.urlopen(request).read()
+            return self.wfile.write(b'HTTP/1.1 200 OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s' % (len(body), body))
+        for peer in peers: socket.create_connection((peer, 7000), 0.3).close()
+        with lock:";
+    let changes = [
+        ("with lock:", forwards),
+        ("nodes = 1", "nodes = 3\nclient.forwards = true"),
+    ];
+    let parts = ["NOT TESTED", "no quorum that needed a crashed node"];
+    assert_run("crash-points", "", &changes, 0, &parts);
+}
+
+#[test]
+fn an_uncaught_exception_is_named_and_breaks_no_claim() {
+    // Only once, since the stacks of several threads would mix.
+    let raises = "with lock:
+            if starts == 2 and not first.cache_info().currsize: raise KeyError(first())";
+    let changes = [("with lock:", raises)];
+    assert_run("all-killed", "", &changes, 0, &["HELD", "KeyError"]);
 }
