@@ -249,11 +249,11 @@ impl<B: Backend> Director<'_, B> {
         };
         let voters = Vec::from_iter(quorum.iter().copied().filter(|node| *node != candidate));
         let mut voter = writers.second.filter(|_| learnt.loser != Some(candidate));
-        if let Some(node) = voter.filter(|_| cut == Cut::OneBatch) {
-            if !scene.step_to_first_batch(candidate, node).await? {
-                scene.await_candidates(&[candidate]).await?;
-                voter = None;
-            }
+        if let Some(node) = voter.filter(|_| cut == Cut::OneBatch)
+            && !scene.step_to_first_batch(candidate, node).await?
+        {
+            scene.await_candidates(&[candidate]).await?;
+            voter = None;
         }
         let Some(voter) = voter else {
             return scene.await_candidates(&voters).await.map(|()| Tried::Again);
