@@ -180,6 +180,8 @@ fn an_uncaught_exception_is_named_and_breaks_no_claim() {
     // Only once, since the stacks of several threads would mix.
     let raises = "with lock:
             if starts == 2 and not first.cache_info().currsize: raise KeyError(first())";
-    let changes = [("with lock:", raises)];
-    assert_run("all-killed", "", &changes, 0, &["HELD", "KeyError"]);
+    let changes = [("data = json", PRELUDE), ("with lock:", raises)];
+    // It is not stored, since a stored run has no logs.
+    let (store, parts) = (crate::defaults::STORE, ["HELD", "KeyError"]);
+    crate::defaults::run(store, &changes, "--only all-killed", 0, &parts);
 }
