@@ -820,7 +820,7 @@ fn a_partition_that_others_healed(stage: &Stage<'_>) {
 
 /// Two machines share a directory; one of them is killed.
 fn a_campaign_is_resumed(stage: &Stage<'_>) {
-    let trial = stage.trial(&format!("{SEMI_SYNC}[load]\ntime = \"500ms\"\n"));
+    let trial = stage.trial(&format!("{SEMI_SYNC}[load]\ntime = \"1500ms\"\n"));
     let into = stage.place.join("shared");
     let shared = into.to_string_lossy();
     let part = |part| {
