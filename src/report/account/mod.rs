@@ -21,7 +21,7 @@ use crate::trial::claim::Claim;
 
 /// This many operations of a proof are told, and this many faults and elections between them.
 const MOST: (usize, usize) = (4, 5);
-/// Before a crash or an outage, log lines count from the last so many faults on.
+/// The log lines of a crash or an outage begin at one of the last `RECENT` faults.
 const RECENT: usize = 3;
 /// This many findings of a claim are compared.
 const CANDIDATES: usize = 20;

@@ -85,7 +85,7 @@ pub(crate) struct Settling {
     /// The nodes that were not read because only the leader counts, and those that redirected a read.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub retired: Vec<String>,
-    /// The nodes that have left the cluster for good. Checkers read it.
+    /// The nodes that a membership change has removed. Checkers read it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former: Vec<String>,
     /// Whether a node may take a write without knowing the earlier ones. Checkers read it.
