@@ -132,8 +132,12 @@ fn explain(ledger: &Ledger<'_>, row: &Row<'_>) -> Anomaly {
     let next = |event: &&crate::faults::Event<'_>| {
         !crate::faults::is_remark(event.f.as_str()) && !event.failed && event.began > ack
     };
-    let mut last = ack;
-    for event in ledger.events.iter().filter(next).take(3) {
+    let (mut last, mut told) = (ack, String::new());
+    // A run heals once more after its faults, which changes nothing.
+    let is_new = |event: &&crate::faults::Event<'_>| {
+        std::mem::replace(&mut told, event.as_clause()) != told
+    };
+    for event in ledger.events.iter().filter(next).filter(is_new).take(3) {
         let after = duration(event.began.saturating_sub(last));
         because.push(format!("{after} later, {}.", event.as_clause()));
         last = event.began;
@@ -378,7 +382,7 @@ mod tests {
     fn a_write_newer_than_all_that_is_left_is_lost_and_named() {
         let report = judge(
             "n:partition=[n1] n:partition=[n1] 0:w1 0:ok%n1 0:w2 0:ok%n1 n:heal n:heal \
-             n:promote=n2 n:promote=n2 8:fr%n1 8:ok=1 9:fr%n2 9:ok=1",
+             n:heal n:heal n:promote=n2 n:promote=n2 8:fr%n1 8:ok=1 9:fr%n2 9:ok=1",
         );
         assert_eq!(report.verdict, Verdict::Violated);
         assert_eq!(report.number("lost"), Some(1));
@@ -393,7 +397,7 @@ mod tests {
             "5 ms before the write was acknowledged, n1 was partitioned.\n\
              write 2 (p0, n1) ran from 4 ms to 5 ms and was acknowledged.\n\
              1 ms later, the network healed.\n\
-             2 ms later, n2 was promoted.\n\
+             4 ms later, n2 was promoted.\n\
              2 was acknowledged, but after recovery n1 and n2 hold 1, written before it."
         );
     }
