@@ -233,6 +233,30 @@ fn commits_are_told_apart_across_restarts_and_idle_calls_are_no_points() {
 }
 
 #[test]
+fn a_commit_after_those_of_a_long_start_is_a_point_of_its_own() {
+    let source = r#"#include <fcntl.h>
+        #include <unistd.h>
+        void commit(int file, int depth) {
+            if (depth) commit(file, depth - 1);
+            else { write(file, "x", 1); fsync(file); }
+        }
+        int main(void) {
+            int file = open("log", O_WRONLY | O_CREAT | O_APPEND, 0600);
+            for (int depth = 0; depth < 20; depth++) commit(file, depth);
+        }"#;
+    let host = Host::new();
+    fs::write(host.place.path().join("main.c"), source).unwrap();
+    shell(host.place.path(), "cc -w main.c");
+    assert_eq!(host.launch("../a.out", false).line(), None);
+    let all = host.watched().points.into_iter();
+    let syncs = all.filter(|one| one.site.point.call == Call::Fsync);
+    let mut counts = Vec::from_iter(syncs.map(|one| one.count));
+    counts.sort_unstable();
+    // Those beyond the limit share one point.
+    assert_eq!(counts, [[1; 16].as_slice(), &[4]].concat());
+}
+
+#[test]
 fn a_commit_is_one_point_in_children_that_were_forked_at_any_depth() {
     let source = r#"#include <fcntl.h>
         #include <unistd.h>
