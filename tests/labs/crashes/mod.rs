@@ -47,6 +47,11 @@ fn run(place: &Place, code: i32, arguments: &str) -> String {
     Vec::from_iter(said.split_whitespace()).join(" ")
 }
 
+fn verdict(place: &Place) -> serde_json::Value {
+    let text = std::fs::read_to_string(place.0.join("runs/latest/verdict.json"));
+    serde_json::from_str(&text.expect("a verdict")).expect("JSON")
+}
+
 /// A trial with that fault, and a load that reads back what it wrote.
 fn crashes(place: &Place, keys: &str) {
     place.file("t.toml", &format!(
@@ -168,10 +173,25 @@ fn a_node_far_behind_crashes_at_each_point_of_one_catch_up() {
     let place = walstore("");
     crashes(&place, "during = ['catch-up'], behind = 600, time = '1ms'");
     has(&run(&place, 0, "t.toml"), &["HELD", "in 1 episode"]);
-    let verdict = std::fs::read_to_string(place.0.join("runs/latest/verdict.json")).unwrap();
-    let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
-    let hit = &verdict["figures"]["exposure"]["coverage"]["hit"];
+    let hit = &verdict(&place)["figures"]["exposure"]["coverage"]["hit"];
     assert!(hit.as_array().unwrap().len() >= 3, "{hit}");
+}
+
+#[test]
+fn both_a_leader_and_a_follower_get_traps_in_their_starts() {
+    let place = walstore("");
+    crashes(&place, "during = ['recovery'], time = '1ms', longest = '90s'");
+    has(&run(&place, 0, "t.toml"), &["HELD"]);
+    let history = std::fs::read(place.0.join("runs/latest/history.jsonl.zst")).unwrap();
+    let history = String::from_utf8(zstd::decode_all(&history[..]).unwrap()).unwrap();
+    let evidence = history.lines().rfind(|line| line.contains("at-points"));
+    let evidence: serde_json::Value = serde_json::from_str(evidence.unwrap()).unwrap();
+    let crashes = &evidence["value"]["seen"]["at-points"]["crashes"];
+    // The first start is undisturbed. Each chain begins with a crash at no point.
+    let chains = crashes.as_array().unwrap()[1..].iter();
+    let chains = chains.filter(|crash| crash["at"].is_null());
+    let leads = Vec::from_iter(chains.map(|crash| crash["was-leader"].as_bool().unwrap()));
+    assert!(leads.contains(&true) && leads.contains(&false), "{crashes}");
 }
 
 fn leaderless() -> Place {
@@ -201,8 +221,8 @@ fn leaderless() -> Place {
 fn a_server_that_waits_for_silent_peers_gets_its_quorums_and_a_crash_in_a_rollback() {
     let place = leaderless();
     has(&run(&place, 0, "t.toml"), &["HELD"]);
-    let verdict = std::fs::read_to_string(place.0.join("runs/latest/verdict.json")).unwrap();
-    let verdict: serde_json::Value = serde_json::from_str(&verdict).unwrap();
+    let verdict = verdict(&place);
+    assert!(verdict["faults"].to_string().contains("with a TCP reset"));
     let coverage = &verdict["figures"]["exposure"]["coverage"];
     assert!(
         coverage["through-victim"].as_u64().unwrap() >= 1,

@@ -11,6 +11,7 @@
 //! 3. With enough time, every point that servers keep coming to is hit.
 //! 4. A moment without calls of its own gets a crash at a call of the load.
 //! 5. Under load, the files with the clients' data go first, unless a trap has waited for them in vain.
+//! 6. With enough time, both a leader and a follower crash while they start.
 //!
 //! `time` is longer for a server that restarts quickly, so that each point of its load is hit in several passes.
 
@@ -49,6 +50,14 @@ struct Pass {
     spent: BTreeSet<(Site, bool)>,
 }
 
+/// Whose starts have had a trap. A primary recovers by other code than a standby, and only its own start shows those points.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Started {
+    Nobody,
+    Only { leader: bool },
+    All,
+}
+
 /// The lowest goes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
@@ -67,6 +76,7 @@ pub(super) struct Aim<'a> {
     passes: BTreeMap<Moment, Pass>,
     /// The sites that the last traps waited for.
     awaited: BTreeSet<Site>,
+    started: Started,
     turn: usize,
     /// After `time`, only points that were never hit are wanted.
     is_overtime: bool,
@@ -81,6 +91,7 @@ impl<'a> Aim<'a> {
             points: Points::default(),
             passes: BTreeMap::new(),
             awaited: BTreeSet::new(),
+            started: Started::Nobody,
             turn: 0,
             is_overtime: false,
             fruitless: 0,
@@ -131,6 +142,7 @@ impl<'a> Aim<'a> {
 
     fn may_have_more(&self, moment: Moment) -> bool {
         self.passes.get(&moment).is_none_or(|pass| pass.number == 0)
+            || self.unstarted_role(moment).is_some()
             || [false, true]
                 .into_iter()
                 .any(|leads| !self.open(moment, leads).is_empty())
@@ -143,7 +155,23 @@ impl<'a> Aim<'a> {
                 .first()
                 .map(|(rank, _)| std::cmp::Reverse(*rank))
         };
-        (best(true) != best(false)).then(|| best(true) > best(false))
+        self.unstarted_role(moment)
+            .or((best(true) != best(false)).then(|| best(true) > best(false)))
+    }
+
+    /// A victim gets traps in its start. `leads` is None if there is no choice of roles.
+    pub(super) fn note_start(&mut self, leads: Option<bool>) {
+        self.started = match (self.started, leads) {
+            (Started::Nobody, Some(leader)) => Started::Only { leader },
+            _ => Started::All,
+        };
+    }
+
+    fn unstarted_role(&self, moment: Moment) -> Option<bool> {
+        match (moment, self.started) {
+            (Moment::Recovery, Started::Only { leader }) => Some(!leader),
+            _ => None,
+        }
     }
 
     /// Whether the points that are left are rare. Then every node gets a trap, and the first that comes to one is the victim.

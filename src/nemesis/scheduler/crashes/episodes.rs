@@ -45,6 +45,9 @@ impl<B: Backend> Director<'_, B> {
             (Moment::TornWrite, ..) => self.torn_write(victim).await,
             (Moment::Compaction, ..) => self.compaction(victim).await,
             (Moment::Recovery | Moment::CatchUp, ..) => {
+                let has_choice = !self.has_role() && self.scene.group.len() > 1;
+                let leader = self.leader.filter(|_| has_choice);
+                self.aim.note_start(leader.map(|leader| leader == victim));
                 let chain = self.chain(Moment::Recovery).unwrap_or(1);
                 self.crash(
                     victim,
@@ -135,14 +138,18 @@ impl<B: Backend> Director<'_, B> {
         *fitting.next().unwrap_or(&near[0])
     }
 
-    /// The victim, and the others that may take its place.
-    fn with_others(&self, victim: usize, moment: Moment) -> Vec<usize> {
-        let has_role = matches!(
+    /// Whether the trial names the role of its victims.
+    fn has_role(&self) -> bool {
+        matches!(
             self.scene.life.fault.target,
             Some(Target::Leader | Target::Follower)
-        );
+        )
+    }
+
+    /// The victim, and the others that may take its place.
+    fn with_others(&self, victim: usize, moment: Moment) -> Vec<usize> {
         let mut victims = vec![victim];
-        if !has_role && self.aim.wants_any_node(moment) {
+        if !self.has_role() && self.aim.wants_any_node(moment) {
             victims.extend(self.scene.others(&[self.cut_off(), vec![victim]].concat()));
         }
         victims

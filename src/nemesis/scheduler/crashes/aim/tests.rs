@@ -217,6 +217,30 @@ fn after_a_miss_both_roles_wait_for_their_own_rare_points() {
 }
 
 #[test]
+fn the_other_role_gets_a_start_although_all_known_points_are_hit() {
+    let crashes = crashes(1, 60);
+    for first in [Some(false), Some(true), None] {
+        let (mut aim, mut leads, mut wanted) = (Aim::new(&crashes), first, Vec::new());
+        for second in 0..20 {
+            if aim
+                .next(&[Moment::Recovery], Duration::from_secs(second))
+                .is_none()
+            {
+                break;
+            }
+            leads = aim.wants_leader(Moment::Recovery).or(leads);
+            wanted.push(leads);
+            aim.note_start(leads);
+            let (leads, site) = (leads == Some(true), call("write wal", 1, 1).site);
+            aim.learn(Moment::Recovery, leads, Some(site));
+            aim.learn(Moment::Recovery, leads, None);
+        }
+        let other = first.map(|leads| Some(!leads));
+        assert_eq!(wanted, Vec::from_iter([first].into_iter().chain(other)));
+    }
+}
+
+#[test]
 fn a_twin_counts_only_if_it_is_frequent_or_was_hit() {
     let calls = [
         call("create twin1", 1, 2),
