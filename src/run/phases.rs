@@ -360,7 +360,7 @@ impl<T: Observable> Phases<'_, T> {
             false => Duration::ZERO,
         };
         let recovered_by = healed_at.saturating_add(nanos(load.recovery()));
-        let settling = self
+        let (settling, replicas) = self
             .settle(&mut interpreter, &before, &equal, (limit, recovered_by))
             .await?;
         let wanted = wanted_node_states(self.plan);
@@ -386,7 +386,9 @@ impl<T: Observable> Phases<'_, T> {
             let left = patience
                 .limit()
                 .saturating_sub(Duration::from_nanos(self.now() - healed_at));
-            writes.lapses = self.lapses(&mut interpreter, &duties, left).await?;
+            writes.lapses = self
+                .lapses(&mut interpreter, &duties, &replicas, left)
+                .await?;
             if !writes.lapses.is_empty() {
                 writes.after_ms = (self.now() - healed_at) / 1_000_000;
             }

@@ -143,25 +143,47 @@ fn large_values_reach_a_compaction_and_a_pass_says_if_none_came() {
     has(&page, &["fsync wal", "survived"]);
 }
 
-#[test]
-fn a_node_that_no_longer_serves_is_found_although_the_others_do() {
-    let forwards = "if os.environ['INDEX'] != '1':
+/// The other nodes pass their requests to the first, unless they have a bug.
+const FORWARDS: (&str, &str) = ("with lock:", "if os.environ['INDEX'] != '1':
             if False: return self.send_error(503)
             first = 'http://' + os.environ['ENDPOINTS'].split(',')[0] + self.path
             body = urllib.request.urlopen(urllib.request.Request(first, body, method=self.command)).read()
             return self.wfile.write(b'HTTP/1.1 200 OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s' % (len(body), body))
-        with lock:";
+        with lock:");
+const RESTARTS: (&str, &str) = (
+    "data = json",
+    "has_restarted = Path('wal').exists()\ndata = json",
+);
+
+#[test]
+fn a_node_that_refuses_one_old_key_has_not_recovered_if_another_serves_it() {
+    let refuses = "has_restarted and self.path.endswith('-r1')";
+    let (one, all) = (
+        format!("if {refuses} and os.environ['INDEX'] == '3'"),
+        format!("if {refuses}: return self.send_error(503)\n        body = self.rfile"),
+    );
+    let changes = |bug| {
+        let nodes = ("nodes = 1", "nodes = 3\nexplore.recovery = '8s'");
+        [IMPORTS, nodes, RESTARTS, FORWARDS, bug]
+    };
+    let lapse = "n3 still serves no reads of \"r1\", unlike n1";
+    finds(STORE, &changes(("if False", &one)), "all-killed", &[lapse]);
+    // Then the client's read may be at fault.
+    let changes = changes(("body = self.rfile", &all));
+    let why = "final reads failed on n1, n2, n3";
+    run(STORE, &changes, "--only all-killed", 2, &[why]);
+}
+
+#[test]
+fn a_node_that_no_longer_serves_is_found_although_the_others_do() {
     let changes = [
         IMPORTS,
         (
             "nodes = 1",
             "nodes = 3\nclient.forwards = true\nexplore.recovery = '8s'",
         ),
-        (
-            "data = json",
-            "has_restarted = Path('wal').exists()\ndata = json",
-        ),
-        ("with lock:", forwards),
+        RESTARTS,
+        FORWARDS,
         (
             "if False",
             "if has_restarted and os.environ['INDEX'] == '3' and self.command == 'PUT'",

@@ -134,9 +134,8 @@ fn explain(ledger: &Ledger<'_>, row: &Row<'_>) -> Anomaly {
     };
     let (mut last, mut told) = (ack, String::new());
     // A run heals once more after its faults, which changes nothing.
-    let is_new = |event: &&crate::faults::Event<'_>| {
-        std::mem::replace(&mut told, event.as_clause()) != told
-    };
+    let is_new =
+        |event: &&crate::faults::Event<'_>| std::mem::replace(&mut told, event.as_clause()) != told;
     for event in ledger.events.iter().filter(next).filter(is_new).take(3) {
         let after = duration(event.began.saturating_sub(last));
         because.push(format!("{after} later, {}.", event.as_clause()));

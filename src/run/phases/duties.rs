@@ -1,4 +1,4 @@
-//! What every node did before the faults, and so must do after them: take writes, and show new ones.
+//! What every node did before the faults, and so must do after them: take writes, show new ones, and serve old keys.
 //!
 //! Roles change, so only what all nodes of a group did is asked of them. These operations are in no history.
 
@@ -13,6 +13,7 @@ use super::{Observable, Phases, RunError};
 use crate::run::interpreter::{Interpreter, nanos};
 use crate::systems::shards::pinned;
 use crate::trial::Scenario;
+use crate::trial::evidence::replicas::{Refusal, Replicas, is_refusal};
 
 /// Each write with the read that shows it at one node.
 const OPERATIONS: [(&str, Option<&str>); 4] = [
@@ -112,17 +113,55 @@ impl<T: Observable> Phases<'_, T> {
         &mut self,
         interpreter: &mut Interpreter,
         duties: &[Duty],
+        replicas: &Replicas,
         left: Duration,
     ) -> Result<Lapses, RunError> {
+        let limit = left.max(AT_LEAST);
         for duty in duties {
-            let lapses = self
-                .lapses_of(interpreter, duty, left.max(AT_LEAST))
-                .await?;
+            let lapses = self.lapses_of(interpreter, duty, limit).await?;
             if let Some(lapses) = lapses.filter(|all| !all.is_empty()) {
                 return Ok(lapses);
             }
         }
-        Ok(Lapses::new())
+        // These nodes serve new keys, so they are up. The replica of one old key can be broken all the same.
+        let mut lapses = Lapses::new();
+        for refusal in replicas.refusals() {
+            if duties.iter().any(|duty| duty.demands(&refusal))
+                && let Some(error) = self.lasting_error(interpreter, &refusal, limit).await?
+            {
+                let Refusal { key, served_by, .. } = refusal;
+                let what = format!("serves no reads of {key}, unlike {served_by} ({error})");
+                lapses.insert(refusal.node.to_string(), what);
+            }
+        }
+        Ok(lapses)
+    }
+
+    /// Repeats the read alone, so that no overload explains the error. None if it succeeds, or ends in silence.
+    async fn lasting_error(
+        &mut self,
+        interpreter: &mut Interpreter,
+        refusal: &Refusal<'_>,
+        limit: Duration,
+    ) -> Result<Option<String>, RunError> {
+        let deadline = self.now().saturating_add(nanos(limit));
+        let read = Invocation {
+            node: Some(Arc::clone(refusal.node)),
+            ..Invocation::new(refusal.f.clone(), Some(refusal.key.clone()), Value::Nil)
+        };
+        loop {
+            interpreter.reconnect();
+            let mut asked = generator::list(vec![read.clone()]);
+            let ends = self.unrecorded(interpreter, &mut asked, TIMEOUT).await?;
+            let error = ends.into_iter().find_map(|op| op.error);
+            if error.is_none() || self.is_stopped() {
+                return Ok(None);
+            }
+            if self.now() >= deadline {
+                return Ok(error.filter(|error| is_refusal(error)));
+            }
+            self.pause(nanos(PAUSE * 10)).await;
+        }
     }
 
     /// None if the run was interrupted, or no write was there to be shown.
@@ -191,6 +230,10 @@ impl<T: Observable> Phases<'_, T> {
 }
 
 impl Duty {
+    fn demands(&self, refusal: &Refusal<'_>) -> bool {
+        self.read == Some(refusal.f.as_str()) && self.nodes.contains(refusal.node)
+    }
+
     /// Each write has a register of its own, since an older value can win if the clock went back.
     fn write(&self, number: u32) -> Invocation {
         let key = format!("u{}", if self.write == "write" { number } else { 0 });

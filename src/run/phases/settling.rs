@@ -52,14 +52,14 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     /// Records the final reads, after waiting at most for `limit`. A difference counts as lasting only after
-    /// `recovered_by`.
+    /// `recovered_by`. Also returns the responses of the last round.
     pub(super) async fn settle(
         &mut self,
         interpreter: &mut Interpreter,
         before: &Settling,
         equal: &Equal,
         (limit, recovered_by): (Duration, Nanos),
-    ) -> Result<Settling, RunError> {
+    ) -> Result<(Settling, Replicas), RunError> {
         let (mut all, layout) = (
             finals::final_ops(self.recorder.finals().keys(), &self.finally_read()),
             self.layout(),
@@ -86,7 +86,7 @@ impl<T: Observable> Phases<'_, T> {
             && self.now() >= recovered_by
             && self.plan.load.recovery() >= Settling::STUCK;
         let mut last: Option<(Nanos, Replicas, Settling)> = None;
-        let (events, settling) = loop {
+        let (events, settled) = loop {
             let began = self.now();
             if self.plan.is_attached() {
                 // An old connection may lead to where a proxy or a name no longer does.
@@ -161,7 +161,7 @@ impl<T: Observable> Phases<'_, T> {
                     silent_before: before.silent.clone(),
                     ..roles
                 };
-                break (events, settling);
+                break (events, (settling, replicas));
             }
             last = Some((since, replicas, roles));
             self.pause(PAUSE).await;
@@ -170,7 +170,7 @@ impl<T: Observable> Phases<'_, T> {
         self.record_final_reads(interpreter, events);
         self.poll_to_the_end(interpreter, polls).await?;
         self.drain(interpreter, drains, deadline).await?;
-        Ok(settling)
+        Ok(settled)
     }
 
     /// The nodes that final reads ask.

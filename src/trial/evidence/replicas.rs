@@ -6,6 +6,8 @@ use std::sync::Arc;
 use checkers::calls::Calls;
 use checkers::history::{F, Kind, Op, Value};
 
+use crate::systems::error::ErrorKind;
+
 /// The last response of each node to the final read of each object.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Replicas(BTreeMap<(F, Option<Value>), Responses>);
@@ -20,6 +22,20 @@ pub(crate) struct Unread<'r> {
     pub error: &'r str,
     /// How many other nodes served all their reads.
     pub served: usize,
+}
+
+/// A final read that one node answered with an error, and another served.
+pub(crate) struct Refusal<'r> {
+    pub f: &'r F,
+    pub key: &'r Value,
+    pub node: &'r Arc<str>,
+    pub served_by: &'r str,
+}
+
+/// Whether a node has responded with this error. Silence may only show that it is slow.
+pub(crate) fn is_refusal(error: &str) -> bool {
+    let kind = ErrorKind::parse(error);
+    !kind.is_silence() && !kind.is_slowness()
 }
 
 impl Replicas {
@@ -89,6 +105,28 @@ impl Replicas {
             nodes: Vec::from_iter(nodes),
             error,
         })
+    }
+
+    /// The first refusal of each node.
+    pub(crate) fn refusals(&self) -> Vec<Refusal<'_>> {
+        let mut first = BTreeMap::new();
+        for ((f, key), responses) in &self.0 {
+            let served = responses.iter().find(|(_, response)| response.is_ok());
+            let Some((key, (served_by, _))) = key.as_ref().zip(served) else {
+                continue;
+            };
+            for (node, response) in responses {
+                if response.as_ref().is_err_and(|error| is_refusal(error)) {
+                    first.entry(node).or_insert(Refusal {
+                        f,
+                        key,
+                        node,
+                        served_by,
+                    });
+                }
+            }
+        }
+        first.into_values().collect()
     }
 
     /// Whether a node served some of its reads, and not the others.

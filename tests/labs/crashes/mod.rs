@@ -180,7 +180,10 @@ fn a_node_far_behind_crashes_at_each_point_of_one_catch_up() {
 #[test]
 fn both_a_leader_and_a_follower_get_traps_in_their_starts() {
     let place = walstore("");
-    crashes(&place, "during = ['recovery'], time = '1ms', longest = '90s'");
+    crashes(
+        &place,
+        "during = ['recovery'], time = '1ms', longest = '90s'",
+    );
     has(&run(&place, 0, "t.toml"), &["HELD"]);
     let history = std::fs::read(place.0.join("runs/latest/history.jsonl.zst")).unwrap();
     let history = String::from_utf8(zstd::decode_all(&history[..]).unwrap()).unwrap();
