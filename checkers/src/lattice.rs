@@ -57,8 +57,8 @@ pub const LEVELS: &[Level] = &[
         name: "no-stale-reads",
         also: &["regular"],
         about: "No read returns a value that had certainly been replaced before the read began. \
-                Weaker than linearizable: two reads that run while a value is replaced may see \
-                the new one and then the old one.",
+                An earlier read of the newer value is proof enough. The claim read-after-write \
+                counts only acknowledgements, as a regular register does.",
         implies: &[],
         refuted_by: &[],
     },

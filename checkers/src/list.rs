@@ -48,6 +48,7 @@ checkers! {
     "watch" => crate::watch::Watch,
     "leases" => crate::leases::Leases,
     "stale" => Stale::default(),
+    "read-after-write" => crate::stale::acknowledged::ReadAfterWrite,
     "convergence" => Convergence,
     "resolver" => Resolver,
     "prefix" => Prefix,

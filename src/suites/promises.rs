@@ -127,9 +127,10 @@ impl Promises {
     /// Lets the trial expect all that its workload checks.
     pub(crate) fn expect(&self, plan: &mut Scenario) {
         let has_final_reads = plan.load.objects().show_convergence();
-        let checked = plan
-            .claims()
-            .into_iter()
+        let checked = plan.claims();
+        let has_register_reads = checked.contains(&Claim::NO_STALE_READS);
+        let checked = (checked.into_iter())
+            .chain(has_register_reads.then_some(Claim::READ_AFTER_WRITE))
             .chain(has_final_reads.then_some(Claim::CONVERGENCE));
         let checkers = Vec::from_iter(checked.map(Claim::checker));
         let claims = self

@@ -42,6 +42,8 @@ impl Claim {
     pub const NO_LOST_WRITES: Self = Self::of("loss");
     /// No read misses a write that was certainly there before it began.
     pub const NO_STALE_READS: Self = Self::of("stale");
+    /// No read misses a write that was acknowledged before it began.
+    pub(crate) const READ_AFTER_WRITE: Self = Self::of("read-after-write");
     /// No node ends without a fault to explain it.
     pub(crate) const NO_CRASH: Self = Self::of("no-crash");
     /// A write succeeds after healing.
@@ -56,6 +58,12 @@ impl Claim {
     pub(crate) const ASSERTIONS: Self = Self::of("assertions");
     /// Backups are complete, and members agree.
     pub(crate) const PROCEDURES: Self = Self::of("procedures");
+    /// Each promises that a read shows what was acknowledged before it.
+    pub(crate) const OF_FRESH_READS: [Self; 3] = [
+        Self::LINEARIZABLE,
+        Self::NO_STALE_READS,
+        Self::READ_AFTER_WRITE,
+    ];
     /// Every run checks these, and a violation fails it unless the trial names the claim.
     pub(crate) const OF_EVERY_RUN: [Self; 2] = [Self::NO_CRASH, Self::RECOVERS];
 
@@ -206,6 +214,7 @@ const MEASURES: &[(&str, &str, &str)] = &[
     ("linearizable", "ops_checked", "operation"),
     ("loss", "acknowledged", "acknowledged write"),
     ("stale", "reads_judged", "read"),
+    ("read-after-write", "reads_judged", "read"),
     ("convergence", "keys_fully_read", "key read everywhere"),
     ("convergence", "replica_states", "replica"),
     ("log", "acknowledged", "acknowledged message"),

@@ -1,5 +1,6 @@
 //! How far reads were behind, and whether that is too far; the page is `checkers/pages/stale.md`.
 
+pub(crate) mod acknowledged;
 mod atomicity;
 mod bound;
 pub(crate) mod breakdown;
@@ -127,6 +128,14 @@ fn judge(
     Ok(Judged::Done)
 }
 
+fn report_repeated(object: &Object<'_>, findings: &mut Findings) {
+    findings.skipped += 1;
+    findings.undecided(|| {
+        let key = object.history.value(object.key);
+        format!("the same value was written to {key} twice, so it could not be checked")
+    });
+}
+
 impl ObjectChecker for Stale {
     const NAME: &'static str = "stale";
     const OBJECTS: &'static str = "keys";
@@ -177,13 +186,7 @@ impl ObjectChecker for Stale {
                 }
                 self.list(object, register, tally.stale, findings);
             }
-            Judged::Repeated => {
-                findings.skipped += 1;
-                findings.undecided(|| {
-                    let key = history.value(object.key);
-                    format!("the same value was written to {key} twice, so it could not be checked")
-                });
-            }
+            Judged::Repeated => report_repeated(object, findings),
             Judged::Shrinks => {}
         }
         Ok(())

@@ -63,6 +63,8 @@ pub(crate) struct Seen {
 /// What is known of one register. Its memory is used again for the next.
 #[derive(Default)]
 pub(crate) struct Register {
+    /// Whether a read does not show that its value has taken effect.
+    pub(super) needs_acknowledgement: bool,
     pub(crate) calls: Vec<Typed<RegisterOperation>>,
     /// In the order of `a`.
     pub(crate) versions: Vec<Version>,
@@ -124,7 +126,8 @@ impl Register {
                 self.versions[place].parent = self.place(old).map(narrow);
             }
         }
-        for call in calls.iter().filter(|call| call.outcome == Kind::Ok) {
+        let shows_effect = !self.needs_acknowledgement;
+        for call in (calls.iter()).filter(|call| shows_effect && call.outcome == Kind::Ok) {
             let mut seen = call.operation.seen().and_then(|value| self.place(value));
             while let Some(version) = seen.map(|place| &mut self.versions[place])
                 && (version.a..version.f).contains(&call.ends)

@@ -15,6 +15,7 @@ mod logs;
 mod loss;
 mod prefix;
 mod queues;
+mod read_after_write;
 mod readers;
 mod readers_jepsen;
 mod register_orders;

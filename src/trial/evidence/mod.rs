@@ -305,7 +305,11 @@ impl Scenario {
 
     /// Whether all nodes of a described system take writes, and it does not promise that they know each other's.
     pub(crate) fn may_lag(&self) -> bool {
-        let is_fresh = |claim: &Claim| matches!(claim.as_str(), "linearizable" | "no-stale-reads");
+        let is_fresh = |claim: &Claim| {
+            Claim::OF_FRESH_READS
+                .iter()
+                .any(|fresh| fresh.as_str() == claim.as_str())
+        };
         self.system.is(|system| system.equals)
             && !self
                 .expect

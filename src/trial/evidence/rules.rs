@@ -61,7 +61,7 @@ impl Cause {
             // These are about what clients saw, whatever the replicas hold in the end.
             Self::ReplicasDiffer => {
                 !(Claim::is_of_every_run(claim)
-                    || is(&[Claim::LINEARIZABLE, Claim::NO_STALE_READS])
+                    || is(&Claim::OF_FRESH_READS)
                     || checkers::Level::find(claim).is_some())
             }
             _ => true,

@@ -31,7 +31,7 @@ pub(super) const ALL: &[Workload] = &[
         "register",
         r#"write "x" #; cas "x" [<,#]; read "x"; read "x""#,
         r#"final-read "x""#,
-        "linearizable no-lost-writes no-stale-reads convergence prefix",
+        "linearizable no-lost-writes no-stale-reads read-after-write convergence prefix",
     ],
     [
         "register",

@@ -45,6 +45,7 @@ pub(super) fn holds(claim: &str, calls: &[Call]) -> Truth {
             }
         },
         "no-stale-reads" => registers::fresh,
+        "read-after-write" => registers::regular,
         "counter" => registers::counter,
         "pn-counter" => registers::pn_counter,
         "convergence" => collections::convergence,

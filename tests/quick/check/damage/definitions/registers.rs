@@ -79,6 +79,20 @@ pub(super) fn session(guarantee: Guarantee, calls: &[Call]) -> Truth {
 }
 
 pub(super) fn fresh(calls: &[Call]) -> Truth {
+    fresh_by(calls, certain)
+}
+
+pub(super) fn regular(calls: &[Call]) -> Truth {
+    fresh_by(calls, |calls, value| {
+        let mut writes = done(calls, "write cas").into_iter();
+        match writes.find(|write| written(write) == value) {
+            _ if value.is_null() => 0,
+            write => write.map_or(u64::MAX, |write| write.end),
+        }
+    })
+}
+
+fn fresh_by(calls: &[Call], certain: fn(&[Call], &Value) -> u64) -> Truth {
     let writes = writes(calls).filter(|writes| has_sources(calls, writes))?;
     let replaces = |write: &Call, read: &Call| {
         certain(calls, &read.result) < write.start && certain(calls, written(write)) < read.start
