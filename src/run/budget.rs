@@ -210,10 +210,9 @@ fn fit_load(plan: &mut Scenario, pace: &Pace) {
     };
     // Writes overlap only if they queue.
     let percent = match plan.reach.contains(&Situation::Contention) {
-        _ if taken.sheds => 25,
         true => 200,
         false => 50,
-    };
+    } / if taken.sheds { 2 } else { 1 };
     let cost = 100 - u32::from(load.read_percent.unwrap_or(0)) * 2 / 3;
     let most = (taken.writes_per_s.saturating_mul(percent) / cost).max(2);
     if load.rate.is_some_and(|rate| rate > most) {

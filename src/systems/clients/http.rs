@@ -626,7 +626,7 @@ fn is_complaint(body: &Json) -> bool {
 }
 
 fn shortened(body: &Json) -> String {
-    plain(body).chars().take(100).collect()
+    plain(body).trim().chars().take(100).collect()
 }
 
 /// An address in a URL: one of IPv6 has brackets.

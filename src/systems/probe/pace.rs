@@ -11,9 +11,11 @@ use crate::systems::clients::request::Request;
 use crate::systems::clients::{Answer, Link, large};
 use crate::systems::host::retry;
 
-const CLIENTS: usize = 8;
+const CLIENTS: u32 = 8;
 const TIMEOUT: Duration = Duration::from_secs(8);
 const ROUND: Duration = Duration::from_millis(400);
+/// How long a client waits after a failed write.
+const BACKOFF: Duration = Duration::from_millis(100);
 /// A cold server gets faster, and one that queues its work slower. Rounds go on until two agree, for at most this long.
 const LONGEST: Duration = Duration::from_secs(8);
 /// No standard trial asks for more writes a second.
@@ -66,11 +68,16 @@ impl Writer {
             let has_failed = !self.write(None).await;
             counts[usize::from(has_failed)] += 1;
             if has_failed {
-                tokio::time::sleep(ROUND / 4).await;
+                tokio::time::sleep(BACKOFF).await;
             }
         }
         counts
     }
+}
+
+/// The backoff limits the failures of a round. So on a fast server they show only in the time that clients spend waiting.
+fn sheds(ok: u32, failed: u32, round: Duration) -> bool {
+    failed * 3 > ok || BACKOFF * failed * 2 > round * CLIENTS
 }
 
 impl Probe<'_> {
@@ -124,7 +131,7 @@ impl Probe<'_> {
                 .max(1);
             let last = pace.load.replace(Throughput {
                 writes_per_s,
-                sheds: failed * 3 > ok,
+                sheds: sheds(ok, failed, round.elapsed()),
                 cpu: cpu_time().saturating_sub(cpu_before) / (ok + failed).max(1),
             });
             let is_steady = ok > 0
@@ -143,5 +150,24 @@ impl Probe<'_> {
             }
         }
         Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_sheds_if_it_refuses_most_clients_however_fast_it_serves_the_rest() {
+        for (ok, failed, expected) in [
+            (20, 10, true),
+            (330, 70, true),
+            (5000, 70, true),
+            (330, 10, false),
+            (20, 0, false),
+        ] {
+            let second = Duration::from_secs(1);
+            assert_eq!(sheds(ok, failed, second), expected, "{ok} {failed}");
+        }
     }
 }
