@@ -33,7 +33,7 @@ impl<B: Backend> Director<'_, B> {
             self.strikes = STRIKES;
             self.cut(Vec::new()).await?;
         }
-        self.narrow().await?;
+        self.narrow(None).await?;
         let steering = &self.scene.life.shared.directory.steering;
         steering
             .is_plain
@@ -107,8 +107,9 @@ impl<B: Backend> Director<'_, B> {
     }
 
     /// Step 1, unless the last episode has left that.
-    async fn narrow(&mut self) -> Result<(), End> {
-        let minority = self.minority(self.scene.others(self.leader.as_slice()));
+    async fn narrow(&mut self, victim: Option<usize>) -> Result<(), End> {
+        let spared = Vec::from_iter(self.leader.into_iter().chain(victim));
+        let minority = self.minority(self.scene.others(&spared));
         if self.cut.is_none() && !minority.is_empty() {
             self.cut(minority).await?;
             self.settle().await?;
@@ -193,6 +194,12 @@ impl<B: Backend> Director<'_, B> {
                 }
             }
             moved?;
+        }
+        if behind.is_some() && self.cut.is_none() && self.strikes < STRIKES {
+            // It needed all its peers to catch up. A cluster that has evicted a member gives it its vote back only after a while.
+            let probation = self.crashes.patience() * 2;
+            self.scene.within(probation, |_| false).await;
+            self.narrow(Some(victim)).await?;
         }
         // It serves from its memory, or from what it has stored of that.
         if shared.rng.borrow_mut().random() {
