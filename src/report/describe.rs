@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use checkers::Verdict;
 use serde_json::Value;
 
-use super::metric::Metric;
+use super::metric::{Metric, UNRECOVERED};
 use super::table::thousands;
 use super::verdict::word::Word;
 use super::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
@@ -198,6 +198,7 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             let were = if stale == 1 { "was" } else { "were" };
             format!("{} {were} stale{worst}", many(stale, "read"))
         }
+        "read-after-write" => "a read missed an acknowledged write".into(),
         "no-crash" => {
             let crashes = claim
                 .findings
@@ -221,7 +222,7 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
         }
         "fails-over" => "the majority took no write without the leader".into(),
         "convergence" => "the replicas diverged".into(),
-        "recovers" => match verdict.figure("recovers", "unrecovered_nodes") {
+        "recovers" => match verdict.figure(UNRECOVERED.0, UNRECOVERED.1) {
             Some(count) => format!("{} did not recover", many(count, "node")),
             None => "no write succeeded after healing".into(),
         },

@@ -20,6 +20,9 @@ macro_rules! metrics {
     };
 }
 
+/// How many nodes did not recover. Only a run with such nodes has this figure.
+pub(super) const UNRECOVERED: (&str, &str) = ("recovers", "unrecovered_nodes");
+
 metrics! {
     "availability" {
         AnsweredPermille = "answered_permille",

@@ -23,7 +23,7 @@ use serde_json::{Map, Value, json};
 
 use self::outcome::Outcome;
 use self::sections::Summary;
-use super::metric::Metric;
+use super::metric::{Metric, UNRECOVERED};
 use crate::hosts::facts::HostFacts;
 use crate::nemesis::scheduler::record::Record;
 use crate::settings;
@@ -597,7 +597,8 @@ impl RunVerdict {
         let remedy = self.section::<super::remedy::Remedy>();
         let unsynced = self.section::<super::unsynced::Unsynced>();
         let causes = self.section::<super::causes::Causes>();
-        let kept = ROW_METRICS.map(Metric::path);
+        let mut kept = ROW_METRICS.map(Metric::path).to_vec();
+        kept.extend((self.figure(UNRECOVERED.0, UNRECOVERED.1)).map(|_| UNRECOVERED));
         let uncaught = self.uncaught();
         let reached = self.section::<super::assertions::Reached>();
         self.figures.retain(|checker, figures| {
@@ -926,6 +927,16 @@ mod tests {
             assert_eq!((status, code), (Status::NotValid, 3));
             assert!(why.is_some_and(|why| why.starts_with("seen; ")));
         }
+    }
+
+    #[test]
+    fn a_row_keeps_how_many_nodes_did_not_recover() {
+        let plan = Scenario::parse("name = \"x\"\n", std::path::Path::new("x")).expect("a plan");
+        let mut verdict = RunVerdict::unjudged(&plan, Status::Violated, None, Recovery::default());
+        let figures = json!({"unrecovered_nodes": 2, "attempts": 9});
+        verdict.figures.insert("recovers".to_owned(), figures);
+        let kept = &verdict.row().figures["recovers"];
+        assert_eq!(*kept, json!({"unrecovered_nodes": 2}));
     }
 
     #[test]

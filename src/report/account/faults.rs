@@ -128,6 +128,7 @@ impl<'r> Faults<'r> {
             .map(|window| Step::meanwhile(began(window), self.words(window).0));
         let ends = met
             .iter()
+            .filter(|window| !window.is_instant)
             .map(|window| Step::meanwhile(ended(window), self.words(window).1));
         starts
             .chain(ends.filter(|step| step.at <= to && met.len() <= 2))
