@@ -565,14 +565,18 @@ impl<'c> Course<'c> {
         let waiting = self
             .between(outage.from.saturating_sub(JUST_BEFORE), outage.from + 1)
             .filter(|call| outage.concerns(call) && call.ended > outage.from.midpoint(outage.to));
-        let writes = waiting
-            .chain(self.during(outage))
-            .filter(|call| call.is_write && !outage.has(call.node))
-            .count();
+        let writes = Vec::from_iter(
+            (waiting.chain(self.during(outage)))
+                .filter(|call| call.is_write && !outage.has(call.node)),
+        );
+        // A write that waits through the outage keeps its client from sending more, however long the outage is.
+        let half = outage.to.saturating_sub(outage.from) / 2;
+        let has_waited = (writes.iter()).any(|call| call.ended.saturating_sub(call.began) > half);
+        let writes = writes.len();
         (outage.is_total()
             && away * 2 >= nodes
             && away < nodes
-            && writes >= FEW
+            && (writes >= FEW || writes > 1 && has_waited)
             && self.has_writes_after(outage.to))
         .then(|| {
             format!(

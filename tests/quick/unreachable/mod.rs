@@ -1,5 +1,5 @@
-//! Standard trials whose later faults a correct system never allows. The runs are from Patroni and Redis Cluster, with most reads
-//! and failures left out.
+//! Standard trials whose later faults a correct system never allows. The runs are from real servers. The long ones have most
+//! reads and failures left out.
 
 use std::path::Path;
 
@@ -41,6 +41,15 @@ fn a_refused_quorum_through_a_victim_is_no_missing_failover() {
     has(
         &check("quorum-refused", 0, "", ""),
         &["NOT TESTED", "no quorum that needed a crashed node"],
+    );
+}
+
+/// CouchDB holds the writes of the two clients at the last node, until its peers resume.
+#[test]
+fn writes_that_wait_through_a_quorum_loss_have_tested_it() {
+    has(
+        &check("writes-wait", 0, "", ""),
+        &["HELD", "quorum-loss: 2 writes"],
     );
 }
 
