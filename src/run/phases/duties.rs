@@ -13,6 +13,7 @@ use super::{Observable, Phases, RunError};
 use crate::run::interpreter::{Interpreter, nanos};
 use crate::systems::shards::pinned;
 use crate::trial::Scenario;
+use crate::trial::claim::{Claim, Expected};
 use crate::trial::evidence::replicas::{Refusal, Replicas, is_refusal};
 
 /// Each write with the read that shows it at one node.
@@ -40,7 +41,7 @@ type Lapses = BTreeMap<String, String>;
 
 /// After a promotion, the old leader is the operator's to bring back.
 fn has_duties(plan: &Scenario) -> bool {
-    plan.policy().is_chosen()
+    (plan.policy().is_chosen() || plan.expect.get(&Claim::RECOVERS) == Some(&Expected::Held))
         && !plan.is_attached()
         && !plan.faults.is_empty()
         && plan

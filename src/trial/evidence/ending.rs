@@ -28,10 +28,12 @@ impl Unread<'_> {
         ErrorKind::parse(self.error)
     }
 
-    /// Whether one node serves reads, and the others turn them down.
+    /// Whether one node serves reads, and the others turn them all down.
     fn is_by_followers(&self) -> bool {
         let is_answer = !self.kind().is_silence();
-        self.served == 1 && (self.kind().blames_request() || is_answer && self.nodes.len() > 1)
+        self.served == 1
+            && !self.is_partial
+            && (self.kind().blames_request() || is_answer && self.nodes.len() > 1)
     }
 
     fn is_by_all(&self) -> bool {

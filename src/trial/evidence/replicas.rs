@@ -22,6 +22,8 @@ pub(crate) struct Unread<'r> {
     pub error: &'r str,
     /// How many other nodes served all their reads.
     pub served: usize,
+    /// Whether one of these nodes served its other reads.
+    pub is_partial: bool,
 }
 
 /// A final read that one node answered with an error, and another served.
@@ -94,14 +96,17 @@ impl Replicas {
 
     /// Which nodes could not be read, and why.
     pub(crate) fn unread(&self) -> Option<Unread<'_>> {
-        let responses = self.0.values().flatten();
+        let mut responses = self.0.values().flatten();
         let all: BTreeSet<&str> = responses.clone().map(|(node, _)| &**node).collect();
-        let mut failed =
-            responses.filter_map(|(node, response)| Some((&**node, response.as_ref().err()?)));
+        let mut failed = responses
+            .clone()
+            .filter_map(|(node, response)| Some((&**node, response.as_ref().err()?)));
         let nodes: BTreeSet<&str> = failed.clone().map(|(node, _)| node).collect();
         let (_, error) = failed.next()?;
         Some(Unread {
             served: all.len() - nodes.len(),
+            is_partial: responses
+                .any(|(node, response)| response.is_ok() && nodes.contains(&**node)),
             nodes: Vec::from_iter(nodes),
             error,
         })
@@ -131,10 +136,7 @@ impl Replicas {
 
     /// Whether a node served some of its reads, and not the others.
     pub(crate) fn is_partly_read(&self) -> bool {
-        let mut responses = self.0.values().flatten();
-        self.unread().is_some_and(|unread| {
-            responses.any(|(node, response)| response.is_ok() && unread.nodes.contains(&&**node))
-        })
+        self.unread().is_some_and(|unread| unread.is_partial)
     }
 
     /// Which nodes differ, if any do: `n1 differs from n2, n3`.
