@@ -4,7 +4,6 @@ import uuid
 from typing import Any
 
 import pika
-
 import schism
 
 
