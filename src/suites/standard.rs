@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::explore::swarm::unknown_fault;
-use super::promises::Promises;
+use super::promises::{Promises, unchecked};
 use super::selection::modes;
 use crate::nemesis::effects::Kind;
 use crate::nemesis::effects::operations::Procedure;
@@ -35,7 +35,7 @@ const PROMOTE_AFTER: Duration = Duration::from_secs(1);
 /// The trials of a system.
 pub(crate) struct Standard {
     pub trials: Vec<Scenario>,
-    /// The trials and operations that the system does not get, and why.
+    /// The trials, operations and claims that the system does not get, and why.
     pub left_out: Vec<String>,
 }
 
@@ -286,6 +286,10 @@ impl Standard {
                 unused.join(", ")
             ));
         }
+        let is_checked =
+            |claim: &Claim| set.trials.iter().any(|one| one.expect.contains_key(claim));
+        set.left_out
+            .extend(unchecked(base, is_checked).filter(|_| only.is_empty()));
         Ok(set)
     }
 }

@@ -233,6 +233,10 @@ impl Summary {
                 .flat_map(|system| system.workarounds()),
         );
         self.left_out
+            .extend(crate::suites::promises::unchecked(base, |claim| {
+                swarm.promises.0.contains(claim)
+            }));
+        self.left_out
             .extend(self.crash_points.limits.iter().take(4).cloned());
     }
 

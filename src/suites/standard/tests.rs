@@ -61,6 +61,17 @@ fn on_one_node_each_further_workload_meets_a_kill() {
 }
 
 #[test]
+fn a_promise_that_the_client_cannot_check_is_named() {
+    let mut base = system(Path::new("etcd")).unwrap().unwrap();
+    base.system.described_mut().unwrap().explore.claims =
+        vec!["no-lost-writes".into(), "read-after-write".into()];
+    let notes = |speaks: &[&str]| Standard::of(&base, speaks, &[]).unwrap().left_out;
+    let note = "no trial checks these promised claims: read-after-write".to_owned();
+    assert!(notes(&["add", "read-set"]).contains(&note));
+    assert!(!notes(&["read", "write"]).concat().contains("promised"));
+}
+
+#[test]
 fn a_trial_that_misses_its_situation_is_undecided() {
     let mut trial = set_of(&system(Path::new("raft")).unwrap().unwrap()).remove(0);
     trial.load.stay_percent = Some(0);
