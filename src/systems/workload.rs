@@ -10,7 +10,7 @@ pub(crate) struct Properties {
     pub objects: Objects,
     /// The suites that choose it by themselves.
     suites: &'static [Suite],
-    /// Where it is most likely to find a bug.
+    /// Where it is most likely to find a bug, the likeliest first.
     pub stresses: &'static [Stress],
     pub draws: Draws,
 }
@@ -96,12 +96,13 @@ const EVENTS: Draws = Draws {
 };
 
 const RACES: &[Stress] = &[Contention, Failovers, Overlap];
-const ALL: &[Stress] = &[Contention, Crashes, CatchUp, Failovers, Overlap];
+const FAULTS: &[Stress] = &[Overlap, Failovers, Contention];
+const ALL: &[Stress] = &[Crashes, CatchUp, Failovers, Overlap, Contention];
 
 /// In the order in which suites prefer them.
 #[rustfmt::skip]
 static TABLE: &[Properties] = &[
-    row("register",       Objects::Registers,        &[Standard, Search], RACES, REGISTERS),
+    row("register",       Objects::Registers,        &[Standard, Search], FAULTS, REGISTERS),
     row("set",            Objects::Sets,             &[Standard, Search], &[Crashes, CatchUp, Overlap], SETS),
     row("log",            Objects::Opaque,           &[Standard, Search], ALL, MESSAGES),
     row("queue",          Objects::Opaque,           &[Standard, Search], ALL, MESSAGES),
@@ -110,7 +111,7 @@ static TABLE: &[Properties] = &[
     row("append",         Objects::Opaque,           &[Standard, Contended, Search], &[Contention, Overlap], FEW_KEYS),
     row("ranges",         Objects::Opaque,           &[Search],           RACES, FEW_KEYS),
     row("counter",        Objects::Counters,         &[Standard],         RACES, FEW_KEYS),
-    row("convergence",    Objects::Deletable,        &[Standard, Search], RACES, FEW_KEYS),
+    row("convergence",    Objects::Deletable,        &[Standard, Search], FAULTS, FEW_KEYS),
     row("command",        Objects::Opaque,           &[Standard, Search], ALL, FEW_KEYS),
     row("bank",           Objects::Accounts,         &[Contended],        RACES, FEW_KEYS),
     row("lock",           Objects::Opaque,           &[Contended],        RACES, FEW_KEYS),

@@ -323,11 +323,9 @@ impl Search<'_, '_> {
     }
 
     fn episodes(&mut self, base: &Scenario) -> Result<(), Refused> {
-        let end_of_standard = self.begun.elapsed() + self.args.time / 3;
         let (mut draws, mut has_time) = (Draws::new(base, self.args.shard_seed()), true);
         while !self.has_enough() {
             let attempt = self.repeater.next(|cluster| {
-                self.swarm.aim.is_late = self.begun.elapsed() >= end_of_standard;
                 let left = self
                     .args
                     .time
@@ -338,7 +336,9 @@ impl Search<'_, '_> {
                 next
             })?;
             let Some(attempt) = attempt else { break };
-            self.swarm.origin = draws.origins.remove(&attempt.0.job.plan.seed);
+            let seed = attempt.0.job.plan.seed;
+            self.swarm.origin = draws.origins.remove(&seed);
+            self.swarm.shares.end(seed, attempt.0.took);
             self.learn(&attempt)?;
         }
         Ok(self.repeater.runner.abandon()?)

@@ -13,25 +13,11 @@ pub(super) struct Decks(BTreeMap<String, Vec<u32>>);
 impl Decks {
     /// One of the cards that were dealt least often for this purpose.
     pub(super) fn deal<T: Clone>(&mut self, purpose: &str, cards: &[T], rng: &mut ChaCha8Rng) -> T {
-        self.deal_preferring(purpose, cards, |_| false, rng)
-    }
-
-    /// The same, and if possible one that is wanted.
-    pub(super) fn deal_preferring<T: Clone>(
-        &mut self,
-        purpose: &str,
-        cards: &[T],
-        is_wanted: impl Fn(&T) -> bool,
-        rng: &mut ChaCha8Rng,
-    ) -> T {
         let dealt = self.0.entry(purpose.to_owned()).or_default();
         dealt.resize(cards.len(), dealt.iter().copied().min().unwrap_or(0));
-        let mut rarest = Vec::from_iter(
+        let rarest = Vec::from_iter(
             (0..cards.len()).filter(|card| Some(&dealt[*card]) == dealt.iter().min()),
         );
-        if rarest.iter().any(|card| is_wanted(&cards[*card])) {
-            rarest.retain(|card| is_wanted(&cards[*card]));
-        }
         let card = *rarest.choose(rng).expect("there is a choice");
         dealt[card] += 1;
         cards[card].clone()

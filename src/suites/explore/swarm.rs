@@ -6,6 +6,7 @@ mod chain;
 mod episode;
 mod gaps;
 mod points;
+mod shares;
 mod spent;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value as Data, json};
 
 use self::aim::Aim;
+use self::shares::Shares;
 pub(crate) use self::spent::Spent;
 use super::deck::Decks;
 use super::templates::{Lines, Templates};
@@ -82,8 +84,8 @@ const UNIT: (f64, f64) = (0.5, 15.0);
 pub(crate) struct Swarm {
     pub promises: Promises,
     pub workloads: Vec<&'static str>,
-    /// The workloads that some episode had.
-    tried: BTreeSet<String>,
+    /// The workloads that have met the style that stresses them most.
+    introduced: BTreeSet<&'static str>,
     pub cas_keys: Option<CasKeys>,
     /// The names of `--skip`.
     skipped: Vec<String>,
@@ -93,8 +95,6 @@ pub(crate) struct Swarm {
     restart: f64,
     /// How long all nodes take to start together, in seconds; at least `unit`.
     cold_start: f64,
-    /// The acknowledged writes a second in recent episodes at the full rate.
-    throughput: f64,
     /// What the first contact has measured.
     measured: Option<Pace>,
     /// The highest rate and the most clients, once an episode has overloaded the system.
@@ -110,6 +110,7 @@ pub(crate) struct Swarm {
     pub templates: Templates,
     pub aim: Aim,
     pub spent: Spent,
+    pub shares: Shares,
     /// What the last episode was made from, if not drawn anew.
     pub origin: Option<String>,
     decks: Decks,
@@ -192,13 +193,12 @@ impl Swarm {
         Ok(Self {
             promises,
             workloads: Vec::new(),
-            tried: BTreeSet::new(),
+            introduced: BTreeSet::new(),
             cas_keys: None,
             skipped: Vec::new(),
             unit: 1.0,
             restart: 1.0,
             cold_start: 1.0,
-            throughput: 700.0,
             measured: None,
             most_load: None,
             facts,
@@ -209,6 +209,7 @@ impl Swarm {
             templates: Templates::default(),
             aim: Aim::default(),
             spent: Spent::default(),
+            shares: Shares::default(),
             origin: None,
             decks: Decks::default(),
         })
@@ -216,9 +217,6 @@ impl Swarm {
 
     pub(crate) fn set_pace(&mut self, pace: Pace) {
         self.measured = Some(pace);
-        if let Some(load) = pace.load {
-            self.throughput = self.throughput.min(load.writes_per_s.into());
-        }
     }
 
     pub(crate) fn kinds(&self) -> impl Iterator<Item = &'static str> {
@@ -411,15 +409,6 @@ impl Swarm {
         if verdict.was_too_slow() {
             self.lighten(&plan.load);
         }
-        self.tried.insert(plan.load.workload.clone());
-        if plan.load.rate >= Some(FULL_RATE)
-            && let Some(acknowledged) = verdict
-                .metric(Metric::WritesOk)
-                .and_then(|ok| u32::try_from(ok).ok())
-        {
-            self.throughput =
-                (f64::from(acknowledged) / plan.load.time.as_secs_f64()).max(self.throughput * 0.7);
-        }
         self.slack = match verdict
             .metric(Metric::AnsweredPermille)
             .filter(|_| !causes.is_empty() && !plan.load.until_recovered)
@@ -440,20 +429,24 @@ impl Swarm {
     pub(crate) fn next(&mut self, base: &Scenario, rng: &mut ChaCha8Rng) -> Scenario {
         let mut base = base.clone();
         base.load.time = base.load.time.min(super::LOAD);
-        let mut drawn = (0..super::DRAWS).map(|_| {
-            let mut plan = self
-                .operations(&base, rng)
-                .unwrap_or_else(|| self.episode(&base, rng));
-            if let Some((rate, clients)) = self.most_load {
-                plan.load.rate = Some(plan.load.rate.map_or(rate, |own| own.min(rate)));
-                plan.load.clients = plan.load.clients.min(clients);
+        for source in self.shares.order() {
+            for _ in 0..super::DRAWS {
+                let Some(mut plan) = self.episode(source, &base, rng) else {
+                    break;
+                };
+                if let Some((rate, clients)) = self.most_load {
+                    plan.load.rate = Some(plan.load.rate.map_or(rate, |own| own.min(rate)));
+                    plan.load.clients = plan.load.clients.min(clients);
+                }
+                plan.seed = rng.random_range(1..1_000_000);
+                if plan.validate().is_ok() {
+                    let expected = self.expected(&plan);
+                    self.shares.begin(plan.seed, source, expected);
+                    return plan;
+                }
             }
-            Scenario {
-                seed: rng.random_range(1..1_000_000),
-                ..plan
-            }
-        });
-        drawn.find(|plan| plan.validate().is_ok()).unwrap_or(base)
+        }
+        base
     }
 
     /// Draws the size and the options of the next cluster.
@@ -484,6 +477,7 @@ impl Swarm {
 mod tests {
     use std::path::Path;
 
+    use super::shares::Source::{Drawn, Points, Standard};
     use super::*;
 
     fn drawn(base: &Scenario, skipped: &[&str]) -> Vec<Scenario> {
@@ -567,9 +561,10 @@ mod tests {
         swarm.begin_with_standard(&base, &["read", "write", "cas", "create"]);
         swarm.aim.reached = swarm.aim.missed();
         let (rng, mut origins) = (&mut ChaCha8Rng::seed_from_u64(1), Vec::new());
-        for _ in 0..200 {
-            let plan = swarm.episode(&base, rng);
-            if let Some(origin) = swarm.origin.clone() {
+        for turn in 0..300 {
+            let source = [Standard, Drawn, Points][turn % 3];
+            let plan = swarm.episode(source, &base, rng);
+            if let Some((plan, origin)) = plan.zip(swarm.origin.take()) {
                 assert_eq!(plan.validate(), Ok(()), "{origin}");
                 assert!(!origin.ends_with("+ repeated-elections"));
                 origins.push(origin);
@@ -587,14 +582,15 @@ mod tests {
             .iter()
             .any(|end| origin.ends_with(end))
         });
-        assert_eq!(at_points.count(), 80);
+        assert_eq!(at_points.count(), 100);
         let first = [
             "deposed-leader",
             "all-killed",
             "power-loss",
             "deposed-reads",
         ];
-        assert_eq!(origins[..4], first);
+        let alone = origins.iter().filter(|origin| !origin.contains(" + "));
+        assert_eq!(Vec::from_iter(alone.take(4).cloned()), first);
         assert!(
             origins
                 .iter()
@@ -605,19 +601,44 @@ mod tests {
     }
 
     #[test]
-    fn each_standard_trial_runs_even_late_and_without_its_situation() {
+    fn each_standard_trial_runs_even_without_its_situation() {
         let base = Scenario::of_named("etcd").unwrap();
         let mut swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
         swarm.workloads = vec!["register"];
         swarm.begin_with_standard(&base, &["read", "write", "cas", "create"]);
-        (swarm.aim.inapplicable, swarm.aim.is_late) = (swarm.aim.missed(), true);
+        swarm.aim.inapplicable = swarm.aim.missed();
         let rng = &mut ChaCha8Rng::seed_from_u64(1);
         let origins = BTreeSet::from_iter((0..80).filter_map(|_| {
-            swarm.episode(&base, rng);
+            swarm.next(&base, rng);
             swarm.origin.take()
         }));
         for name in ["deposed-leader", "contention", "far-behind"] {
             assert!(origins.contains(name), "{name} is not in {origins:?}");
+        }
+    }
+
+    #[test]
+    fn each_workload_soon_meets_its_stress() {
+        let base = Scenario::of_named("etcd").unwrap();
+        for seed in 0..10 {
+            let mut swarm = Swarm::new(&base, Promises::of(&base, &[]).unwrap()).unwrap();
+            swarm.workloads = vec!["register", "set", "watch", "lease"];
+            swarm.begin_with_standard(&base, &["read", "write", "cas", "create"]);
+            let (rng, mut plans) = (&mut ChaCha8Rng::seed_from_u64(seed), Vec::new());
+            let mut spent = Duration::ZERO;
+            while spent < Duration::from_secs(400) {
+                let plan = swarm.next(&base, rng);
+                spent += swarm.expected(&plan);
+                plans.push(plan);
+            }
+            let faults = |workload: &str| {
+                let plan = plans.iter().find(|plan| plan.load.workload == workload);
+                &plan.unwrap().faults
+            };
+            assert_eq!(faults("watch")[0].lasts, time(30.0));
+            assert_eq!(faults("lease").len(), 3);
+            let all = Some(crate::nemesis::target::Target::All);
+            assert!(faults("set").iter().any(|fault| fault.target == all));
         }
     }
 
@@ -633,8 +654,8 @@ mod tests {
         });
         swarm.begin_with_standard(&base, &["read", "write", "cas", "create"]);
         let rng = &mut ChaCha8Rng::seed_from_u64(1);
-        for _ in 0..5 {
-            let plan = swarm.episode(&base, rng);
+        for source in [Standard, Points].repeat(3) {
+            let plan = swarm.episode(source, &base, rng).unwrap();
             assert!(plan.load.rate <= Some(30), "{:?}", swarm.origin);
         }
     }

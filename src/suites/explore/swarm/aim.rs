@@ -27,10 +27,8 @@ const MOST_KEPT: usize = 8;
 #[derive(Debug, Default)]
 pub(crate) struct Aim {
     standard: Vec<Scenario>,
-    /// The positions of those with which the search begins.
-    pub opening: VecDeque<usize>,
-    /// Whether the rest of those take turns with drawn episodes.
-    pub is_late: bool,
+    /// The positions of those that have not run yet.
+    opening: VecDeque<usize>,
     pub reached: BTreeSet<Situation>,
     /// Those that one episode reached, the smaller first.
     pub pairs: BTreeSet<[Situation; 2]>,
@@ -192,10 +190,7 @@ impl Swarm {
     }
 
     /// The next standard trial. It finds bugs even if the history cannot show its situation, as when nodes forward requests.
-    pub(super) fn opening(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> Option<String> {
-        if self.aim.is_late && self.decks.deal("drawn", &[true, false], rng) {
-            return None;
-        }
+    pub(super) fn opening(&mut self, plan: &mut Scenario) -> Option<String> {
         loop {
             let trial = self.aim.opening.pop_front()?;
             if !self.aim.never_fails_over || self.aim.goals(trial).count() > 0 {

@@ -6,6 +6,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value as Data, json};
 
 use super::chain::during_syncs;
+use super::shares::Source;
 use super::{ALONE, FULL_RATE, Swarm, fault, text, time};
 use crate::nemesis::effects::Kind;
 use crate::nemesis::fault::Fault;
@@ -13,7 +14,7 @@ use crate::nemesis::target::Target;
 use crate::systems::client::Route;
 use crate::systems::description::process::ALL;
 use crate::systems::description::{Permission, SystemFile};
-use crate::systems::workload::{Objects, Properties, Stress};
+use crate::systems::workload::{Objects, Properties, Stress, Suite};
 use crate::trial::Scenario;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,11 +66,21 @@ const STYLES: [Style; 12] = {
     ]
 };
 
-/// How many writes a node misses in an outage, if that takes at most `LONGEST_OUTAGE` seconds.
-pub(super) const FAR_BEHIND: u16 = 10_000;
+/// In seconds. A node needs a snapshot only after thousands of missed writes, and the labs beside it slow those down.
 const LONGEST_OUTAGE: f64 = 30.0;
 
 impl Style {
+    /// The one that gives most of this stress.
+    fn of(stress: Stress) -> Self {
+        match stress {
+            Stress::Contention => Self::Calm,
+            Stress::Crashes => Self::Crashes,
+            Stress::CatchUp => Self::Outage,
+            Stress::Failovers => Self::Failovers,
+            Stress::Overlap => Self::Staggered,
+        }
+    }
+
     /// Whether a workload is among those that it stresses most.
     fn suits(self, workload: &str) -> bool {
         let stress = match self {
@@ -131,41 +142,76 @@ impl Swarm {
         }
     }
 
-    /// It may be one that the system cannot have.
-    pub(crate) fn episode(&mut self, base: &Scenario, rng: &mut ChaCha8Rng) -> Scenario {
+    /// None if that source has no more. The episode may be one that the system cannot have.
+    pub(super) fn episode(
+        &mut self,
+        source: Source,
+        base: &Scenario,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Scenario> {
         let mut plan = base.clone();
-        let is_at_points = !self.aim.at_points.is_empty()
-            && self
-                .decks
-                .deal("at points", &[true, true, false, false, false], rng);
-        self.origin = match is_at_points {
-            true => Some(self.at_points(&mut plan, rng)),
-            false => self.opening(&mut plan, rng),
+        self.origin = match source {
+            Source::Operations => return self.operations(base),
+            Source::Points if self.aim.at_points.is_empty() => return None,
+            Source::Points => Some(self.at_points(&mut plan, rng)),
+            Source::Standard => Some(self.opening(&mut plan)?),
+            Source::Drawn => self.drawn(&mut plan, rng),
         };
-        if self.origin.is_none() {
-            let style = loop {
-                let style = self.decks.deal("style", &STYLES, rng);
-                if self.can_have(style, base) {
-                    break style;
-                }
-            };
-            match style {
-                Style::Aimed => self.origin = Some(self.aimed(&mut plan, rng)),
-                Style::Again => self.origin = Some(self.again(&mut plan, rng)),
-                style => self.draw(style, &mut plan, rng),
-            }
-            match style {
-                Style::Again => {}
-                _ if style.mostly_writes() => self.spent.spread_crashes(&mut plan),
-                _ => self.spent.spread(&mut plan),
-            }
-        }
         self.promises.expect(&mut plan);
-        plan
+        Some(plan)
     }
 
-    fn draw(&mut self, style: Style, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
-        self.load(style, plan, rng);
+    /// Returns what the episode was made from, if it is not new.
+    fn drawn(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> Option<String> {
+        let (style, workload) = match self.introduction(plan) {
+            Some((style, workload)) => (style, Some(workload)),
+            None => loop {
+                let style = self.decks.deal("style", &STYLES, rng);
+                if self.can_have(style, plan) {
+                    break (style, None);
+                }
+            },
+        };
+        let origin = match style {
+            Style::Again => return Some(self.again(plan, rng)),
+            Style::Aimed => Some(self.aimed(plan, rng)),
+            style => {
+                let workload = workload.unwrap_or_else(|| self.workload(style, rng));
+                self.load(style, workload, plan, rng);
+                self.faults(style, plan, rng);
+                None
+            }
+        };
+        match style.mostly_writes() {
+            true => self.spent.spread_crashes(plan),
+            false => self.spent.spread(plan),
+        }
+        origin
+    }
+
+    /// The next workload that no episode was drawn with, and the style that stresses it most. Those that no standard
+    /// trial has come first, since nothing else checks their claims.
+    fn introduction(&mut self, base: &Scenario) -> Option<(Style, &'static str)> {
+        let workload = (self.workloads.iter().copied())
+            .filter(|workload| !self.introduced.contains(workload))
+            .min_by_key(|workload| Properties::of(workload).is_in(Suite::Standard))?;
+        self.introduced.insert(workload);
+        let stresses = Properties::of(workload).stresses.iter().copied();
+        let style = stresses
+            .map(Style::of)
+            .find(|style| self.can_have(*style, base));
+        Some((style.unwrap_or(Style::Mix), workload))
+    }
+
+    fn workload(&mut self, style: Style, rng: &mut ChaCha8Rng) -> &'static str {
+        let mut workloads = self.workloads.clone();
+        if workloads.iter().any(|workload| style.suits(workload)) {
+            workloads.retain(|workload| style.suits(workload));
+        }
+        self.decks.deal(&format!("{style:?}"), &workloads, rng)
+    }
+
+    fn faults(&mut self, style: Style, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
         let special = match style {
             Style::Calm => Some(Vec::new()),
             Style::Crashes => self.crashes(plan, rng),
@@ -324,9 +370,7 @@ impl Swarm {
 
     fn outage(&mut self, plan: &mut Scenario, rng: &mut ChaCha8Rng) -> Option<Vec<Fault>> {
         let kind = self.kind(&["partition", "pause"], rng)?;
-        let lasts = (f64::from(FAR_BEHIND) / self.throughput)
-            .min(LONGEST_OUTAGE)
-            .max(3.0 * self.unit);
+        let lasts = LONGEST_OUTAGE.max(3.0 * self.unit);
         plan.load.time = time((1.0 + lasts + 3.0 * self.unit).ceil());
         // Without an election, nobody would take the writes.
         let target = if plan.system.is_promoted() {
@@ -371,15 +415,7 @@ impl Swarm {
         })
     }
 
-    fn load(&mut self, style: Style, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
-        let mut workloads = self.workloads.clone();
-        if workloads.iter().any(|workload| style.suits(workload)) {
-            workloads.retain(|workload| style.suits(workload));
-        }
-        let is_new = |workload: &&str| !self.tried.contains(*workload);
-        let workload = self
-            .decks
-            .deal_preferring(&format!("{style:?}"), &workloads, is_new, rng);
+    fn load(&mut self, style: Style, workload: &str, plan: &mut Scenario, rng: &mut ChaCha8Rng) {
         let load = &mut plan.load;
         let properties = Properties::of(workload);
         let (objects, draws) = (properties.objects, &properties.draws);

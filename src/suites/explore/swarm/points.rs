@@ -84,19 +84,9 @@ impl Swarm {
     }
 
     /// The next standard trial of an operator's procedures. Each first runs with its own options, and then with drawn ones.
-    pub(super) fn operations(&mut self, base: &Scenario, rng: &mut ChaCha8Rng) -> Option<Scenario> {
+    pub(super) fn operations(&mut self, base: &Scenario) -> Option<Scenario> {
         let (all, turn) = (&self.aim.operations, self.aim.operated);
-        let share = if turn < all.len() { 3 } else { 8 };
-        if all.is_empty()
-            || self.decks.deal(
-                &format!("operations {share}"),
-                &Vec::from_iter(0..share),
-                rng,
-            ) > 0
-        {
-            return None;
-        }
-        let trial = &all[turn % all.len()];
+        let trial = &all[turn.checked_rem(all.len())?];
         self.aim.operated += 1;
         self.origin = Some(trial.short_name().to_owned());
         let mut plan = Scenario {
