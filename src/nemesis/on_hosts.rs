@@ -168,16 +168,15 @@ impl OnHosts {
         .await;
     }
 
-    /// Whether the fault's process is a command of `process.run`, and no other fault could keep it from starting.
+    /// Whether the fault's process is a command of `process.run`, and no damage explains that it does not start.
     pub(super) fn runs_server(&self, effect: &Effect, spot: Spot<'_>) -> bool {
         let part = self.site(Some(effect), spot).part();
         self.cluster.db.roles().is_some()
             && !self.witness.service(part).is_foreign
-            && spot.board.state().others(spot.id).next().is_none()
             && !self.witness.is_harmed(part)
     }
 
-    /// Gives a node that did not start after a crash a second chance. Returns whether it runs; if not, that is a finding.
+    /// Gives a node that did not start after a crash a second chance. Returns whether it runs.
     pub(super) async fn start_again(
         &self,
         effect: &Effect,
@@ -185,9 +184,16 @@ impl OnHosts {
     ) -> Result<bool, Failure> {
         let site = self.site(Some(effect), spot);
         let runs = async || Ok::<_, Failure>(site.processes()?.find(site.node()).await.is_ok());
-        if runs().await? || effect.heal(&site).await.is_ok() || runs().await? {
-            return Ok(true);
-        }
+        Ok(runs().await? || effect.heal(&site).await.is_ok() || runs().await?)
+    }
+
+    /// Records the finding that a node did not take its second chance.
+    pub(super) async fn note_refusal(
+        &self,
+        effect: &Effect,
+        spot: Spot<'_>,
+    ) -> Result<(), Failure> {
+        let site = self.site(Some(effect), spot);
         // It is not the server's fault if its host or its tracer is gone.
         if agent::files::is_watched(site.node()).await? {
             agent::files::watched(site.node()).await?;
@@ -195,7 +201,7 @@ impl OnHosts {
         self.witness
             .note_crash(site.part(), "it exited during its restart".to_owned())
             .await;
-        Ok(false)
+        Ok(())
     }
 
     fn nodes(&self, among: &[usize]) -> Vec<Node> {

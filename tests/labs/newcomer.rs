@@ -195,3 +195,25 @@ fn a_server_that_does_not_start_after_a_kill_has_crashed() {
         &["it exited during its restart", "KeyError: 'recovery'"],
     );
 }
+
+#[test]
+fn a_server_that_does_not_start_in_a_partition_has_crashed_unless_it_needs_its_peers() {
+    let needs_peers = "[__import__('socket').create_connection(tuple(peer.split(':')), 0.2) \
+                       for peer in peers if peer != peers[me]] and json.load(open(a.data))";
+    for (recovery, code, said) in [
+        ("{}['recovery']", 1, "it exited during its restart"),
+        (needs_peers, 3, "TimeoutError"),
+    ] {
+        let place = raft(
+            &[("json.load(open(a.data))", recovery)],
+            &format!("{PEERS}{LEADS}client.final-reads = 'leader'"),
+        );
+        let load = "system = 'system.toml'\nload = { workload = 'register', clients = 4, rate = 50, time = '8s', recovery = '10s' }";
+        let faults = [
+            "kind = 'partition', target = 'follower', at = '500ms', for = '6s'",
+            "kind = 'kill', target = 'follower', at = '1500ms', for = '100ms'",
+        ];
+        place.file("t.toml", &trial(load, &faults));
+        has(&schism(&place, code, "run t.toml"), &[said]);
+    }
+}

@@ -10,7 +10,7 @@ use crate::hosts::remote::ask_all;
 use crate::nemesis::NemesisError;
 use crate::nemesis::backend::AtStep;
 use crate::nemesis::backend::{Backend, Failure, Partition, Proof};
-use crate::nemesis::board::{Layer, PROCESS, Role, Spot, Stage};
+use crate::nemesis::board::{Layer, PROCESS, Role, Spot, Stage, State};
 use crate::nemesis::effects::network::{self, Direction};
 use crate::nemesis::effects::{Effect, Outage, Overlap};
 use crate::nemesis::fault::Trigger;
@@ -264,14 +264,30 @@ impl<B: Backend> Life<'_, B> {
     async fn refuses_to_start(&self, effect: &Effect, spot: Spot<'_>) -> bool {
         let is_crash =
             matches!(effect, Effect::Kill(_) | Effect::PowerLoss(_)) && effect.options().is_empty();
-        match self
-            .backend
-            .hosts()
-            .filter(|hosts| is_crash && hosts.runs_server(effect, spot))
-        {
-            Some(hosts) => matches!(Box::pin(hosts.start_again(effect, spot)).await, Ok(false)),
-            None => false,
+        let Some(hosts) = self.backend.hosts().filter(|_| is_crash) else {
+            return false;
+        };
+        // Another fault could keep it from starting, so only a second attempt without any counts.
+        let is_alone = |state: &State| {
+            state
+                .others(self.id)
+                .all(|live| live.stage == Stage::Waiting)
+        };
+        let end = self.board.now().saturating_add(self.shared.recovery);
+        while hosts.runs_server(effect, spot) {
+            spot.stall(|state| is_alone(state) || state.is_past(end))
+                .await;
+            let hits = self.board.state().hits;
+            let may_start = is_alone(&self.board.state());
+            if !may_start || !matches!(Box::pin(hosts.start_again(effect, spot)).await, Ok(false)) {
+                break;
+            }
+            let was_alone = self.board.state().hits == hits;
+            if was_alone && hosts.runs_server(effect, spot) {
+                return Box::pin(hosts.note_refusal(effect, spot)).await.is_ok();
+            }
         }
+        false
     }
 
     /// Tries again if another fault made it fail: by a reboot, or by silencing a node that it asks.

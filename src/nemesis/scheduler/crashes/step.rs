@@ -343,10 +343,9 @@ impl<B: Backend> Director<'_, B> {
         let (life, hosts) = (self.scene.life, self.scene.hosts);
         drop(self.cut(Vec::new()).await);
         for node in nodes {
-            if !hosts
-                .start_again(effect, life.spot(*node, Role::Swaps))
-                .await?
-            {
+            let spot = life.spot(*node, Role::Swaps);
+            if !hosts.start_again(effect, spot).await? {
+                hosts.note_refusal(effect, spot).await?;
                 self.tally.refused_torn = hosts.was_torn(*node);
                 return Err(End::Over);
             }
