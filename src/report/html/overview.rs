@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use checkers::Verdict;
 
 use super::Story;
-use super::markup::{Cell, Long, Markup, Prose, table, text};
+use super::markup::{Cell, Long, Markup, table, text};
 use super::windows::is_fault;
 use crate::report::describe::{self, checked, counts};
 use crate::report::isolation;
@@ -49,7 +49,7 @@ pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
             &class,
             &verdict.word().as_str(),
             &result(verdict),
-            &Prose(headline.first().map_or("", String::as_str)),
+            &headline.first().map_or("", String::as_str),
         ],
     );
     let more = headline.iter().skip(1).map(String::as_str);

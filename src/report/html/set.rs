@@ -1,6 +1,6 @@
 //! The page of a system's standard trials.
 
-use super::markup::{Cell, Long, Markup, Prose, table, text};
+use super::markup::{Cell, Long, Markup, table, text};
 use super::overview::{class, tag};
 use super::pages::{path, situations_table};
 use super::{REPORT, account, foot, head};
@@ -26,7 +26,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     }
     page.add(
         r##"<li><a href="#trials">Trials</a></li></ol></nav><main id="main" tabindex="-1"><div class="{}"><div class="word">{} <span>{}</span></div><h1>{}: {}</h1>"##,
-        &[&class(set.word), &set.word.as_str(), &set.share(), &product, &Prose(&set.headline())],
+        &[&class(set.word), &set.word.as_str(), &set.share(), &product, &set.headline()],
     );
     for sentence in set.caveats() {
         page.add(r#"<p class="lede">{}</p>"#, &[&Long(&sentence, 1000)]);
@@ -46,7 +46,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
                 &number,
                 &link(verdict),
                 &found.trials[0],
-                &Prose(&describe::result(verdict)),
+                &describe::result(verdict),
                 &found
                     .account
                     .as_ref()
