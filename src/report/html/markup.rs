@@ -10,6 +10,8 @@ use crate::report::table::thousands;
 
 /// Text is cut to so many characters, unless it is [`Long`].
 const SHOWN: usize = 400;
+/// The same for [`Prose`].
+const PROSE: usize = 2000;
 
 /// A piece of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,22 +44,23 @@ impl Shown for Long<'_> {
     }
 }
 
-/// A sentence of this program, with code between backticks.
+/// Sentences of this program, with code between backticks.
 pub(crate) struct Prose<'t>(pub(crate) &'t str);
 
 impl Shown for Prose<'_> {
     fn add_to(&self, page: &mut String) {
         let mut rest = self.0;
-        while let Some((words, after)) = rest.split_once('`')
+        while self.0.chars().nth(PROSE).is_none()
+            && let Some((words, after)) = rest.split_once('`')
             && let Some((code, after)) = after.split_once('`')
         {
-            escape(page, words, SHOWN);
+            escape(page, words, PROSE);
             page.push_str("<code>");
-            escape(page, code, SHOWN);
+            escape(page, code, PROSE);
             page.push_str("</code>");
             rest = after;
         }
-        escape(page, rest, SHOWN);
+        escape(page, rest, PROSE);
     }
 }
 
@@ -144,6 +147,8 @@ impl Markup {
 pub(crate) enum Cell {
     /// Words.
     Text(String),
+    /// Sentences, as [`Prose`].
+    Prose(String),
     /// Recorded text, in the font for code.
     Code(String),
     /// A number or a time, on the right.
@@ -188,6 +193,7 @@ pub(crate) fn table(label: &str, head: &str, rows: impl IntoIterator<Item = Vec<
         for cell in row {
             match cell {
                 Cell::Text(text) => page.add("<td>{}</td>", &[&text]),
+                Cell::Prose(text) => page.add("<td>{}</td>", &[&Prose(&text)]),
                 Cell::Code(text) => page.add("<td><code>{}</code></td>", &[&text]),
                 Cell::Number(text) => page.add(r#"<td class="num">{}</td>"#, &[&text]),
                 Cell::Markup(markup) => page.add("<td>{}</td>", &[&markup]),
@@ -231,6 +237,13 @@ mod tests {
             page.into_string(),
             "after <code>write &lt;b&gt;</code> and `x"
         );
+    }
+
+    #[test]
+    fn a_sentence_with_much_code_is_cut_as_a_whole() {
+        let mut page = Markup::default();
+        page.add("{}", &[&Prose(&"`x` ".repeat(1000))]);
+        assert!(page.into_string().ends_with("… (4000 characters)"));
     }
 
     fn shown(text: &str) -> String {

@@ -6,7 +6,7 @@ use checkers::{CHECKERS, Verdict};
 use serde_json::Value;
 
 use super::Story;
-use super::markup::{Long, Markup, code, table};
+use super::markup::{Long, Markup, Prose, code, table};
 use super::windows::is_fault;
 use crate::report::table::thousands;
 use crate::report::words::{many, spaced};
@@ -37,7 +37,7 @@ pub(crate) fn method(story: &Story<'_>) -> Markup {
                 page.add(
                     r#"<details><summary><code>{}</code>: {}</summary><p class="note">Needs {}.
                     Cost: {}. {}</p>"#,
-                    &[name, &about.claim, &about.needs, &about.cost, &names],
+                    &[name, &about.claim, &Prose(about.needs), &about.cost, &names],
                 );
             }
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use checkers::Verdict;
 
 use super::Story;
-use super::markup::{Cell, Long, Markup, table, text};
+use super::markup::{Cell, Long, Markup, Prose, table, text};
 use super::windows::is_fault;
 use crate::report::describe::{self, checked, counts};
 use crate::report::isolation;
@@ -55,7 +55,7 @@ pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
     let more = headline.iter().skip(1).map(String::as_str);
     let more: Vec<&str> = more.collect();
     if !more.is_empty() {
-        page.add(r#"<p class="lede">{}</p>"#, &[&Long(&more.join(" "), 1000)]);
+        page.add(r#"<p class="lede">{}</p>"#, &[&Prose(&more.join(" "))]);
     }
     for sentence in introduction(story) {
         page.add(r#"<p class="lede">{}</p>"#, &[&sentence]);
@@ -332,7 +332,7 @@ pub(crate) fn tested(story: &Story<'_>) -> Markup {
     );
     page.add("</div>\n", &[]);
     for sentence in describe::background(verdict) {
-        page.add(r#"<p class="note">{}</p>"#, &[&Long(&sentence, 1000)]);
+        page.add(r#"<p class="note">{}</p>"#, &[&Prose(&sentence)]);
     }
     page
 }

@@ -107,7 +107,7 @@ pub fn campaign(name: &str, directories: &[String], runs: &[RunVerdict]) -> (Str
 
 /// The situations that were reached and missed.
 pub(super) fn situations_table(all: &Situations) -> Markup {
-    let rows = situations::rows(all).map(|row| row.map(Cell::Text).into());
+    let rows = situations::rows(all).map(|row| row.map(Cell::Prose).into());
     let mut shown = Markup::default();
     if let Some(caveat) = all.caveat() {
         shown.add(r#"<p class="plain">{}</p>"#, &[&caveat]);

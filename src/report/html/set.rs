@@ -1,6 +1,6 @@
 //! The page of a system's standard trials.
 
-use super::markup::{Cell, Long, Markup, table, text};
+use super::markup::{Cell, Markup, Prose, table, text};
 use super::overview::{class, tag};
 use super::pages::{path, situations_table};
 use super::{REPORT, account, foot, head};
@@ -29,7 +29,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
         &[&class(set.word), &set.word.as_str(), &set.share(), &product, &set.headline()],
     );
     for sentence in set.caveats() {
-        page.add(r#"<p class="lede">{}</p>"#, &[&Long(&sentence, 1000)]);
+        page.add(r#"<p class="lede">{}</p>"#, &[&Prose(&sentence)]);
     }
     if let Some((sentence, key)) = set.assumption() {
         page.add(
