@@ -34,7 +34,9 @@ pub(crate) fn output(code: i32, command: &mut Command) -> String {
     let output = command.output().expect("the program starts");
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text).into_owned();
-    assert_eq!(output.status.code(), Some(code), "{command:?}\n{text}");
+    // Not the whole command: its environment may hold the secrets of a CI job.
+    let called = (command.get_program(), Vec::from_iter(command.get_args()));
+    assert_eq!(output.status.code(), Some(code), "{called:?}\n{text}");
     text
 }
 
