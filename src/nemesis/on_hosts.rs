@@ -198,9 +198,26 @@ impl OnHosts {
         if agent::files::is_watched(site.node()).await? {
             agent::files::watched(site.node()).await?;
         }
-        self.witness
-            .note_crash(site.part(), "it exited during its restart".to_owned())
-            .await;
+        let mut how = "it exited during its restart".to_owned();
+        for (node, name) in self.names.iter().enumerate() {
+            for part in self.witness.parts(node) {
+                if part == site.part() {
+                    continue;
+                }
+                // It may need that peer to start. A peer that crashed fails the run anyway; a damaged one does not.
+                if self.witness.has_ended_harmed(part).await {
+                    return Err(format!(
+                        "{} did not start while {name} was down after a disk fault, and may need it",
+                        self.names[spot.node]
+                    )
+                    .into());
+                }
+                if self.witness.has_crashed(part).await {
+                    how = format!("it exited during its restart, while {name} was down");
+                }
+            }
+        }
+        self.witness.note_crash(site.part(), how).await;
         Ok(())
     }
 

@@ -380,6 +380,11 @@ impl Witness {
         held(&self.parts[part]).is_harmed
     }
 
+    /// Whether a fault has harmed the part, and none of its processes is known to run.
+    pub(super) async fn has_ended_harmed(&self, part: usize) -> bool {
+        self.is_harmed(part) && !self.alive(part).await.is_ok_and(|all| !all.is_empty())
+    }
+
     /// Whether a process of the part has ended without a fault; records that once.
     pub(super) async fn has_crashed(&self, part: usize) -> bool {
         let watched = held(&self.parts[part]).clone();

@@ -217,3 +217,36 @@ fn a_server_that_does_not_start_in_a_partition_has_crashed_unless_it_needs_its_p
         has(&schism(&place, code, "run t.toml"), &[said]);
     }
 }
+
+#[test]
+fn a_server_that_does_not_start_without_a_damaged_peer_is_not_accused() {
+    // After a restart n1 runs for two seconds, and n2 starts only if n1 runs.
+    let recovery = "(__import__('socket').create_connection(tuple(peers[0].split(':')), 0.2) if me \
+                    else threading.Timer(2, os._exit, [1]).start() or 1) and json.load(open(a.data))";
+    let marker = "open('/var/tmp/marker', 'w').write('x' * 100); a = p.parse_args()";
+    for (first, code, said) in [
+        ("kind = 'kill'", 1, "while n1 was down"),
+        (
+            "kind = 'damage', files = '/var/tmp/marker', flip-bits = 1",
+            3,
+            "ConnectionRefusedError",
+        ),
+    ] {
+        let place = raft(
+            &[
+                ("json.load(open(a.data))", recovery),
+                ("a = p.parse_args()", marker),
+            ],
+            &format!("{PEERS}{LEADS}client.final-reads = 'leader'"),
+        );
+        let load = "system = 'system.toml'\nload = { workload = 'register', clients = 4, rate = 50, time = '8s', recovery = '3s' }";
+        let faults = [
+            &format!("{first}, target = ['n1'], at = '500ms', for = '100ms'"),
+            "kind = 'kill', target = ['n2'], at = '6s', for = '100ms'",
+        ];
+        place.file("t.toml", &trial(load, &faults));
+        let mut text = schism(&place, code, "run t.toml");
+        text.extend((code == 1).then(|| schism(&place, 0, "show latest F2")));
+        has(&Vec::from_iter(text.split_whitespace()).join(" "), &[said]);
+    }
+}
