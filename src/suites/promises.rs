@@ -184,18 +184,6 @@ impl Promises {
     }
 }
 
-/// Names the claims that the system file states and no trial checks. A pass would seem to cover them.
-pub(crate) fn unchecked(base: &Scenario, is_checked: impl Fn(&Claim) -> bool) -> Option<String> {
-    let stated = base.system.described()?.claims();
-    let claims = BTreeSet::from_iter(stated.iter().flat_map(|word| word.parse::<Claim>()));
-    let names = claims
-        .iter()
-        .filter(|claim| !Claim::is_of_every_run(claim.checker()) && !is_checked(claim))
-        .map(ToString::to_string);
-    let names = Vec::from_iter(names).join(", ");
-    (!names.is_empty()).then(|| format!("no trial checks these promised claims: {names}"))
-}
-
 /// Whether the file shows that the end of a run compares the replicas. Otherwise `convergence` could be undecided in
 /// every run. Replicas that are seen to differ are no pass even then.
 fn compares_replicas(system: &SystemFile) -> bool {

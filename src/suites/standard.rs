@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::explore::swarm::unknown_fault;
-use super::promises::{Promises, unchecked};
+use super::promises::Promises;
 use super::selection::modes;
 use crate::nemesis::effects::Kind;
 use crate::nemesis::effects::operations::Procedure;
@@ -27,6 +27,7 @@ use crate::trial::file::SystemWord;
 use crate::trial::load::Load;
 use crate::trial::scenario::{Purpose, Subject};
 use crate::trial::situation::Situation;
+use crate::trial::unchecked::Unchecked;
 use crate::trial::{Label, Scenario, SystemName, read};
 
 /// The delay before a promotion. Leases have run out by then.
@@ -288,8 +289,14 @@ impl Standard {
         }
         let is_checked =
             |claim: &Claim| set.trials.iter().any(|one| one.expect.contains_key(claim));
-        set.left_out
-            .extend(unchecked(base, is_checked).filter(|_| only.is_empty()));
+        let unchecked = Unchecked::of(base, is_checked);
+        if let Some(mut note) = unchecked.note().filter(|_| only.is_empty()) {
+            let (_, unsearched) = promises.workloads(base, speaks, &[]);
+            let searched =
+                unchecked.names(|claim| promises.0.contains(claim) && !unsearched.contains(claim));
+            note.extend(searched.map(|names| format!("; `schism explore` checks {names}")));
+            set.left_out.push(note);
+        }
         Ok(set)
     }
 }

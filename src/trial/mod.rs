@@ -23,6 +23,7 @@ mod roles;
 pub(crate) mod scenario;
 pub(crate) mod situation;
 mod transfer;
+pub(crate) mod unchecked;
 pub(crate) mod undeclared;
 mod validate;
 

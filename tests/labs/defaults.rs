@@ -284,3 +284,13 @@ fn an_interrupted_election_shows_a_forgotten_vote() {
         &["HELD", "interrupted elections"],
     );
 }
+
+#[test]
+fn a_pass_names_the_promised_claims_that_it_did_not_check() {
+    let claims = (
+        "nodes = 1",
+        "nodes = 1\nexplore.claims = ['linearizable', 'queue']",
+    );
+    let note = "No trial checks these promised claims: queue.";
+    run(STORE, &[claims], "--time 1s", 0, &[note]);
+}

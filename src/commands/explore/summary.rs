@@ -23,6 +23,7 @@ use crate::systems::description::process::ALL;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 use crate::trial::situation::Situation;
+use crate::trial::unchecked::Unchecked;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
@@ -233,9 +234,7 @@ impl Summary {
                 .flat_map(|system| system.workarounds()),
         );
         self.left_out
-            .extend(crate::suites::promises::unchecked(base, |claim| {
-                swarm.promises.0.contains(claim)
-            }));
+            .extend(Unchecked::of(base, |claim| swarm.promises.0.contains(claim)).note());
         self.left_out
             .extend(self.crash_points.limits.iter().take(4).cloned());
     }

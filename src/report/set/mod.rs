@@ -17,7 +17,9 @@ use super::words::{capital, many};
 use super::{anomaly, assumed, conditions, crashes, isolation, situations};
 use crate::store::PLAN;
 use crate::trial::Scenario;
+use crate::trial::claim::Claim;
 use crate::trial::situation::{Reach, Situations};
+use crate::trial::unchecked::Unchecked;
 
 pub(crate) struct Set<'a> {
     pub word: Word,
@@ -29,6 +31,7 @@ pub(crate) struct Set<'a> {
     pub situations: Option<Situations>,
     pub runs: &'a [RunVerdict],
     omitted: Option<String>,
+    unchecked: Unchecked,
     /// The names of the runs that begin with an old version.
     upgrades: Vec<&'a str>,
 }
@@ -132,6 +135,8 @@ impl<'a> Set<'a> {
                 })
         };
         runs.iter().all(is_of_set).then_some(())?;
+        let plan = Scenario::load(&place(directory, first).join(PLAN)).ok()?;
+        let is_checked = |claim: &Claim| runs.iter().any(|run| run.claim(*claim).is_some());
         let mut set = Self {
             word: Word::of_code(code),
             code,
@@ -140,6 +145,7 @@ impl<'a> Set<'a> {
             situations: situations::of_runs(runs),
             runs,
             omitted: super::campaign::omitted(directory),
+            unchecked: Unchecked::of(&plan, is_checked),
             upgrades,
         };
         if let Some(all) = &mut set.situations {
@@ -319,6 +325,7 @@ impl<'a> Set<'a> {
                 .flatten(),
         );
         if self.code == 0 {
+            all.extend(self.unchecked.note().map(|note| capital(&note) + "."));
             all.extend(conditions::of_a_pass(self.runs));
         }
         all

@@ -72,6 +72,16 @@ fn a_promise_that_the_client_cannot_check_is_named() {
 }
 
 #[test]
+fn a_promise_that_only_a_search_checks_names_the_search() {
+    let mut base = system(Path::new("etcd")).unwrap().unwrap();
+    base.system.described_mut().unwrap().explore.claims =
+        vec!["linearizable".into(), "watch".into(), "queue".into()];
+    let set = Standard::of(&base, &["read", "write", "publish", "watch"], &[]).unwrap();
+    let note = set.left_out.last().unwrap();
+    assert!(note.ends_with("; `schism explore` checks watch"), "{note}");
+}
+
+#[test]
 fn a_trial_that_misses_its_situation_is_undecided() {
     let mut trial = set_of(&system(Path::new("raft")).unwrap().unwrap()).remove(0);
     trial.load.stay_percent = Some(0);
