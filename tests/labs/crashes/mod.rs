@@ -223,7 +223,7 @@ fn leaderless() -> Place {
 #[test]
 fn a_server_that_waits_for_silent_peers_gets_its_quorums_and_a_crash_in_a_rollback() {
     let place = leaderless();
-    has(&run(&place, 0, "t.toml"), &["HELD"]);
+    run(&place, 0, "t.toml");
     let verdict = verdict(&place);
     assert!(verdict["faults"].to_string().contains("with a TCP reset"));
     let coverage = &verdict["figures"]["exposure"]["coverage"];

@@ -19,8 +19,9 @@ use crate::nemesis::scheduler::pacing::WRITES;
 use crate::nemesis::scheduler::triggers::Fired;
 use crate::nemesis::timetable::{Occurrence, Step};
 
-/// How often a quorum is broken while one trap waits, and for how long.
-const OUTAGES: (usize, Duration) = (4, Duration::from_millis(300));
+/// How often a quorum is broken while one trap waits, and for how long. A partition is silent until it is proven, so the writes
+/// under way get their reset only when TCP sends again. For a new connection that takes a second.
+const OUTAGES: (usize, Duration) = (4, Duration::from_millis(1200));
 const LEADER_POLL: Duration = Duration::from_millis(200);
 /// How many times its limit the wait for a quorum is put off while a victim starts. It may never get ready without its peers.
 pub(super) const START_PATIENCES: u32 = 3;
