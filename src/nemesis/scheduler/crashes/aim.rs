@@ -25,7 +25,7 @@ use super::points::{Known, Points};
 use crate::hosts::agent::files::{Call, Side, Site, Trap};
 use crate::nemesis::effects::crashes::{Crashes, Harm, Moment};
 
-/// The side of each call on which most is at stake. Every other pass takes the other side.
+/// The side of each call on which most is at stake. Every other pass takes the other side, once the call's points were hit.
 const EXPOSED: [(Side, Call); 6] = [
     (Side::Before, Call::Fsync),
     (Side::After, Call::Rename),
@@ -270,18 +270,19 @@ impl<'a> Aim<'a> {
         }
         let is_flipped =
             self.passes.entry(moment).or_default().number % 2 == 1 && !self.is_overtime;
-        let sided = |(side, call)| match (side, is_flipped) {
-            _ if fails => (Side::Before, call),
-            (Side::Before, true) => (Side::After, call),
-            (Side::After, true) => (Side::Before, call),
-            (side, false) => (side, call),
-        };
         let open = self.open(moment, leads);
         // Points that are too rare to wait for one by one are taken as they come.
         let takes_any = self.wants_any_node(moment);
         let count = chain
             .unwrap_or_else(|| open.partition_point(|(rank, _)| takes_any || *rank == open[0].0));
         let (awaited, later) = open.split_at(count.min(open.len()));
+        let sided = |(side, call)| match (side, is_flipped && self.has_hit_all(moment, call)) {
+            _ if fails => (Side::Before, call),
+            (Side::Before, true) => (Side::After, call),
+            (Side::After, true) => (Side::Before, call),
+            (side, false) => (side, call),
+        };
+        let at_any = EXPOSED.map(sided).into();
         // A rare call of the load may do more harm in another moment. Its appends would spring every trap first.
         let (points, has_own) = (&self.points, self.points.of(moment).next().is_some());
         let only_appends = self.only_appends(moment);
@@ -310,10 +311,25 @@ impl<'a> Aim<'a> {
         let awaited = Vec::from_iter(awaited.iter().map(|(_, site)| (*site).clone()));
         self.awaited.extend(awaited);
         Trap {
-            at_any: EXPOSED.map(sided).into(),
+            at_any,
             except,
             ..trap
         }
+    }
+
+    /// Whether this call has had a crash at each point that is still waited for. A rare point may get only one.
+    fn has_hit_all(&self, moment: Moment, call: Call) -> bool {
+        let all = Vec::from_iter(
+            self.points
+                .of(moment)
+                .filter(|(site, _)| site.point.call == call),
+        );
+        let hit = all.iter().filter(|(_, known)| known.is_hit);
+        let hit = BTreeSet::from_iter(hit.map(|(site, _)| (&site.point, site.commit())));
+        !hit.is_empty()
+            && all.iter().all(|(site, known)| {
+                hit.contains(&(&site.point, site.commit())) || known.misses >= MOST_MISSES
+            })
     }
 
     /// Whether a trap has waited through this moment, and the server made no call there that the load does not make.

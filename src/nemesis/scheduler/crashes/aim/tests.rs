@@ -281,3 +281,18 @@ fn what_a_start_finishes_in_the_background_is_no_point_of_the_load() {
     assert_eq!(names(Moment::Load), ["rename tmp", "create young"]);
     assert_eq!(names(Moment::Recovery), ["remove old in a start"]);
 }
+
+#[test]
+fn a_point_that_appears_in_the_second_pass_is_hit_on_its_exposed_side() {
+    let (crashes, load) = (crashes(60, 60), Moment::Load);
+    let mut aim = Aim::new(&crashes);
+    let calls = [call("fsync wal", 1, 900), call("truncate undo", 2, 2)];
+    aim.points.take(0, (load, false), &[]);
+    aim.points.take(0, (load, false), &calls[..1]);
+    aim.learn(load, false, Some(calls[0].site.clone()));
+    aim.learn(load, false, None);
+    aim.points.take(0, (load, false), &calls);
+    let sides = aim.traps(load, &[false], None).remove(0).at_any;
+    assert!(sides.contains(&(Side::After, Call::Fsync)), "{sides:?}");
+    assert!(sides.contains(&(Side::After, Call::Truncate)), "{sides:?}");
+}
