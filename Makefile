@@ -160,7 +160,7 @@ qemu:
 
 # The public Rust items of the last release are still there. Without `--release-type`, a step from 0.1 to 0.2
 # would excuse every break.
-RELEASE = f815ff6
+RELEASE = acb2aaa
 compat: setup
 	test -x $(SCHISM_TOOLS)/bin/cargo-semver-checks || \
 		cargo install --locked --debug --root $(SCHISM_TOOLS) cargo-semver-checks@0.51.0

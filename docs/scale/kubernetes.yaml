@@ -22,7 +22,7 @@ spec:
       hostUsers: false
       containers:
         - name: part
-          image: registry.example/schism:0.4.0
+          image: registry.example/schism:0.5.0
           command: [sh, -c, 'schism run /trials/*.toml --seeds 1..100 --into /runs/1 --part $((JOB_COMPLETION_INDEX + 1))/8 || [ $? -le 4 ]']
           securityContext:
             procMount: Unmasked
@@ -51,7 +51,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: merge
-          image: registry.example/schism:0.4.0
+          image: registry.example/schism:0.5.0
           command: [sh, -c, 'schism merge /runs/1 --tally || [ $? -le 4 ]']
           volumeMounts:
             - { name: runs, mountPath: /runs }
@@ -75,7 +75,7 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 65534, fsGroup: 65534, seccompProfile: { type: RuntimeDefault } }
       containers:
         - name: part
-          image: registry.example/schism:0.4.0
+          image: registry.example/schism:0.5.0
           command:
             - sh
             - -c
