@@ -195,6 +195,8 @@ pub(crate) fn make(directory: &Path) -> Result<(), StoreError> {
 
 /// The directory in which a run that was repeated has its earlier attempts.
 pub(crate) const ATTEMPTS: &str = "attempts";
+/// What a pass of a campaign needs.
+pub(crate) const CHECKLIST: &str = "checklist.json";
 /// The directory of a run's control run.
 pub(crate) const CONTROL: &str = "control";
 /// The directory of a run with the state of nodes that did not recover.

@@ -262,7 +262,10 @@ fn campaign(args: &CheckArgs, directory: &Path, runs: &[PathBuf], console: &Cons
             }
         }
     }
-    let judged = summarise(verdicts, missing);
+    let judged = summarise(directory, verdicts, missing);
+    if args.expect.is_empty() {
+        code = worse(code, judged.checklist.word().code());
+    }
     if judged.why.is_some() {
         code = worse(code, Status::NotValid.exit_code());
     }

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::fs::OpenOptions;
 use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use clap::Args;
@@ -23,6 +23,7 @@ use crate::report::verdict::word::Word;
 use crate::report::verdict::{Finding, RunVerdict, Status};
 use crate::report::{ci, describe, fingerprint, terminal, timeline};
 use crate::store;
+use crate::trial::checklist::{Checklist, State};
 use crate::trial::expect::Wanted;
 
 /// Flags of `schism ci`.
@@ -100,22 +101,12 @@ pub(crate) fn run(
         worst = Status::NotValid.exit_code();
         text += &format!("runs are missing: {why}   exit {worst}\n");
         failing.push(("runs are missing".to_owned(), why.clone()));
-        let verdict = RunVerdict {
-            name: "missing-runs".to_owned(),
-            status: Status::NotValid,
-            exit_code: worst,
-            why: Some(format!("runs are missing: {why}")),
-            ..RunVerdict::default()
-        };
-        let suite = Suite {
-            verdict: &verdict,
-            decision: &verdict.decide(&Terms::default()),
-            system: "schism".to_owned(),
-            workload: "campaign".to_owned(),
-            seconds: 0.0,
-            directory: place.to_string(),
-        };
-        suites.add(&suite, |_| String::new());
+        let why = format!("runs are missing: {why}");
+        let verdict = add_whole(
+            &mut suites,
+            ("missing-runs", Status::NotValid, why),
+            &directory,
+        );
         summary += &markdown::run(&verdict, &context, |_| String::new());
     }
     let mut result = String::new();
@@ -167,16 +158,45 @@ pub(crate) fn run(
         suites.add(&suite, |finding| describe(&run, finding) + "\n");
         rows.push(run.verdict.row());
     }
+    let warned = warnings.len();
+    let checklist = Checklist::of(&directory, &rows);
+    let may_be_open = worst != 0 || !args.expect.is_empty() || args.undecided == OnUndecided::Pass;
+    let unchecked = checklist
+        .unchecked()
+        .filter(|_| !may_be_open)
+        .map(|names| format!("nothing checked the {names}"));
+    if let Some(why) = &unchecked {
+        (worst, decisive) = (Status::Undecided.exit_code(), Some(Status::Undecided));
+        text += &format!("{}  checklist   exit {worst}\n", Word::Undecided.as_str());
+        add_whole(
+            &mut suites,
+            ("checklist", Status::Undecided, why.clone()),
+            &directory,
+        );
+    }
+    text += &checklist.text();
+    summary += &markdown::checklist(&checklist);
+    for (state, entries) in checklist.lines() {
+        match state {
+            State::Open if unchecked.is_some() => failing.push((state.name().to_owned(), entries)),
+            State::Open | State::Waived => warnings.push((state.name().to_owned(), entries)),
+            State::Skipped | State::Checked => {}
+        }
+    }
     if rows.len() > 1 {
         let table = terminal::campaign(&rows, 120, Charset::Unicode);
         summary.insert_str(
             0,
-            &markdown::campaign(fine, warnings.len(), rows.len(), &table),
+            &markdown::campaign(fine, warned, rows.len(), unchecked.is_some(), &table),
         );
     }
-    if runs[0] != directory {
+    if runs[0] != directory || unchecked.is_some() {
         let word = if worst == 0 { "Passed" } else { "Failed" };
-        let missing = missing.map_or("", |_| ", and runs are missing");
+        let missing = String::from_iter(
+            missing
+                .map(|_| ", and runs are missing".to_owned())
+                .or(unchecked.map(|why| format!(", but {why}"))),
+        );
         result = format!(
             "{word}, exit {worst}: {fine} of {} runs passed{missing}.",
             rows.len()
@@ -207,6 +227,31 @@ pub(crate) fn run(
         write!(text, "\n{}", annotations.join("\n")).expect("a string takes all text");
     }
     Ok((plain(text.trim_end(), charset), worst))
+}
+
+/// Adds a test that is about the campaign as a whole.
+fn add_whole(
+    suites: &mut junit::Suites,
+    (name, status, why): (&str, Status, String),
+    directory: &Path,
+) -> RunVerdict {
+    let verdict = RunVerdict {
+        name: name.to_owned(),
+        status,
+        exit_code: status.exit_code(),
+        why: Some(why),
+        ..RunVerdict::default()
+    };
+    let suite = Suite {
+        verdict: &verdict,
+        decision: &verdict.decide(&Terms::default()),
+        system: "schism".to_owned(),
+        workload: "campaign".to_owned(),
+        seconds: 0.0,
+        directory: directory.display().to_string(),
+    };
+    suites.add(&suite, |_| String::new());
+    verdict
 }
 
 fn describe(run: &Recorded, finding: &Finding) -> String {

@@ -121,7 +121,7 @@ pub(crate) fn run(args: &MatrixArgs, console: &Console) -> Result<(String, u8), 
         .map(|cell| verdict_in(&directory.join(&cell.name)));
     let verdicts = verdicts.map(|verdict| verdict.map(RunVerdict::row));
     let verdicts = verdicts.collect::<Result<Vec<_>, _>>()?;
-    let verdict = summarise(verdicts, None);
+    let verdict = summarise(&directory, verdicts, None);
     verdict.write_to(&directory).map_err(Refused::failed)?;
     let runs = format!("{runs} simulated runs in {took:.1} s{resumed}");
     write_tables(args, &trials, &cells, &directory, &runs, console)

@@ -14,6 +14,7 @@ use crate::report::set::Set;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::store;
 use crate::trial::Scenario;
+use crate::trial::checklist::Checklist;
 
 /// Flags of `schism merge`.
 #[derive(Debug, Args)]
@@ -72,6 +73,11 @@ fn gather(args: &MergeArgs) -> Result<(PathBuf, Option<String>), Refused> {
         found.extend(runs);
     }
     let directory = store::new_run(&args.runs, "merged").map_err(Refused::failed)?;
+    let mut checklist = Checklist::default();
+    args.from
+        .iter()
+        .for_each(|from| checklist.add(Checklist::read(from)));
+    checklist.write_to(&directory).map_err(Refused::failed)?;
     for run in found {
         let read = Scenario::load(&run.join(store::PLAN));
         let plan = read.map_err(|error| Refused::usage(error.to_string()))?;
@@ -154,7 +160,7 @@ pub(super) fn conclude(
     let table = tally
         .then(|| table(&places, &verdicts, console))
         .transpose()?;
-    let merged = campaign::summarise(verdicts, missing);
+    let merged = campaign::summarise(directory, verdicts, missing);
     merged.write_to(directory).map_err(Refused::failed)?;
     draw(directory, &places, &merged.runs)?;
     let table = table.map_or_else(String::new, |table| format!("{table}\n\n"));
@@ -186,14 +192,19 @@ pub(crate) fn draw(
         name.to_string_lossy().into_owned()
     };
     let names: Vec<String> = places.iter().map(|place| name(place)).collect();
-    let (mut page, picture) = pages::campaign(&name(directory), &names, runs);
+    let (mut page, picture) = pages::with_checklist(
+        &name(directory),
+        &names,
+        runs,
+        &Checklist::of(directory, runs),
+    );
     if crate::report::isolation::levels::is_campaign(runs) {
         page = crate::report::html::levels::page(runs);
     } else {
-        let code = runs
-            .iter()
-            .map(|run| run.exit_code)
-            .fold(0, campaign::worse);
+        let code = runs.iter().map(|run| run.exit_code).fold(
+            Checklist::of(directory, runs).word().code(),
+            campaign::worse,
+        );
         let code = match code {
             1 => code,
             _ => missing_runs(directory).map_or(code, |_| Status::NotValid.exit_code()),

@@ -280,7 +280,9 @@ pub(crate) fn campaign_end(
     let page = pages.iter().find(|page| page.exists());
     let commands = campaign_commands(directory, console);
     let end = terminal::closing(page.map(PathBuf::as_path), &commands);
-    terminal::campaign_end(&verdict.runs, missing, exit_code) + &end
+    terminal::campaign_end(&verdict.runs, missing, exit_code)
+        + &terminal::fold(&verdict.checklist.text(), console.width)
+        + &end
 }
 
 /// The result of standard trials. `end` follows the answer.

@@ -9,6 +9,7 @@ use super::trials::TrialArgs;
 use super::{Console, Refused};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::timetable::Step;
+use crate::report::terminal::fold;
 use crate::trial::Scenario;
 
 /// Flags of `schism plan`.
@@ -24,10 +25,10 @@ pub(crate) struct PlanArgs {
 /// A table for each trial.
 pub(crate) fn run(args: &PlanArgs, console: &Console) -> Result<String, Refused> {
     let mut tables = Vec::new();
-    for (_, trials) in args
-        .trials
-        .all(&ImagesArgs::of_environment(), &mut |_| Ok(()), console)?
-    {
+    let (all, checklist) =
+        args.trials
+            .all(&ImagesArgs::of_environment(), &mut |_| Ok(()), console)?;
+    for (_, trials) in all {
         trials
             .iter()
             .try_for_each(Scenario::is_bounded)
@@ -44,6 +45,12 @@ pub(crate) fn run(args: &PlanArgs, console: &Console) -> Result<String, Refused>
             }
         }));
     }
+    let needed = checklist.unchecked().filter(|_| !args.toml);
+    tables.extend(needed.map(|names| {
+        fold(&format!("A pass needs: {names}."), console.width)
+            .trim_end()
+            .to_owned()
+    }));
     Ok(tables.join("\n\n"))
 }
 

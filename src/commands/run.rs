@@ -207,7 +207,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         }
         Ok(())
     };
-    for (file, trials) in args.trials.all(images, &mut meet, console)? {
+    let (all, checklist) = args.trials.all(images, &mut meet, console)?;
+    for (file, trials) in all {
         // What is done to containers ends with schism.
         if trials
             .iter()
@@ -258,6 +259,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     // The time of downloads does not count.
     let measuring = budget.paces.values().map(|pace| pace.start).sum();
     budget.time = args.time.map(|time| time.saturating_sub(measuring));
+    budget.shares = plans.len().try_into().unwrap_or(u32::MAX);
     let is_whole = !(budget.paces.is_empty()
         || args.trials.is_narrowed()
         || args.fail_fast
@@ -277,6 +279,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             plans,
             name: &name,
             command,
+            checklist,
             heal: Some(heal).filter(|_| !own_hosts.is_empty()),
             tally: args.tally,
             reuses_cluster: args.reuse_cluster,

@@ -118,7 +118,7 @@ fn table(directory: &Path, runs: &[PathBuf], console: &Console) -> String {
             .copied()
             .unwrap_or(usize::MAX)
     });
-    let merged = summarise(verdicts, missing_runs(directory));
+    let merged = summarise(directory, verdicts, missing_runs(directory));
     if let Some(set) = Set::of(directory, &merged.runs, merged.exit_code) {
         return set_summary(
             &set,

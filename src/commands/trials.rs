@@ -11,7 +11,10 @@ use super::options::OptionsArgs;
 use super::{Console, Refused};
 use crate::hosts::docker::compose;
 use crate::hosts::remote::quote;
+use crate::report::terminal::fold;
+use crate::suites::promises::Promises;
 use crate::suites::standard::{self, Standard};
+use crate::trial::checklist::{Checklist, Entry, State, Topic};
 use crate::trial::{Scenario, catalog};
 
 #[derive(Debug, Args)]
@@ -23,7 +26,8 @@ pub(crate) struct TrialArgs {
     /// Only this standard trial, such as deposed-leader. Can be repeated.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// Leave out these trials, or those with these faults or workloads: all-killed, power-loss, set.
+    /// Leave out these trials, or those with these faults or workloads: all-killed, power-loss, set. It also waives these entries of the
+    /// checklist.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     skip: Vec<String>,
     #[command(flatten)]
@@ -31,6 +35,8 @@ pub(crate) struct TrialArgs {
     #[command(flatten)]
     upgrade: super::options::UpgradeArgs,
 }
+
+type Sources<'a> = Vec<(&'a PathBuf, Vec<Scenario>)>;
 
 type Meet<'a> = dyn FnMut(&mut Scenario) -> Result<(), Refused> + 'a;
 
@@ -55,13 +61,25 @@ impl TrialArgs {
         images: &ImagesArgs,
         meet: &mut Meet<'_>,
         console: &Console,
-    ) -> Result<Vec<(&PathBuf, Vec<Scenario>)>, Refused> {
+    ) -> Result<(Sources<'_>, Checklist), Refused> {
+        let mut checklist = Checklist::default();
         let all = self
             .trials
             .iter()
-            .map(|word| Ok((word, self.of(word, images, meet, console)?)));
+            .map(|word| Ok((word, self.of(word, images, meet, &mut checklist, console)?)));
         let mut all = all.collect::<Result<Vec<_>, Refused>>()?;
-        let known = Vec::from_iter(all.iter().flat_map(|(_, trials)| trials).flat_map(names));
+        let known = Vec::from_iter(
+            all.iter()
+                .flat_map(|(_, trials)| trials)
+                .flat_map(names)
+                .chain(
+                    checklist
+                        .entries
+                        .iter()
+                        .filter(|entry| !entry.planned)
+                        .flat_map(entry_names),
+                ),
+        );
         if let Some(word) = self
             .skip
             .iter()
@@ -74,15 +92,41 @@ impl TrialArgs {
             )));
         }
         all.retain_mut(|(_, trials)| {
-            trials.retain(|trial| {
-                !names(trial).any(|name| self.skip.iter().any(|word| word == name))
-            });
+            for trial in trials.extract_if(.., |trial| names(trial).any(|name| self.skips(name))) {
+                checklist.leave_out(&trial, "--skip");
+            }
             !trials.is_empty()
         });
+        checklist.mark(State::Waived, "--skip", |entry| {
+            entry_names(entry).any(|name| self.skips(name))
+        });
+        let entries = checklist
+            .open()
+            .filter(|entry| !entry.planned)
+            .cloned()
+            .collect();
+        for (_, text) in (Checklist {
+            entries,
+            ..Checklist::default()
+        })
+        .lines()
+        {
+            console.warn(
+                fold(
+                    &format!("no pass is possible without {text}"),
+                    console.width,
+                )
+                .trim_end(),
+            );
+        }
         match all.is_empty() {
             true => Err(Refused::usage("--skip leaves no trial; name fewer")),
-            false => Ok(all),
+            false => Ok((all, checklist)),
         }
+    }
+
+    fn skips(&self, name: &str) -> bool {
+        self.skip.iter().any(|word| word == name)
     }
 
     /// The trials of one argument.
@@ -91,6 +135,7 @@ impl TrialArgs {
         word: &Path,
         images: &ImagesArgs,
         meet: &mut Meet<'_>,
+        checklist: &mut Checklist,
         console: &Console,
     ) -> Result<Vec<Scenario>, Refused> {
         let with_options = |mut plan: Scenario| {
@@ -141,14 +186,29 @@ impl TrialArgs {
                 .vary
                 .retain(|name, _| self.options.options.iter().all(|(fixed, _)| fixed != name));
         }
+        // A mistyped promise must not wait for a cluster to start.
+        Promises::of(&base, &[]).map_err(Refused::usage)?;
         let speaks = super::labs::speaks(&base)?;
         meet(&mut base)?;
-        let set = Standard::of(&base, &speaks, &self.only).map_err(Refused::usage)?;
+        let mut set = Standard::of(&base, &speaks, &self.only).map_err(Refused::usage)?;
         if set.trials.is_empty() {
             return Err(Refused::usage(set.left_out.join("; ")));
         }
         for why in &set.left_out {
-            console.warn(crate::report::terminal::fold(why, console.width).trim_end());
+            console.warn(fold(why, console.width).trim_end());
+        }
+        checklist.add(set.checklist);
+        // The audit would run them.
+        let skips_actions = self.skips("actions") || self.skips("operations");
+        for trial in set
+            .trials
+            .iter_mut()
+            .filter(|trial| skips_actions && trial.operations().is_none())
+        {
+            if let Some(system) = trial.system.described_mut() {
+                system.explore.actions.clear();
+                system.explore.proofs.clear();
+            }
         }
         Ok(set.trials)
     }
@@ -235,4 +295,11 @@ fn names(trial: &Scenario) -> impl Iterator<Item = &str> {
     [trial.short_name(), &trial.name, &trial.load.workload]
         .into_iter()
         .chain(faults)
+}
+
+/// The words by which `--skip` knows an entry of the checklist.
+pub(super) fn entry_names(entry: &Entry) -> impl Iterator<Item = &str> {
+    [&*entry.item.name]
+        .into_iter()
+        .chain((entry.item.kind == Topic::Procedure).then_some("operations"))
 }

@@ -14,6 +14,7 @@ pub(crate) mod durability;
 pub(crate) mod facts;
 pub mod footprint;
 pub mod heal;
+pub(crate) mod health;
 pub mod image;
 pub mod inventory;
 pub mod lab;
@@ -247,24 +248,6 @@ pub struct NodeState {
     pub argument: Value,
     /// What came out.
     pub result: Value,
-}
-
-/// The released struct has no field for readiness, so a node's state carries it.
-impl Equal {
-    const NOT_READY: &str = "not ready: ";
-
-    /// The state of a node that did not get ready.
-    pub(crate) fn not_ready(why: &str) -> Value {
-        Value::str(&format!("{}{why}", Self::NOT_READY))
-    }
-
-    /// The nodes that did not get ready, and why.
-    pub(crate) fn unready(&self) -> impl Iterator<Item = (String, String)> {
-        self.states.iter().filter_map(|(node, state)| {
-            let why = state.as_str()?.strip_prefix(Self::NOT_READY)?;
-            Some((node.clone(), why.to_owned()))
-        })
-    }
 }
 
 /// Whether the nodes came to agree.

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::health::Health;
 use super::{Job, Node};
 
 /// One command of an operator.
@@ -82,6 +83,16 @@ pub trait Procedures: Send + Sync {
     fn changes_by_restart(&self) -> bool;
     /// Runs a command on a node. `leader` is the node that its variables name as that.
     fn take<'a>(&'a self, act: &'a Act, node: &'a Node, leader: usize) -> Job<'a, ()>;
+    /// How often a command has succeeded in this run.
+    fn successes(&self, act: &Act) -> usize;
+    /// After a promotion, runs the step `rejoin` on the other nodes, which may restart them.
+    fn rejoin<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, ()>;
+    /// `phase` is the variable `PHASE` of the step `settled`.
+    fn health<'a>(&'a self, nodes: &'a [Node], phase: &'a str) -> Job<'a, Health>;
+    /// Finds the shards of the last keys, and runs the step `before-final-reads`.
+    fn prepare_final_reads<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, ()>;
+    /// Has a fresh client write at a node. Returns the error, if the node was tried and did not take the write.
+    fn refusal(&self, node: usize, timeout: std::time::Duration) -> Job<'_, Option<String>>;
     /// The sorted lines of the step `members`, if there is one.
     fn members<'a>(&'a self, node: &'a Node) -> Option<Job<'a, Vec<String>>>;
     /// Ends a node's servers, and installs it anew. Its logs are kept.

@@ -58,6 +58,9 @@ pub(crate) struct Seen {
     /// The faults that a supervisor ended early.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub undone: Vec<Undone>,
+    /// The nodes whose server ended, and was started again by its own command.
+    #[serde(skip_serializing_if = "std::collections::BTreeSet::is_empty")]
+    pub restarted: std::collections::BTreeSet<String>,
     /// Each isolated node that was still connected to a host outside the cluster, and that address.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub strangers: Vec<(String, String)>,
@@ -408,6 +411,17 @@ impl Witness {
         let mut processes = watched.processes.iter();
         let ended = processes.find(|process| alive.iter().all(|other| other.id != process.id));
         if let Some(process) = ended {
+            let has_command = alive.iter().any(|other| other.started <= process.started);
+            if has_command
+                && !self.service(part).is_foreign
+                && Box::pin(self.is_restarted(part)).await
+            {
+                held(&self.seen)
+                    .restarted
+                    .insert(self.name(part).to_owned());
+                self.watch(part).await;
+                return false;
+            }
             let how = self.observer(part).ending(process).await;
             self.note_crash(part, how).await;
         }

@@ -12,6 +12,7 @@ use super::verdict::word::Word;
 use super::verdict::{RunVerdict, Status};
 use crate::settings;
 use crate::store::{self, PLAN, StoreError, VERDICT};
+use crate::trial::checklist::Checklist;
 use crate::trial::{self, Scenario};
 
 /// The version of the schema.
@@ -32,6 +33,9 @@ pub(crate) struct CampaignVerdict {
     /// Why runs are missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// What a pass of a system needs.
+    #[serde(default, skip_serializing_if = "settings::is_default")]
+    pub checklist: Checklist,
     /// The runs, in order; of more than 1,000 only what tables need. Each has a directory of its
     /// own beside this file, with its whole verdict.
     pub runs: Vec<RunVerdict>,
@@ -188,6 +192,11 @@ impl RunList {
             self.digest = other.digest;
             self.command = other.command;
         }
+    }
+
+    /// Whether these many runs are only some parts of the campaign.
+    pub(crate) fn has_other_parts(self, runs: usize) -> bool {
+        self.parts > 1 && runs < Self { part: None, ..self }.len()
     }
 
     /// How many runs belong in the directory.
@@ -420,14 +429,25 @@ pub(crate) fn missing_runs(directory: &Path) -> Option<String> {
 
 /// The verdict on several [rows](RunVerdict::row), which is that of the worst; `missing` says why
 /// some are not there.
-pub(crate) fn summarise(runs: Vec<RunVerdict>, missing: Option<String>) -> CampaignVerdict {
-    let codes = runs.iter().map(RunVerdict::code);
+pub(crate) fn summarise(
+    directory: &Path,
+    runs: Vec<RunVerdict>,
+    missing: Option<String>,
+) -> CampaignVerdict {
+    let checklist = Checklist::of(directory, &runs);
+    let codes = runs
+        .iter()
+        .map(RunVerdict::code)
+        .chain([checklist.word().code()]);
     let missing_code = missing.as_ref().map(|_| Status::NotValid.exit_code());
     CampaignVerdict {
         schema: SCHEMA.into(),
-        as_expected: missing.is_none() && runs.iter().all(RunVerdict::as_expected),
+        as_expected: missing.is_none()
+            && checklist.word().passes()
+            && runs.iter().all(RunVerdict::as_expected),
         exit_code: codes.chain(missing_code).fold(0, worse),
         why: missing,
+        checklist,
         runs,
     }
 }

@@ -219,6 +219,8 @@ pub(crate) fn of_a_pass(all: &Coverage) -> String {
     let (hit, points) = (all.hit.len(), all.points.len());
     let more = if all.lacked_time && hit < points {
         "; a longer --time would hit more"
+    } else if hit == points {
+        "; another seed may show more"
     } else {
         ""
     };

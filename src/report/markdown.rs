@@ -4,6 +4,7 @@ use super::describe::{CLAIMS, claim_rows, headline};
 use super::fingerprint;
 use super::known::{IssueStatus, KnownFile};
 use super::verdict::{Finding, RunVerdict};
+use crate::trial::checklist::Checklist;
 
 /// No more than this goes into a summary: servers drop the whole of what is too long.
 pub(crate) const LIMIT: usize = 200_000;
@@ -113,13 +114,35 @@ pub(crate) fn run(
 }
 
 /// The beginning of the summary of a campaign: how many runs are fine, and the table of all runs.
-pub(crate) fn campaign(fine: usize, warned: usize, runs: usize, table: &str) -> String {
+pub(crate) fn campaign(
+    fine: usize,
+    warned: usize,
+    runs: usize,
+    is_open: bool,
+    table: &str,
+) -> String {
     let title = match runs - fine {
+        0 if is_open => format!("? {runs} runs passed, but the checklist is open"),
         0 if warned > 0 => format!("! {runs} runs passed, {warned} with a warning"),
         0 => format!("✓ {runs} runs, all as expected"),
         others => format!("✗ {runs} runs, {others} not as expected"),
     };
     format!("## {title}\n\n{}", fenced("text", table))
+}
+
+pub(crate) fn checklist(list: &Checklist) -> String {
+    let rows = Vec::from_iter(
+        list.lines()
+            .into_iter()
+            .map(|(state, entries)| vec![state.name().to_owned(), entries]),
+    );
+    match rows.is_empty() {
+        true => String::new(),
+        false => format!(
+            "\n## Checklist\n\n{}\n",
+            table(&["state", "entries"], &rows, line)
+        ),
+    }
 }
 
 /// The beginning of a text, as much as a build server takes.

@@ -7,6 +7,7 @@ pub(crate) mod assumed;
 pub(crate) mod campaign;
 pub(crate) mod catalogue;
 pub(crate) mod causes;
+mod checklist;
 pub(crate) mod ci;
 pub mod compare;
 pub(crate) mod conditions;

@@ -490,11 +490,13 @@ impl RunVerdict {
                 .and_then(|_| super::assertions::Reached::of(calls)),
         );
         verdict.add_section(evidence.situations);
+        verdict.add_section(super::checklist::Aims::of(plan, &verdict));
         verdict.add_section(super::crashes::Exposure::of(plan, calls, &verdict));
         if plan.system.described().is_some() || evidence.gap.is_some() {
             verdict.add_section(Some(Outcome {
                 symptoms: excuses::symptoms(plan, calls, &verdict, evidence.suspicions),
                 gap: evidence.gap,
+                proven: outcome::before_failure(plan, calls, &verdict),
                 ..Outcome::default()
             }));
         }
@@ -600,6 +602,7 @@ impl RunVerdict {
         let mut kept = ROW_METRICS.map(Metric::path).to_vec();
         kept.extend((self.figure(UNRECOVERED.0, UNRECOVERED.1)).map(|_| UNRECOVERED));
         let uncaught = self.uncaught();
+        let aims = self.section::<super::checklist::Aims>();
         let reached = self.section::<super::assertions::Reached>();
         self.figures.retain(|checker, figures| {
             if let Value::Object(figures) = figures {
@@ -610,6 +613,7 @@ impl RunVerdict {
         self.add_section(outcome);
         self.add_section(terms);
         self.add_section(uncaught);
+        self.add_section(aims);
         self.add_section(causes);
         self.add_section(reached);
         self.add_section(situations);

@@ -56,6 +56,8 @@ pub(crate) struct Budget {
     pub paces: BTreeMap<String, Pace>,
     /// What is left of `--time`.
     pub time: Option<Duration>,
+    /// How many runs share it.
+    pub shares: u32,
 }
 
 /// The lowest runs first.
@@ -63,6 +65,16 @@ pub(crate) fn rank(plan: &Scenario) -> usize {
     let label = plan.label.as_ref().filter(|_| plan.policy().is_of_set);
     let at = label.and_then(|label| FIRST.iter().position(|name| *name == label.fault));
     at.unwrap_or(FIRST.len())
+}
+
+impl Pace {
+    /// How long a node must be away to miss so many writes.
+    pub(crate) fn time_for(&self, writes: Option<usize>) -> Duration {
+        let seconds = writes
+            .zip(self.load)
+            .map(|(writes, load)| writes as u64 / u64::from(load.writes_per_s.max(1)));
+        Duration::from_secs(seconds.unwrap_or(0))
+    }
 }
 
 impl Budget {
@@ -119,7 +131,11 @@ impl Budget {
                     .longest()
                     .max(whole(pace.start * STARTS.0).min(STARTS.1));
                 let longest = self.time.zip(left).map_or(usual, |(all, left)| {
-                    whole((all / 8).max(usual.min(all / 3)).min(left / 2))
+                    whole(
+                        (all / self.shares.clamp(1, 8))
+                            .max(usual.min(all / 3))
+                            .min(left / 2),
+                    )
                 });
                 crashes.time = Some(Span(crashes.time().min(longest)));
                 crashes.longest = crashes.longest.and(Some(Span(longest)));
@@ -129,11 +145,9 @@ impl Budget {
                         .max(whole(pace.start / 2))
                         .max(plan.load.timeout * 4),
                 ));
-                if let Some(load) = pace.load {
-                    crashes.behind = crashes
-                        .behind
-                        .map(|writes| writes.min(load.writes_per_s as usize * 30));
-                }
+                // It only bounds the load, and labs beside this one slow the writes down.
+                plan.load.time +=
+                    (pace.time_for(crashes.behind) * 16).min(Duration::from_secs(3600));
                 if crashes.during.contains(&Moment::Compaction) {
                     plan.load.large_kb = pace.large_kb;
                 }
@@ -167,6 +181,14 @@ impl Budget {
         } else {
             plan.load.time
         };
+        let behind = plan
+            .faults
+            .iter()
+            .find_map(|fault| fault.effect.crashes()?.behind);
+        let load = load
+            + self
+                .pace(&plan)
+                .map_or(Duration::ZERO, |pace| pace.time_for(behind));
         // Most trials of a slow system share a cluster.
         start.min(start / 4 + Duration::from_secs(6)) + load + Duration::from_secs(8)
     }
@@ -275,6 +297,7 @@ mod tests {
         Budget {
             paces: [("etcd".to_owned(), pace)].into(),
             time: time.map(Duration::from_secs),
+            shares: 30,
         }
     }
 
@@ -328,6 +351,8 @@ mod tests {
             for trial in &trials {
                 let fitted = budget.fitted(trial, budget.time);
                 fitted.validate().unwrap();
+                let behind = |plan: &Scenario| plan.faults.first()?.effect.crashes()?.behind;
+                assert_eq!(behind(&fitted), behind(trial));
                 if trial.name == "interrupted-elections" {
                     assert_eq!(fitted.load.clients, 40);
                 }

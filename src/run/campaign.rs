@@ -16,6 +16,7 @@ use crate::report::campaign::{
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::store::{self, PLAN, StoreError, VERDICT};
 use crate::trial::Scenario;
+use crate::trial::checklist::Checklist;
 use crate::trial::situation::Situations;
 
 /// Where a campaign is recorded, and which part of it runs here.
@@ -80,7 +81,7 @@ impl Campaign<'_> {
             why => RunVerdict::unjudged(plan, Status::NotValid, why, none),
         };
         if !self.is_single {
-            return self.record(&summarise(Vec::new(), verdict.why));
+            return self.record(&summarise(self.directory, Vec::new(), verdict.why));
         }
         store::write_file(&self.directory.join(PLAN), plan.to_toml().as_bytes())?;
         store::write_json(&self.directory.join(VERDICT), &verdict)
@@ -132,7 +133,7 @@ impl Campaign<'_> {
         };
         let why = (done < all && !has_failed)
             .then(|| format!("it ended after {done} of {all} runs{cause}"));
-        let verdict = summarise(list.verdicts.into_values().collect(), why);
+        let verdict = summarise(self.directory, list.verdicts.into_values().collect(), why);
         if !self.is_single {
             runner.abandon()?;
             self.record(&verdict)?;
@@ -156,6 +157,11 @@ impl Campaign<'_> {
             old.digest,
         );
         let omitted = omitted.iter().map(|at| &self.plans[*at]);
+        let mut checklist = Checklist::read(self.directory);
+        omitted
+            .clone()
+            .for_each(|plan| checklist.leave_out(plan, "--time"));
+        checklist.write_to(self.directory)?;
         list.omitted_s = self.budget.total(omitted.clone(), labs).as_secs();
         list.omitted = omitted.map(|plan| plan.short_name().to_owned()).collect();
         list.omitted.dedup();

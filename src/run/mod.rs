@@ -36,6 +36,7 @@ use workloads::finals::Keys;
 pub use crate::compat::functions::RunContext;
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
+use crate::hosts::procedures::Procedures;
 use crate::hosts::remote::{Command, ask_all, on_all, quote};
 use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent, disks, docker};
 use crate::nemesis::backend::Roles;
@@ -480,14 +481,13 @@ impl Observable for HostTestbed {
             .for_each(|system| system.keep_data());
     }
 
-    async fn restore(&mut self, backup: usize) -> Result<(), DbError> {
-        match self.cluster.db.roles() {
-            Some(roles) => {
-                roles
-                    .procedures()
-                    .restore(&self.cluster.nodes, backup)
-                    .await
-            }
+    fn steps(&self) -> Option<(&dyn Procedures, &[Node])> {
+        Some((self.cluster.db.roles()?.procedures(), &self.cluster.nodes))
+    }
+
+    async fn rejoin(&mut self) -> Result<(), DbError> {
+        match self.steps() {
+            Some((steps, nodes)) => self.witness.around(steps.rejoin(nodes)).await,
             None => Ok(()),
         }
     }

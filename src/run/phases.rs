@@ -1,17 +1,13 @@
-//! The phases of a run: set up, load with faults, heal, recover, final reads, judge.
+//! The phases of a run: set up, load with faults, heal, audit, judge.
 //!
 //! A run on hosts and a simulated run go through the same code; what they run on is a
 //! [`Testbed`].
 
-mod duties;
+mod audit;
 pub(super) mod earlier;
 mod operations;
 mod overtime;
-mod patience;
-mod recovery;
-mod restores;
 mod revisit;
-mod settling;
 mod steered;
 
 use std::sync::Arc;
@@ -19,38 +15,40 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use checkers::calls::Calls;
-use checkers::history::{Columns, Kind, Op, Process, Value};
+use checkers::history::{Columns, Kind, Nanos, Op, Process, Value};
 use workloads::finals::Keys;
 use workloads::generator::{Context, Generator, Next, time_limit};
 
+use self::audit::{Aftermath, Audit};
 use self::overtime::Load;
-use self::patience::Patience;
 use self::steered::Steered;
-use crate::hosts::{DbError, Equal, NodeState};
+use crate::hosts::procedures::Procedures;
+use crate::hosts::{DbError, Equal, Node, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::backend::Backend;
-use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::scheduler::{Schedule, Scheduler};
 use crate::nemesis::witness::Seen;
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::interpreter::{
-    InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World, nanos, wait,
+    InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World, wait,
 };
 use crate::run::json;
 use crate::run::progress::Display;
+use crate::run::runner::has_own_hosts;
 use crate::settings;
 use crate::systems::layout::Layout;
 use crate::systems::routing::Directory;
 use crate::trial::Scenario;
 use crate::trial::evidence::{DONE, EVIDENCE, Evidence, INTERRUPTED, Observed, Source, snapshots};
+use crate::wait::{Clock, Wait};
 use checkers::Budget;
 
 /// How long a cluster gets to form.
 pub(crate) const READY_LIMIT: Duration = Duration::from_secs(15);
 /// How often the nodes are asked for their roles while the load runs.
 const OBSERVE_EVERY: Duration = Duration::from_millis(200);
-/// How long replicas get to agree in a standard trial that has failed already.
-const AFTER_VIOLATION: Duration = Duration::from_secs(15);
+/// A longer load leaves no ledger for the audit, unless it takes backups: its history need not fit in memory.
+const MOST_NOTED: usize = 500_000;
 /// A run in which schism recorded nothing for longer than this says so.
 const LATE: Duration = Duration::from_millis(20);
 
@@ -110,8 +108,13 @@ pub(crate) trait Observable: Testbed {
     /// The data could not be read back, and must stay for that.
     fn keep_data(&self) {}
 
-    /// Starts an empty cluster from the backup at this position.
-    async fn restore(&mut self, _backup: usize) -> Result<(), DbError> {
+    /// The steps of a system that a file describes, and its nodes.
+    fn steps(&self) -> Option<(&dyn Procedures, &[Node])> {
+        None
+    }
+
+    /// See [`Procedures::rejoin`].
+    async fn rejoin(&mut self) -> Result<(), DbError> {
         Ok(())
     }
 
@@ -169,6 +172,7 @@ pub(crate) async fn run<T: Observable>(
         stopped: None,
         faults: None,
         unchecked: None,
+        unserved: None,
         reads_gently: false,
     };
     let result = phases.run().await;
@@ -215,6 +219,8 @@ struct Phases<'a, T> {
     faults: Option<Scheduler>,
     /// See [`Observed::unchecked`].
     unchecked: Option<String>,
+    /// See [`Observed::unserved`].
+    unserved: Option<String>,
     /// Whether final reads go a few at a time, since a node broke off a round of them.
     reads_gently: bool,
 }
@@ -223,19 +229,54 @@ impl<T: Observable> Phases<'_, T> {
     async fn run(&mut self) -> Result<Recovery, RunError> {
         let load = &self.plan.load;
         self.display.phase("set up");
-        let steering = &self.testbed.directory().steering;
-        steering.large_kb.set(load.large_kb);
+        self.testbed
+            .directory()
+            .steering
+            .large_kb
+            .set(load.large_kb);
         self.testbed.set_up().await?;
-        let before = self.first_roles().await;
         let mut interpreter = Interpreter::new(load.clients, &Seeds::new(self.plan.seed));
-        self.await_first_write(&mut interpreter, &before).await?;
-        self.adopt_earlier_keys(&mut interpreter).await?;
-        let duties = self.first_duties(&mut interpreter).await?;
+        let baseline = Box::pin(self.baseline(&mut interpreter)).await?;
+        let mut ledger = self
+            .plan
+            .system
+            .described()
+            .map(|_| snapshots::Writes::default());
+        let (mut workload, aftermath) = self.load(&mut interpreter, &mut ledger).await?;
 
+        self.begin("heal");
+        self.note("heal", Value::Nil);
+        let healed = self.heal().await?;
+        self.note("heal", healed);
+        if let Some(inspector) = self.testbed.directory().notebook.inspector() {
+            inspector.end_load().await;
+        }
+        let audit = Audit {
+            baseline: &baseline,
+            ledger: &ledger.unwrap_or_default(),
+            workload: &mut *workload,
+            aftermath,
+        };
+        let (observed, equal) = Box::pin(self.audit(&mut interpreter, audit)).await?;
+        self.note_evidence(&observed);
+        self.begin(if self.is_stopped() { INTERRUPTED } else { DONE });
+        let states = equal.states.into_iter();
+        Ok(Recovery {
+            equal: equal.is_compared.then_some(equal.reached),
+            nodes: states.map(|(name, state)| (name, json(&state))).collect(),
+        })
+    }
+
+    /// Runs the load with its faults. Returns the workload, which can go on.
+    async fn load(
+        &mut self,
+        interpreter: &mut Interpreter,
+        ledger: &mut Option<snapshots::Writes>,
+    ) -> Result<(Box<dyn Generator>, Aftermath), RunError> {
+        let (load, steering) = (&self.plan.load, &self.testbed.directory().steering);
         self.begin("load");
         steering.cut_off_only_reads.set(load.cut_off_only_reads);
         steering.abandon_percent.set(load.abandon_percent.into());
-        let mut patience = Patience::new(self.plan, T::Backend::IS_REAL_TIME);
         let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
         let layout = self.layout();
         let shards = layout.shards.len();
@@ -260,6 +301,8 @@ impl<T: Observable> Phases<'_, T> {
                 .system
                 .is(|system| system.survives_on_one("power-loss")),
             recovery: load.recovery(),
+            clock: self.clock(),
+            majority_bound: self.plan.majority_bound(),
             timeout: load.timeout,
             directory: self.testbed.directory(),
         };
@@ -284,19 +327,20 @@ impl<T: Observable> Phases<'_, T> {
             .as_ref()
             .filter(|faults| faults.limit() > load.time || self.plan.ends_after_faults());
         let operations = Load::new(self.plan, &mut *workload, origin, awaited);
-        let mut backed_up = (self.plan.operations())
-            .filter(|all| all.has(Procedure::Backup))
-            .map(|_| snapshots::Writes::default());
+        let limit = operations.limit;
+        let noted = Noted {
+            operations: Steered::new(self.plan, steering, &audit, operations),
+            ledger,
+            most: if self.plan.takes_backups() {
+                usize::MAX
+            } else {
+                MOST_NOTED
+            },
+        };
         let loaded = self
             .interpret(
-                &mut interpreter,
-                &mut time_limit(
-                    operations.limit,
-                    restores::Noted(
-                        Steered::new(self.plan, steering, &audit, operations),
-                        backed_up.as_mut(),
-                    ),
-                ),
+                interpreter,
+                &mut time_limit(limit, noted),
                 load.timeout,
                 observe,
             )
@@ -319,116 +363,16 @@ impl<T: Observable> Phases<'_, T> {
             self.note("clocks", offsets);
         }
 
-        let has_lost_node = self.faults.as_ref().is_some_and(Scheduler::has_lost_node);
-        self.begin("heal");
-        self.note("heal", Value::Nil);
-        let healed = self.heal().await?;
-        self.note("heal", healed);
-        let inspector = self.testbed.directory().notebook.inspector();
-        if let Some(inspector) = &inspector {
-            inspector.end_load().await;
-        }
-        self.begin("recover");
-        let healed_at = self.testbed.world().now();
-        // A load that reached nothing leaves nothing to wait for.
-        if loaded.ok == 0 {
-            patience = Patience::default();
-        }
-        // After a failover the old primary may stay down.
-        let equal = match self.plan.has_failover() {
-            true => Equal {
-                reached: true,
-                is_compared: false,
-                states: Vec::new(),
-            },
-            false if has_lost_node => self.testbed.await_equal(Duration::ZERO).await?,
-            false => {
-                let limit = patience.limit();
-                let equal = self.testbed.await_equal(limit).await?;
-                match patience.limit() - limit {
-                    more if equal.reached || more.is_zero() => equal,
-                    more => self.testbed.await_equal(more).await?,
-                }
-            }
+        let aftermath = if loaded.ok == 0 {
+            Aftermath::Unreached
+        } else if self.faults.as_ref().is_some_and(Scheduler::has_lost_node) {
+            Aftermath::LostNode
+        } else if has_failed {
+            Aftermath::Violated
+        } else {
+            Aftermath::Open
         };
-
-        self.begin("final");
-        // Nodes that did not become equal have had their time.
-        let limit = match equal.reached {
-            true if has_failed || has_lost_node => patience.limit().min(AFTER_VIOLATION),
-            true => patience.limit(),
-            false => Duration::ZERO,
-        };
-        let recovered_by = healed_at.saturating_add(nanos(load.recovery()));
-        let (settling, replicas) = self
-            .settle(&mut interpreter, &before, &equal, (limit, recovered_by))
-            .await?;
-        let wanted = wanted_node_states(self.plan);
-        if !wanted.is_empty() {
-            let process = interpreter.reserve_process();
-            for state in self.testbed.node_states().await? {
-                if wanted.contains(&state.f) {
-                    let now = self.testbed.world().now();
-                    self.recorder.record_node_state(now, process, state);
-                }
-            }
-        }
-        let mut writes = self
-            .try_writes(
-                &mut interpreter,
-                &mut *workload,
-                healed_at,
-                patience.limit(),
-                &settling,
-            )
-            .await?;
-        if writes.succeeded && !has_failed && !has_lost_node {
-            let left = patience
-                .limit()
-                .saturating_sub(Duration::from_nanos(self.now() - healed_at));
-            writes.lapses = self
-                .lapses(&mut interpreter, &duties, &replicas, left)
-                .await?;
-            if !writes.lapses.is_empty() {
-                writes.after_ms = (self.now() - healed_at) / 1_000_000;
-            }
-        }
-        if let Some(inspector) = &inspector {
-            let limit = patience.limit() * u32::from(writes.succeeded && !has_lost_node);
-            inspector.conclude(limit, self.stop).await;
-        }
-        if !(equal.reached
-            && writes.succeeded
-            && writes.lapses.is_empty()
-            && settling.leadership().is_ok())
-        {
-            self.testbed.diagnose().await;
-        }
-        let mut observed = self
-            .observe(Observed {
-                settling: Some(settling),
-                writes: Some(writes),
-                ..Observed::default()
-            })
-            .await;
-        let results = observed
-            .seen
-            .at_points
-            .as_mut()
-            .and_then(|all| all.operations.as_mut());
-        if let Some((writes, results)) =
-            backed_up.zip(results.filter(|all| !all.backups.is_empty()))
-        {
-            self.restore_all(&mut interpreter, &writes, results).await?;
-        }
-        self.note_evidence(&observed);
-        let is_interrupted = self.stop.load(Ordering::Relaxed);
-        self.begin(if is_interrupted { INTERRUPTED } else { DONE });
-        let states = equal.states.into_iter();
-        Ok(Recovery {
-            equal: equal.is_compared.then_some(equal.reached),
-            nodes: states.map(|(name, state)| (name, json(&state))).collect(),
-        })
+        Ok((workload, aftermath))
     }
 
     /// Undoes every fault, also after the first error.
@@ -504,6 +448,7 @@ impl<T: Observable> Phases<'_, T> {
     async fn observe(&mut self, mut observed: Observed) -> Observed {
         observed.seen = self.testbed.seen().await;
         observed.unchecked = self.unchecked.take();
+        observed.unserved = self.unserved.take();
         if let Some(writes) = &mut observed.writes {
             // `no-crash` is about those.
             writes.lapses.retain(|node, _| {
@@ -535,6 +480,41 @@ impl<T: Observable> Phases<'_, T> {
         self.plan.layout().with(&self.testbed.directory().shards)
     }
 
+    fn clock(&self) -> Clock {
+        match T::Backend::IS_REAL_TIME && has_own_hosts(self.plan) {
+            true => Clock::Shared,
+            false => Clock::Plain,
+        }
+    }
+
+    fn wait(&mut self, timeout: Duration) -> Wait {
+        Wait::new(timeout, self.clock(), self.elapsed())
+    }
+
+    /// Whether the wait has expired, or the run was interrupted.
+    fn is_over(&mut self, wait: &mut Wait) -> bool {
+        wait.expiry(self.elapsed()).is_some() || self.is_stopped()
+    }
+
+    async fn pause(&mut self, time: Nanos) {
+        let until = self.now() + time;
+        while self.now() < until {
+            self.testbed.world().wait(until, &mut Vec::new()).await;
+        }
+    }
+
+    fn now(&mut self) -> Nanos {
+        self.testbed.world().now()
+    }
+
+    fn elapsed(&mut self) -> Duration {
+        Duration::from_nanos(self.now())
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+
     fn begin(&mut self, phase: &'static str) {
         self.note("phase", Value::str(phase));
         self.display.phase(phase);
@@ -546,18 +526,23 @@ impl<T: Observable> Phases<'_, T> {
     }
 }
 
-/// What the nodes are asked for in the end because a claim of the plan needs it.
-fn wanted_node_states(plan: &Scenario) -> Vec<&'static str> {
-    let mut claims = plan.claims();
-    claims.extend(plan.expect.keys());
-    let needs = [
-        ("prefix", "node-log"),
-        ("resolver", "resolve"),
-        ("convergence", "final-read"),
-    ];
-    let needed = |(checker, _): &(&str, _)| claims.iter().any(|claim| claim.checker() == *checker);
-    let needs = needs.into_iter().filter(needed);
-    needs.map(|(_, f)| f).collect()
+/// A load whose writes are noted, unless they are too many.
+struct Noted<'w, G> {
+    operations: G,
+    ledger: &'w mut Option<snapshots::Writes>,
+    most: usize,
+}
+
+impl<G: Generator> Generator for Noted<'_, G> {
+    fn next(&mut self, ctx: &mut Context<'_>) -> Next {
+        self.operations.next(ctx)
+    }
+
+    fn update(&mut self, ctx: &Context<'_>, op: &Op) {
+        self.ledger.iter_mut().for_each(|writes| writes.take(op));
+        self.ledger.take_if(|writes| writes.len() > self.most);
+        self.operations.update(ctx, op);
+    }
 }
 
 /// A schedule without faults.

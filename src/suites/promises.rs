@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 
 use checkers::Level;
 
+use crate::nemesis::effects::Kind;
+use crate::systems::description::survival::{DECLARABLE, ONE};
 use crate::systems::description::{FinalReads, SystemFile};
 use crate::systems::workload::{Objects, Properties, Suite};
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
+use crate::{settings, suggest};
 
 /// What a system promises if nobody says.
 const USUAL: [&str; 7] = [
@@ -65,16 +68,7 @@ impl Promises {
             claims.retain(|_| system.has_client());
             claims.extend((!system.invariants.is_empty()).then_some(Claim::INVARIANTS));
         }
-        for (claim, _) in base
-            .system
-            .described()
-            .into_iter()
-            .flat_map(SystemFile::exceptions)
-        {
-            claim
-                .parse::<Claim>()
-                .map_err(|why| format!("except-after: {why}"))?;
-        }
+        base.system.described().map_or(Ok(()), check_words)?;
         let is_comparable = !base.is_sharded()
             && base.data_count() != 1
             && base.system.described().is_none_or(compares_replicas);
@@ -129,7 +123,15 @@ impl Promises {
         let has_final_reads = plan.load.objects().show_convergence();
         let checked = plan.claims();
         let has_register_reads = checked.contains(&Claim::NO_STALE_READS);
+        // Where every node takes writes, only an isolation level keeps one append from replacing another.
+        let is_isolated = self
+            .0
+            .iter()
+            .any(|claim| Level::find(claim.checker()).is_some());
+        let keeps_appends = plan.load.objects() == Objects::Lists
+            && plan.system.is(|system| is_isolated || !system.equals);
         let checked = (checked.into_iter())
+            .chain(keeps_appends.then_some(Claim::NO_LOST_WRITES))
             .chain(has_register_reads.then_some(Claim::READ_AFTER_WRITE))
             .chain(has_final_reads.then_some(Claim::CONVERGENCE));
         let checkers = Vec::from_iter(checked.map(Claim::checker));
@@ -182,6 +184,35 @@ impl Promises {
         }
         (workloads, unchecked)
     }
+}
+
+/// A mistyped word would drop a promise. Stored runs must still open, so this is no part of reading a file.
+fn check_words(system: &SystemFile) -> Result<(), String> {
+    let (facts, promises) = (&system.explore, system.promises.iter());
+    let excepted =
+        (promises.clone().flat_map(|one| one.except_after.keys())).chain(facts.except_after.keys());
+    let claimed = promises.clone().flat_map(|one| &one.claims);
+    for (key, word) in (claimed.map(|word| ("promise.claims", word)))
+        .chain(excepted.map(|word| ("except-after", word)))
+    {
+        word.parse::<Claim>()
+            .map_err(|why| format!("{key}: {why}"))?;
+    }
+    let survived = (promises.flat_map(|one| &one.survives)).chain(facts.survives.iter().flatten());
+    // Kills and the like count without being named, and to name them does no harm.
+    let is_known = |word: &&str| {
+        DECLARABLE.contains(word) || settings::of_data::<Kind>((*word).into()).is_ok()
+    };
+    let unknown = survived
+        .map(|word| word.trim_end_matches(ONE))
+        .find(|word| !is_known(word));
+    unknown.map_or(Ok(()), |word| {
+        Err(suggest::unknown(
+            "fault of explore.survives",
+            word,
+            DECLARABLE,
+        ))
+    })
 }
 
 /// Whether the file shows that the end of a run compares the replicas. Otherwise `convergence` could be undecided in

@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use super::explore::swarm::unknown_fault;
 use super::promises::Promises;
 use super::selection::modes;
 use crate::nemesis::effects::Kind;
@@ -19,25 +18,36 @@ use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::target::Target;
 use crate::suggest;
+use crate::systems::description::survival::ONE;
 use crate::systems::reference;
 use crate::systems::workload::{Objects, Properties, Suite};
 use crate::trial::catalog::built_in;
+use crate::trial::checklist::{Checklist, State, Topic};
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::file::SystemWord;
 use crate::trial::load::Load;
 use crate::trial::scenario::{Purpose, Subject};
 use crate::trial::situation::Situation;
-use crate::trial::unchecked::Unchecked;
 use crate::trial::{Label, Scenario, SystemName, read};
 
 /// The delay before a promotion. Leases have run out by then.
 const PROMOTE_AFTER: Duration = Duration::from_secs(1);
 
 /// The trials of a system.
+#[derive(Default)]
 pub(crate) struct Standard {
     pub trials: Vec<Scenario>,
-    /// The trials, operations and claims that the system does not get, and why.
+    /// The trials and operations that the system does not get, and why.
     pub left_out: Vec<String>,
+    pub checklist: Checklist,
+}
+
+/// Why a system does not get a trial.
+enum Obstacle {
+    /// Its file rules the trial out, which waives what only that trial checks.
+    Key(String),
+    /// schism cannot run it.
+    Limit(String),
 }
 
 /// The system that a word names: a reference mode, a shipped database or a system file. None if it is no system.
@@ -215,6 +225,35 @@ impl Standard {
             .extend(others.map(|(file, workload)| {
                 (format!("{}-{workload}", file.name), fit(file, workload))
             }));
+        // A stated claim that none of these workloads checks gets one that does.
+        let mut checklist = Checklist::of_promises(base);
+        for workload in workloads::WORKLOADS
+            .iter()
+            .map(|about| about.name)
+            .filter(speaks_all)
+            .filter(|_| !base.is_attached())
+        {
+            let file = first.unwrap_or(&files[0]);
+            let trial = fit(file, workload);
+            let is_stated = |claim: &Claim| {
+                checklist
+                    .entries
+                    .iter()
+                    .any(|entry| entry.item == Topic::Claim.named(claim))
+            };
+            let is_new = |claim: &Claim| {
+                trials
+                    .iter()
+                    .all(|(_, other)| !other.expect.contains_key(claim))
+            };
+            if trial
+                .expect
+                .keys()
+                .any(|claim| is_stated(claim) && is_new(claim))
+            {
+                trials.push((format!("{}-{workload}", file.name), trial));
+            }
+        }
         if let Some(word) = only
             .iter()
             .find(|word| trials.iter().all(|(name, _)| name != *word))
@@ -225,15 +264,9 @@ impl Standard {
                 trials.iter().map(|(name, _)| name.as_str()),
             ));
         }
-        let mut set = Self {
-            trials: Vec::new(),
-            left_out: Vec::new(),
-        };
+        let (mut set, mut unselected, mut ruled_out) = (Self::default(), Vec::new(), Vec::new());
         let mut left_out: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (name, mut trial) in trials
-            .into_iter()
-            .filter(|(name, _)| only.is_empty() || only.contains(name))
-        {
+        for (name, mut trial) in trials {
             trial.name = format!("{}-{}", base.name, name.replace('_', "-"));
             trial.label = Some(Label {
                 mode: base.name.clone(),
@@ -242,27 +275,48 @@ impl Standard {
             let needs_lab = trial.has_fault(Kind::PowerLoss)
                 || trial.is_directed()
                 || of_lab.iter().any(|file| file.name == name);
-            let elsewhere =
-                (needs_lab && !base.uses_lab()).then(|| "only a lab gets that".to_owned());
-            match elsewhere
-                .or_else(|| operations::ruled_out(&trial, base).map(str::to_owned))
-                .or_else(|| fit::ruled_out(&trial, base))
-                .or_else(|| {
-                    fit::unasked(&trial)
-                        .filter(|_| only.is_empty() && files.iter().any(|file| file.name == name))
-                })
-                .or_else(|| possible(&trial).err())
-            {
-                None => {
+            let (is_named, is_file) = (
+                only.contains(&name),
+                files.iter().any(|file| file.name == name),
+            );
+            let obstacle = obstacle(&trial, base, needs_lab, is_file && !is_named);
+            let why = obstacle
+                .as_ref()
+                .map(|(Obstacle::Key(why) | Obstacle::Limit(why))| why.clone());
+            checklist.plan(&trial, why.as_deref());
+            if let Some(Obstacle::Key(why)) = obstacle {
+                ruled_out.push((trial.items(), why));
+            }
+            match why {
+                None if is_named || only.is_empty() => {
                     if trial.has_fixed_primary() {
                         trial.do_without_failover();
                     }
                     set.trials.push(trial)
                 }
-                Some(_) if only.is_empty() && needs_lab && base.system.described().is_none() => {}
-                Some(why) => left_out.entry(why).or_default().push(name),
+                None => unselected.push(trial),
+                Some(why)
+                    if is_named
+                        || only.is_empty() && (!needs_lab || base.system.described().is_some()) =>
+                {
+                    left_out.entry(why).or_default().push(name)
+                }
+                Some(_) => {}
             }
         }
+        for (items, why) in ruled_out {
+            checklist.mark(State::Waived, &why, |entry| {
+                !entry.planned && items.contains(&entry.item)
+            });
+        }
+        waive_foreign(&mut checklist, base);
+        unselected
+            .iter()
+            .for_each(|trial| checklist.leave_out(trial, "--only"));
+        checklist.mark(State::Waived, "--only", |entry| {
+            !only.is_empty() && !entry.planned
+        });
+        set.checklist = checklist;
         set.left_out
             .extend(left_out.into_iter().map(|(why, names)| {
                 format!(
@@ -271,8 +325,6 @@ impl Standard {
                     if names.len() == 1 { "is" } else { "are" }
                 )
             }));
-        set.left_out
-            .extend(base.system.described().and_then(unknown_fault));
         lacking.dedup();
         if only.is_empty() && base.uses_lab() && !lacking.is_empty() {
             set.left_out.push(format!(
@@ -287,18 +339,61 @@ impl Standard {
                 unused.join(", ")
             ));
         }
-        let is_checked =
-            |claim: &Claim| set.trials.iter().any(|one| one.expect.contains_key(claim));
-        let unchecked = Unchecked::of(base, is_checked);
-        if let Some(mut note) = unchecked.note().filter(|_| only.is_empty()) {
-            let (_, unsearched) = promises.workloads(base, speaks, &[]);
-            let searched =
-                unchecked.names(|claim| promises.0.contains(claim) && !unsearched.contains(claim));
-            note.extend(searched.map(|names| format!("; `schism explore` checks {names}")));
-            set.left_out.push(note);
-        }
         Ok(set)
     }
+}
+
+fn obstacle(
+    trial: &Scenario,
+    base: &Scenario,
+    needs_lab: bool,
+    is_optional: bool,
+) -> Option<Obstacle> {
+    let limit = |why: &str| Some(Obstacle::Limit(why.to_owned()));
+    if needs_lab && !base.uses_lab() {
+        return limit("only a lab gets that");
+    }
+    if trial.upgrades() && base.system.is(|system| system.explore.does_not_start) {
+        return limit("the new version does not start even without data; `probe` says why");
+    }
+    (operations::ruled_out(trial, base).map(str::to_owned))
+        .or_else(|| fit::ruled_out(trial, base))
+        .or_else(|| fit::unasked(trial).filter(|_| is_optional))
+        .or_else(|| impossible(trial).map(str::to_owned))
+        .map(Obstacle::Key)
+        .or_else(|| {
+            // The steps `leave` and `join` describe either of these, and the rest of the file says which.
+            let is_optional = trial.operations().is_some_and(|all| {
+                matches!(all.procedures[..], [Procedure::Replace | Procedure::Resize])
+            });
+            trial.validate().err().map(if is_optional {
+                Obstacle::Key
+            } else {
+                Obstacle::Limit
+            })
+        })
+}
+
+/// An attached cluster gets only what its owner allows. A recognized database has promises that its user has not made.
+fn waive_foreign(checklist: &mut Checklist, base: &Scenario) {
+    let Some(system) = base.system.described() else {
+        return;
+    };
+    let (facts, is_attached) = (&system.explore, base.is_attached());
+    let is_recognized = system.known_database().is_some() && (is_attached || base.in_docker());
+    let is_own = |name: &str| {
+        facts
+            .claims
+            .iter()
+            .chain(facts.survives.iter().flatten())
+            .any(|word| word.trim_end_matches(ONE) == name)
+    };
+    checklist.mark(State::Waived, "the cluster is attached", |entry| {
+        is_attached && !entry.planned && (entry.item.kind != Topic::Claim || is_recognized)
+    });
+    checklist.mark(State::Waived, "it runs in containers", |entry| {
+        is_recognized && !entry.planned && !is_own(&entry.item.name)
+    });
 }
 
 /// A standard trial for this system and workload.
@@ -408,7 +503,7 @@ fn spare_old_leader(trial: &mut Scenario) {
     }
 }
 
-fn possible(trial: &Scenario) -> Result<(), String> {
+fn impossible(trial: &Scenario) -> Option<&'static str> {
     let promotions = trial
         .faults
         .iter()
@@ -440,9 +535,9 @@ fn possible(trial: &Scenario) -> Result<(), String> {
     } else if loses_majority && trial.system.is(|system| system.explore.needs_majority) {
         "the system file says explore.needs-majority"
     } else {
-        return trial.validate();
+        return None;
     };
-    Err(why.to_owned())
+    Some(why)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::hosts::{DbError, Equal};
+use crate::wait::{Clock, Wait};
 
 const POLL: Duration = Duration::from_millis(50);
 /// How long a node may take to report its role while the load runs: the nemesis waits so long.
@@ -36,12 +37,15 @@ pub(super) async fn retry<T, E, F>(limit: Duration, mut ask: impl FnMut() -> F) 
 where
     F: Future<Output = Result<T, E>>,
 {
-    let begun = Instant::now();
+    let (begun, mut wait) = (
+        Instant::now(),
+        Wait::new(limit, Clock::Shared, Duration::ZERO),
+    );
     loop {
         let asked = Instant::now();
         match ask().await {
             Ok(answer) => return Ok(answer),
-            Err(why) if begun.elapsed() > limit => return Err(why),
+            Err(why) if wait.expiry(begun.elapsed()).is_some() => return Err(why),
             // An expensive question must leave the processor to the system under test.
             Err(_) => {
                 tokio::time::sleep(
@@ -60,12 +64,14 @@ pub(super) async fn until_equal<F>(limit: Duration, mut compare: impl FnMut() ->
 where
     F: Future<Output = Equal>,
 {
-    let begun = Instant::now();
-    loop {
-        let equal = compare().await;
-        if equal.reached || begun.elapsed() > limit {
-            return equal;
+    let compared = retry(limit, || {
+        let equal = compare();
+        async {
+            match equal.await {
+                equal if equal.reached => Ok(equal),
+                equal => Err(equal),
+            }
         }
-        tokio::time::sleep((begun.elapsed() / 3).clamp(POLL, POLL * 40)).await;
-    }
+    });
+    compared.await.unwrap_or_else(|equal| equal)
 }

@@ -35,10 +35,14 @@ impl Directory {
     }
 
     /// A node says that it leads. An old leader that was silent still says so, so that is news only if it has not
-    /// `led` before, or if the announced leader `follows` by now, as after a close election.
+    /// `led` before, or if the announced leader `follows` by now, as after a close election, or is cut off.
     pub(super) fn hear(&self, position: usize, led: bool, follows: impl Fn(usize) -> bool) {
         let announced = self.last_of(self.shards.of_node(position).unwrap_or_default());
-        if !led || announced.is_some_and(|(_, leader)| follows(leader)) {
+        if !led
+            || announced.is_some_and(|(_, leader)| {
+                follows(leader) || self.is_cut_off(leader) && !self.is_cut_off(position)
+            })
+        {
             self.announce(position);
         }
     }
@@ -56,11 +60,15 @@ impl Directory {
         self.cut_off.store(bits, Ordering::Relaxed);
     }
 
+    fn is_cut_off(&self, node: usize) -> bool {
+        node < 64 && self.cut_off.load(Ordering::Relaxed) >> node & 1 == 1
+    }
+
     /// Whether the client in that slot stays with a node; none if no client does.
     fn keeps(&self, slot: usize, node: usize) -> Option<bool> {
         let percent = self.stay_percent.load(Ordering::Relaxed);
-        let is_cut_off = node < 64 && self.cut_off.load(Ordering::Relaxed) >> node & 1 == 1;
-        (is_cut_off && percent > 0).then(|| (slot + 1) * percent / 100 > slot * percent / 100)
+        (self.is_cut_off(node) && percent > 0)
+            .then(|| (slot + 1) * percent / 100 > slot * percent / 100)
     }
 
     /// The number of the last announcement, and the node that it named.
@@ -319,6 +327,17 @@ impl Router {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_old_leader_gets_its_clients_back_when_the_new_one_is_cut_off() {
+        let directory = Directory::default();
+        directory.announce(1);
+        for (cut, leader) in [(vec![], 1), (vec![0, 1], 1), (vec![1], 0)] {
+            directory.cut_off(&cut);
+            directory.hear(0, true, |_| false);
+            assert_eq!(directory.last().unwrap().1, leader);
+        }
+    }
 
     #[test]
     fn a_program_can_use_the_directory_across_a_caught_panic() {

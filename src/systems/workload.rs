@@ -29,6 +29,8 @@ pub(crate) enum Objects {
     Counters,
     /// Counters whose increments return the new value, so that one node must order them.
     Sequences,
+    /// Lists that transactions append to.
+    Lists,
     /// Accounts, which are opened once, before the load.
     Accounts,
     /// Leases, which expire unless they are renewed in time.
@@ -108,7 +110,7 @@ static TABLE: &[Properties] = &[
     row("queue",          Objects::Opaque,           &[Standard, Search], ALL, MESSAGES),
     row("watch",          Objects::Opaque,           &[Search],           &[CatchUp, Overlap], EVENTS),
     row("lease",          Objects::Leases,           &[Search],           &[Failovers], FEW_KEYS),
-    row("append",         Objects::Opaque,           &[Standard, Contended, Search], &[Contention, Overlap], FEW_KEYS),
+    row("append",         Objects::Lists,            &[Standard, Contended, Search], &[Contention, Overlap], FEW_KEYS),
     row("ranges",         Objects::Opaque,           &[Search],           RACES, FEW_KEYS),
     row("counter",        Objects::Counters,         &[Standard],         RACES, FEW_KEYS),
     row("convergence",    Objects::Deletable,        &[Standard, Search], FAULTS, FEW_KEYS),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Scenario;
-use super::claim::Claim;
+use super::claim::{Claim, Expected};
 use crate::nemesis::effects::Kind;
 use crate::nemesis::fault::Trigger;
 use crate::systems::description::Failover;
@@ -38,6 +38,25 @@ impl Scenario {
         }
     }
 
+    /// How long any connected majority may take no write. Systems without consensus rightly refuse one that may lack writes.
+    pub(crate) fn majority_bound(&self) -> Option<Duration> {
+        let system = self.system.described()?;
+        let is_promised = self.expect.get(&Claim::LINEARIZABLE) == Some(&Expected::Held)
+            || self.expect.contains_key(&Claim::FAILS_OVER)
+            || system
+                .claims()
+                .iter()
+                .any(|claim| *claim == Claim::FAILS_OVER);
+        (is_promised
+            && self.stated_failover() == Some(Failover::Automatic)
+            && system.exceptions().all(|(claim, _)| *claim != Claim::FAILS_OVER)
+            // Fresh clients must reach each node, and all members must be there.
+            && !system.client.chooses && system.client.through.is_none()
+            && self.operations().is_none()
+            && self.faults.len() == 1)
+            .then(|| self.failover_bound().max(self.load.recovery()))
+    }
+
     /// Whether a fault may last for the whole bound, and none slows the other nodes down.
     pub(crate) fn tests_failover(&self) -> bool {
         let takes_away = |kind| {
@@ -47,12 +66,11 @@ impl Scenario {
             )
         };
         self.system.described().is_some()
-            && !(self.policy().measures_failover || self.policy().is_drawn)
-            && self
-                .stated_failover()
-                .map_or(self.system.has_leader(), |stated| {
-                    stated == Failover::Automatic
-                })
+            && !self.policy().measures_failover
+            && self.stated_failover().map_or(
+                self.system.has_leader() && !self.policy().is_drawn,
+                |stated| stated == Failover::Automatic,
+            )
             && self
                 .faults
                 .iter()

@@ -4,6 +4,7 @@
 //! `consent` check it. Everything else in schism works on the `Scenario`.
 
 pub(crate) mod catalog;
+pub(crate) mod checklist;
 pub mod claim;
 mod consent;
 pub(crate) mod containers;
@@ -23,7 +24,6 @@ mod roles;
 pub(crate) mod scenario;
 pub(crate) mod situation;
 mod transfer;
-pub(crate) mod unchecked;
 pub(crate) mod undeclared;
 mod validate;
 

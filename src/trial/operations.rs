@@ -76,8 +76,12 @@ impl Scenario {
         let (nodes, has_shards) = (self.data_count(), system.steps.shard.is_some());
         let is_accounted = matches!(
             self.load.objects(),
-            Objects::Registers | Objects::Sets | Objects::Accounts
-        ) || ["log", "append"].contains(&&*self.load.workload);
+            Objects::Registers
+                | Objects::Sets
+                | Objects::Accounts
+                | Objects::Lists
+                | Objects::Counters
+        ) || self.load.workload == "log";
         for procedure in &operations.procedures {
             let needs = lacks(system, *procedure).or(match procedure {
                 Procedure::Resize | Procedure::Backup if has_shards => {
@@ -91,8 +95,8 @@ impl Scenario {
                     Some("three nodes")
                 }
                 Procedure::Promotion if nodes < 2 => Some("two nodes"),
-                Procedure::Backup if !is_accounted || self.load.delete_percent > 0 => {
-                    Some("the workload register, set, log, append or bank, without deletes")
+                Procedure::Backup if !is_accounted => {
+                    Some("the workload register, set, counter, log, append or bank")
                 }
                 _ => None,
             });

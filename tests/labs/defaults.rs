@@ -144,13 +144,13 @@ fn large_values_reach_a_compaction_and_a_pass_says_if_none_came() {
 }
 
 /// The other nodes pass their requests to the first, unless they have a bug.
-const FORWARDS: (&str, &str) = ("with lock:", "if os.environ['INDEX'] != '1':
+pub(crate) const FORWARDS: (&str, &str) = ("with lock:", "if os.environ['INDEX'] != '1':
             if False: return self.send_error(503)
             first = 'http://' + os.environ['ENDPOINTS'].split(',')[0] + self.path
             body = urllib.request.urlopen(urllib.request.Request(first, body, method=self.command)).read()
             return self.wfile.write(b'HTTP/1.1 200 OK\\r\\nContent-Length: %d\\r\\n\\r\\n%s' % (len(body), body))
         with lock:");
-const RESTARTS: (&str, &str) = (
+pub(crate) const RESTARTS: (&str, &str) = (
     "data = json",
     "has_restarted = Path('wal').exists()\ndata = json",
 );
@@ -283,14 +283,4 @@ fn an_interrupted_election_shows_a_forgotten_vote() {
         0,
         &["HELD", "interrupted elections"],
     );
-}
-
-#[test]
-fn a_pass_names_the_promised_claims_that_it_did_not_check() {
-    let claims = (
-        "nodes = 1",
-        "nodes = 1\nexplore.claims = ['linearizable', 'queue']",
-    );
-    let note = "No trial checks these promised claims: queue.";
-    run(STORE, &[claims], "--time 1s", 0, &[note]);
 }

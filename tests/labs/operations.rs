@@ -9,7 +9,7 @@ fn with(keys: &str) -> String {
 #[test]
 fn a_backup_without_the_log_is_incomplete() {
     let keys = with(
-        "steps.backup = 'cp wal $BACKUP; cp snapshot $BACKUP; echo $BACKUP'\nsteps.restore = 'cp $BACKUP_OUTPUT/* .'",
+        "explore.recovery = '3s'\nsteps.backup = 'cp wal $BACKUP; cp snapshot $BACKUP; echo $BACKUP'\nsteps.restore = 'cp $BACKUP_OUTPUT/* .'",
     );
     let changes = [
         ("nodes = 1", &*keys),
@@ -30,8 +30,9 @@ fn a_backup_without_the_log_is_incomplete() {
 
 #[test]
 fn the_report_of_a_backup_has_its_steps() {
-    let keys =
-        with("steps.backup = 'head -n -9 wal >$BACKUP/wal'\nsteps.restore = 'cp $BACKUP/* .'");
+    let keys = with(
+        "explore.recovery = '3s'\nsteps.backup = 'head -n -9 wal >$BACKUP/wal'\nsteps.restore = 'cp $BACKUP/* .'",
+    );
     let changes = [("nodes = 1", &*keys), ("> 2000", "> 1e9")];
     let place = run(STORE, &changes, "--only backups", 1, &[]);
     place.run(0, "pack latest --out a.tgz");

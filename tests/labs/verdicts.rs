@@ -171,7 +171,7 @@ fn crashes_without_a_quorum_through_the_victim_are_not_tested() {
         ("with lock:", forwards),
         ("nodes = 1", "nodes = 3\nclient.forwards = true"),
     ];
-    let parts = ["NOT TESTED", "no quorum that needed a crashed node"];
+    let parts = ["SKIPPED", "no quorum that needed a crashed node"];
     assert_run("crash-points", "", &changes, 0, &parts);
 }
 

@@ -144,7 +144,7 @@ fn false_results_of_real_servers_are_corrected() {
     };
     has(
         &check("kafka-power-loss", 0),
-        &["NOT TESTED", "after 0 acknowledged writes"],
+        &["SKIPPED", "after 0 acknowledged writes"],
     );
     has(&check("cassandra-all-killed", 2), &["no-crash ✓ held"]);
 }

@@ -13,6 +13,7 @@ use super::summary::{Outcome, Summary};
 use super::{CALIBRATION, ExploreArgs};
 use crate::commands::repeat::{Attempt, Repeater, move_run, with_hosts};
 use crate::commands::run::ask;
+use crate::commands::trials::entry_names;
 use crate::commands::{Console, Refused, image, labs, merge, options};
 use crate::exit::INTERRUPTED;
 use crate::hosts::doctor;
@@ -27,6 +28,7 @@ use crate::suites::explore::swarm::{OF_DISKS, Swarm};
 use crate::suites::explore::templates::Lines;
 use crate::suites::promises::Promises;
 use crate::systems::probe::Pace;
+use crate::trial::checklist::{Checklist, State, Topic};
 use crate::trial::scenario::Purpose;
 use crate::trial::{Scenario, digest, load};
 
@@ -56,9 +58,18 @@ pub(super) fn on_hosts(
     if let Some(pace) = pace {
         swarm.set_pace(pace);
     }
+    let stated = Checklist::of_promises(&base).entries;
     args.skip
         .iter()
-        .try_for_each(|name| swarm.skip(name))
+        .try_for_each(|name| {
+            swarm.skip(name).or_else(|why| {
+                stated
+                    .iter()
+                    .find(|entry| entry.item.name == *name && entry.item.kind != Topic::Node)
+                    .map(drop)
+                    .ok_or(why)
+            })
+        })
         .map_err(Refused::usage)?;
     for kind in OF_DISKS {
         if swarm.has(kind) && !(base.uses_lab() && doctor::is_root()) {
@@ -141,9 +152,19 @@ pub(super) fn on_hosts(
         }
         swarm.promises.0.retain(|claim| !unchecked.contains(claim));
         swarm.workloads = workloads;
-        swarm.begin_with_standard(&base, &speaks);
-
-        let summary = Summary::new(&base, &swarm, args);
+        let mut checklist = swarm.begin_with_standard(&base, &speaks);
+        checklist.mark(State::Waived, "--skip", |entry| {
+            entry_names(entry).any(|name| args.skip.iter().any(|word| word == name))
+        });
+        checklist.mark(State::Waived, "--claim", |entry| {
+            entry.item.kind == Topic::Claim
+                && !args.claims.is_empty()
+                && args
+                    .claims
+                    .iter()
+                    .all(|claim| Topic::Claim.named(claim) != entry.item)
+        });
+        let summary = Summary::new(&base, &swarm, checklist, args);
 
         Search {
             args,
@@ -211,6 +232,12 @@ impl Search<'_, '_> {
         self.note_time();
         let followed = self.follow_all();
         self.summary.note_coverage(base, &self.swarm);
+        // Other shards may have left theirs.
+        let mut checklist = Checklist::read(self.directory);
+        checklist.add(self.summary.checklist.clone());
+        checklist
+            .write_to(self.directory)
+            .map_err(Refused::failed)?;
         let (code, console) = (self.summary.word().code(), self.repeater.console);
         if searched.is_ok()
             && !self.repeater.is_stopped()

@@ -21,9 +21,9 @@ use crate::suites::explore::finding::Signature;
 use crate::suites::explore::swarm::{Spent, Swarm};
 use crate::systems::description::process::ALL;
 use crate::trial::Scenario;
+use crate::trial::checklist::{Checklist, Item, State};
 use crate::trial::claim::Claim;
 use crate::trial::situation::Situation;
-use crate::trial::unchecked::Unchecked;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
@@ -81,6 +81,10 @@ pub(super) struct Summary {
     system: String,
     version: Option<String>,
     pub against: String,
+    pub checklist: Checklist,
+    /// The entries that an episode tried, and did not decide.
+    #[serde(skip)]
+    undecided: BTreeSet<Item>,
     /// For each promise, in how many episodes it held.
     held: BTreeMap<Claim, u32>,
     pub seconds: u64,
@@ -125,8 +129,14 @@ fn list(counts: &BTreeMap<impl std::fmt::Display, u32>) -> String {
 }
 
 impl Summary {
-    pub(super) fn new(base: &Scenario, swarm: &Swarm, args: &ExploreArgs) -> Self {
+    pub(super) fn new(
+        base: &Scenario,
+        swarm: &Swarm,
+        checklist: Checklist,
+        args: &ExploreArgs,
+    ) -> Self {
         Self {
+            checklist,
             schema: "schism.search/1",
             system: base.system.name().to_owned(),
             against: Vec::from_iter(
@@ -152,6 +162,10 @@ impl Summary {
     ) -> String {
         let (faults, now, templates) = (&plan.faults, now.as_secs(), swarm.templates.len());
         *self.episodes.entry(outcome.name()).or_default() += 1;
+        self.checklist.learn(verdict);
+        if matches!(outcome, Outcome::Undecided | Outcome::NotValid) && !verdict.as_expected() {
+            self.undecided.extend(plan.items());
+        }
         self.uncounted += u32::from(outcome != Outcome::Clean && verdict.as_expected());
         *self
             .workloads
@@ -233,8 +247,9 @@ impl Summary {
                 .into_iter()
                 .flat_map(|system| system.workarounds()),
         );
-        self.left_out
-            .extend(Unchecked::of(base, |claim| swarm.promises.0.contains(claim)).note());
+        self.checklist.mark(State::Waived, "--time", |entry| {
+            entry.planned && !self.undecided.contains(&entry.item)
+        });
         self.left_out
             .extend(self.crash_points.limits.iter().take(4).cloned());
     }
@@ -260,12 +275,16 @@ impl Summary {
         self.net_seconds += net.as_secs_f64();
     }
 
-    /// To find nothing counts only if at least half of the episodes could have, one of them under faults.
+    /// To find nothing counts only if the checklist is closed, and at least half of the episodes could have, one of them under faults.
     pub(super) fn word(&self) -> Word {
         let is_thin = self.lacks_faults
             || 2 * self.count_of(Outcome::Clean) + self.uncounted < self.episodes.values().sum();
         let found = self.findings.iter().chain(&self.suspects).map(Found::word);
-        Word::of_all(found.chain(is_thin.then_some(Word::NotTested)))
+        Word::of_all(
+            found
+                .chain(is_thin.then_some(Word::NotTested))
+                .chain([self.checklist.word()]),
+        )
     }
 
     fn count_of(&self, outcome: Outcome) -> u32 {
@@ -281,6 +300,7 @@ impl Summary {
             },
             1 => format!("✗ {}", many(self.findings.len(), "finding").to_uppercase()),
             2 if self.has_open_suspect() => "? UNDECIDED: a suspect remains".to_owned(),
+            2 if !self.checklist.word().passes() => "? UNDECIDED: the checklist is open".to_owned(),
             2 => "? UNDECIDED: too few clean episodes".to_owned(),
             _ => "? INTERRUPTED".to_owned(),
         };
@@ -323,6 +343,12 @@ impl Summary {
             ),
             ("held in", list(&self.held)),
         ];
+        facts.extend(
+            self.checklist
+                .lines()
+                .into_iter()
+                .map(|(state, text)| (state.name(), text)),
+        );
         if self.crash_points.episodes > 0 {
             facts.push((
                 "crashes",

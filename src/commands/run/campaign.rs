@@ -17,12 +17,14 @@ use crate::report::words::about;
 use crate::run::campaign::{Campaign, Destination};
 use crate::run::progress::Mode;
 use crate::run::runner::{Halt, Runner};
+use crate::trial::checklist::Checklist;
 use crate::trial::{Scenario, digest};
 
 /// A campaign on hosts, and how its results are printed.
 #[derive(Default)]
 pub(super) struct Job<'a> {
     pub plans: Vec<Scenario>,
+    pub checklist: Checklist,
     /// The name of its directory.
     pub name: &'a str,
     /// The command that runs it, but for its directory and its part.
@@ -75,11 +77,15 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
     let is_single = job.plans.len() == 1
         && common.into.is_none()
         && common.partition.is_none()
-        && job.summary.is_none();
+        && job.summary.is_none()
+        && job.checklist.open().all(|entry| entry.planned);
     let directory = destination.open(
         job.name,
         (!is_single).then(|| RunList::new(&job.plans, &job.command, digest)),
     )?;
+    job.checklist
+        .write_to(&directory)
+        .map_err(Refused::failed)?;
     if let Some(part) = common.partition {
         let mut place = 0..;
         job.plans
@@ -95,7 +101,7 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
     };
     if job.plans.is_empty() {
         campaign
-            .record(&summarise(Vec::new(), None))
+            .record(&summarise(&directory, Vec::new(), None))
             .map_err(Refused::failed)?;
         return Err(Refused {
             code: Status::NothingToCheck.exit_code(),
@@ -221,6 +227,9 @@ fn run_campaign(
         .why
         .as_ref()
         .map_or(0, |_| Status::NotValid.exit_code());
+    if common.expect.is_empty() {
+        code = worse(code, verdict.checklist.word().code());
+    }
     let (mut unmet, mut failed) = (Vec::new(), HashSet::new());
     for run in &verdict.runs {
         let (own, sentences) = run.expecting(&common.expect);

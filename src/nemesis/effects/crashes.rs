@@ -345,6 +345,20 @@ pub(crate) struct Tally {
     pub refused_torn: bool,
     /// When the first call failed or the first file was damaged, in milliseconds since the run began.
     pub first_error_ms: Option<u64>,
+    /// Why the trial missed its purpose.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub untested: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stall: Option<Stall>,
+}
+
+/// A connected majority that took no write, although the system promises that it does.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Stall {
+    pub partitioned: String,
+    pub ms: u64,
+    /// The last error of each node of the majority.
+    pub errors: Vec<(String, String)>,
 }
 
 /// One step in a chain of interrupted elections, or in a procedure.

@@ -239,6 +239,8 @@ pub(crate) struct Breach {
 pub(crate) enum Flaw {
     IncompleteBackup,
     TornBackup,
+    BrokenRestore,
+    BrokenAction,
     MemberDisagreement,
     ForgottenChange,
     SilentDamage,
@@ -250,6 +252,8 @@ impl Flaw {
         match self {
             Self::IncompleteBackup => "a backup lacked acknowledged writes",
             Self::TornBackup => "a backup was no consistent snapshot",
+            Self::BrokenRestore => "a restored cluster did not work",
+            Self::BrokenAction => "an action no longer worked after the faults",
             Self::MemberDisagreement => "the nodes disagreed on their members",
             Self::ForgottenChange => "a restart undid a membership change",
             Self::SilentDamage => {

@@ -76,6 +76,7 @@ use super::fault::Fault;
 use super::timetable::{self, Occurrence};
 use crate::systems::layout::Layout;
 use crate::systems::routing::Directory;
+use crate::wait::Clock;
 
 /// How much longer than planned a load may take for the sake of late faults.
 const OVERRUN: Duration = Duration::from_secs(60);
@@ -97,6 +98,9 @@ pub(crate) struct Schedule {
     pub warms_up: bool,
     /// Whether a power loss may follow an I/O error.
     pub survives_power_loss: bool,
+    pub clock: Clock,
+    /// How long a connected majority may take no write, if the system promises that it does.
+    pub majority_bound: Option<Duration>,
     /// How long a fault waits for writes after it has ended.
     pub recovery: Duration,
     /// How long an invocation can outlast the load.
@@ -126,6 +130,8 @@ struct Shared {
     /// When the times of the plan begin, on the run's clock. A warm-up moves it.
     origin: Cell<Duration>,
     survives_power_loss: bool,
+    clock: Clock,
+    majority_bound: Option<Duration>,
     load: Duration,
     may_overrun: bool,
     ends_after_faults: bool,
@@ -222,6 +228,8 @@ impl Scheduler {
             is_attached,
             warms_up,
             survives_power_loss,
+            clock,
+            majority_bound,
             ends_after_faults,
             recovery,
             timeout,
@@ -237,6 +245,8 @@ impl Scheduler {
             layout,
             origin: Cell::new(origin),
             survives_power_loss,
+            clock,
+            majority_bound,
             load,
             may_overrun: B::IS_REAL_TIME && !is_attached,
             ends_after_faults,

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 
 use super::{Life, OBSERVE, Port, SILENCE, Witness, held};
+use crate::wait::{Clock, Wait};
 
 /// How long a restart by design may take.
 const RESTART_LIMIT: Duration = Duration::from_secs(15);
@@ -190,13 +191,28 @@ impl Witness {
 
     /// What its port does, after waiting for a restart by design.
     pub(super) async fn knock_after_restart(&self, part: usize) -> Port {
-        let begun = Instant::now();
+        self.await_port(
+            part,
+            RESTART_LIMIT * u32::from(self.service(part).may_restart),
+        )
+        .await
+    }
+
+    /// Whether a server that has ended has a successor, and left no fatal line. Its command may have ended it on purpose.
+    pub(super) async fn is_restarted(&self, part: usize) -> bool {
+        let earlier = held(&self.parts[part]).earlier_fatal;
+        self.fatal_lines(part).await.len() <= earlier
+            && matches!(
+                self.await_port(part, RESTART_LIMIT).await,
+                Port::Silent | Port::Reacts(_)
+            )
+    }
+
+    async fn await_port(&self, part: usize, timeout: Duration) -> Port {
+        let mut wait = Wait::new(timeout, Clock::Shared, self.begun.elapsed());
         loop {
             let port = self.knock(part, SILENCE.1).await;
-            if port != Port::Refuses
-                || !self.service(part).may_restart
-                || begun.elapsed() > RESTART_LIMIT
-            {
+            if port != Port::Refuses || wait.expiry(self.begun.elapsed()).is_some() {
                 return port;
             }
             tokio::time::sleep(SILENCE.0).await;

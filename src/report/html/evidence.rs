@@ -229,6 +229,9 @@ pub(crate) fn coverage(story: &Story<'_>) -> Markup {
     });
     let head = "Operation|#Ok|#Failed|#Unknown|#Ok of all|Errors";
     let mut page = table("Coverage by operation", head, rows);
+    if let Some(list) = super::checklist::checklist_table(&verdict.checklist()) {
+        page.add("{}", &[&list]);
+    }
     if let Some(points) = super::points::points_table(std::slice::from_ref(verdict)) {
         page.add("{}", &[&points]);
     }

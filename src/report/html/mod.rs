@@ -8,6 +8,7 @@
 
 mod account;
 mod chart;
+mod checklist;
 mod clocks;
 mod convergence;
 mod cycle;

@@ -163,7 +163,7 @@ fn introduction(story: &Story<'_>) -> Vec<String> {
 pub(crate) fn tag(verdict: &str) -> Markup {
     let class = match verdict {
         "violated" => "tag bad",
-        "held" => "tag ok",
+        "held" | "checked" => "tag ok",
         _ => "tag unk",
     };
     let mut page = Markup::default();

@@ -14,6 +14,7 @@ use crate::report::table::thousands;
 use crate::report::trend;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::{many, micros, spaced};
+use crate::trial::checklist::Checklist;
 use crate::trial::claim::Claim;
 use crate::trial::situation::Situations;
 
@@ -76,6 +77,15 @@ fn tables(document: &Document) -> Markup {
 /// picture for other documents.
 #[must_use]
 pub fn campaign(name: &str, directories: &[String], runs: &[RunVerdict]) -> (String, String) {
+    with_checklist(name, directories, runs, &Checklist::default())
+}
+
+pub(crate) fn with_checklist(
+    name: &str,
+    directories: &[String],
+    runs: &[RunVerdict],
+    checklist: &Checklist,
+) -> (String, String) {
     let squares = directories.iter().zip(runs);
     let squares: Vec<Square> = squares.map(|(place, run)| square(place, run)).collect();
     let met = runs.iter().filter(|run| run.as_expected()).count();
@@ -92,6 +102,9 @@ pub fn campaign(name: &str, directories: &[String], runs: &[RunVerdict]) -> (Str
     );
     let command = format!("schism run {name}/*/plan.toml");
     let mut tested = Markup::default();
+    if let Some(list) = super::checklist::checklist_table(checklist) {
+        tested.add("<section><h2>Checklist</h2>{}</section>", &[&list]);
+    }
     if let Some(all) = situations::of_runs(runs) {
         tested.add(
             "<section><h2>Situations</h2>{}</section>",

@@ -55,6 +55,12 @@ pub(crate) fn page(set: &Set<'_>) -> String {
             ],
         );
     }
+    if let Some(list) = super::checklist::checklist_table(&set.checklist) {
+        page.add(
+            r#"<section class="found" id="checklist"><h2>Checklist</h2>{}</section>"#,
+            &[&list],
+        );
+    }
     let rows = set.rows.iter().map(|row| {
         let mut name = Markup::default();
         name.add(r#"<a href="{}">{}</a>"#, &[&link(row.run), &row.name]);

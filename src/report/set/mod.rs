@@ -17,9 +17,9 @@ use super::words::{capital, many};
 use super::{anomaly, assumed, conditions, crashes, isolation, situations};
 use crate::store::PLAN;
 use crate::trial::Scenario;
-use crate::trial::claim::Claim;
+
+use crate::trial::checklist::Checklist;
 use crate::trial::situation::{Reach, Situations};
-use crate::trial::unchecked::Unchecked;
 
 pub(crate) struct Set<'a> {
     pub word: Word,
@@ -31,7 +31,7 @@ pub(crate) struct Set<'a> {
     pub situations: Option<Situations>,
     pub runs: &'a [RunVerdict],
     omitted: Option<String>,
-    unchecked: Unchecked,
+    pub checklist: Checklist,
     /// The names of the runs that begin with an old version.
     upgrades: Vec<&'a str>,
 }
@@ -77,7 +77,11 @@ impl Row<'_> {
             .map(|test| test.why.clone());
         let remark = harms(run, told)
             .or(conditions::untested(run))
-            .or(symptom)
+            .or(symptom.map(|why| {
+                why + &String::from_iter(
+                    run.differing().map(|words| format!("; in the end {words}")),
+                )
+            }))
             .or(why)
             .or_else(observed)
             .or_else(|| tested(run))
@@ -135,8 +139,6 @@ impl<'a> Set<'a> {
                 })
         };
         runs.iter().all(is_of_set).then_some(())?;
-        let plan = Scenario::load(&place(directory, first).join(PLAN)).ok()?;
-        let is_checked = |claim: &Claim| runs.iter().any(|run| run.claim(*claim).is_some());
         let mut set = Self {
             word: Word::of_code(code),
             code,
@@ -145,7 +147,7 @@ impl<'a> Set<'a> {
             situations: situations::of_runs(runs),
             runs,
             omitted: super::campaign::omitted(directory),
-            unchecked: Unchecked::of(&plan, is_checked),
+            checklist: Checklist::of(directory, runs),
             upgrades,
         };
         if let Some(all) = &mut set.situations {
@@ -266,25 +268,27 @@ impl<'a> Set<'a> {
             Word::Violated | Word::Observed | Word::Skipped => {
                 format!("{}: {}.", self.rows[0].name, self.rows[0].remark())
             }
-            _ if self.rows[0].word.passes() => {
-                "No promise was broken, but trials are missing.".to_owned()
-            }
+            _ if self.rows[0].word.passes() => match self.checklist.unchecked() {
+                Some(names) if self.code == Word::Undecided.code() => {
+                    format!("Nothing checked the {names}.")
+                }
+                _ => "No promise was broken, but trials are missing.".to_owned(),
+            },
             _ => format!(
-                "No promise was broken, but {} is no pass: {}.",
+                "The trial {} is no pass: {}.",
                 self.rows[0].name,
                 self.rows[0].remark()
             ),
         };
-        match self
-            .rows
-            .iter()
-            .filter(|row| row.word.is_untested())
-            .count()
-        {
-            0 => result,
-            1 => format!("{result} 1 trial was not tested."),
-            count => format!("{result} {count} trials were not tested."),
-        }
+        let counts =
+            [(Word::NotTested, "not tested"), (Word::Skipped, "skipped")].map(|(word, what)| {
+                match self.rows.iter().filter(|row| row.word == word).count() {
+                    0 => String::new(),
+                    1 => format!(" 1 trial was {what}."),
+                    count => format!(" {count} trials were {what}."),
+                }
+            });
+        result + &counts.concat()
     }
 
     /// What must be read with the headline.
@@ -325,7 +329,6 @@ impl<'a> Set<'a> {
                 .flatten(),
         );
         if self.code == 0 {
-            all.extend(self.unchecked.note().map(|note| capital(&note) + "."));
             all.extend(conditions::of_a_pass(self.runs));
         }
         all

@@ -50,6 +50,7 @@ impl Set<'_> {
         }
         text += "\n";
         text.extend(self.remedies().iter().map(|(what, step)| line(what, step)));
+        text.extend(self.found.is_empty().then(|| self.checklist.text()));
         let mut text = fold(&text, width);
         if let Some((sentence, key)) = self.assumption() {
             text += &format!(
@@ -106,6 +107,10 @@ impl Set<'_> {
                 text += format!("  {:longest$}  {remark}", one_line(&row.name)).trim_end();
                 text += "\n";
             }
+        }
+        // A finding needs the first screen.
+        if !self.found.is_empty() && !self.checklist.entries.is_empty() {
+            text += &format!("\n{}", fold(&self.checklist.text(), width));
         }
         text.extend(
             self.situations

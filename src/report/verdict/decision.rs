@@ -129,11 +129,11 @@ fn weigh(symptom: &Symptom, control: Option<&Control>) -> (Word, Option<String>)
     let counts = format!("that counts only with {}", fault.setting());
     let (word, remark) = match control {
         Some(Control::NotRecorded) => (Word::Observed, format!("this run had {fault}; {counts}")),
-        Some(Control::Run(run)) if run.code() == 0 => (
+        Some(Control::Run(run)) if run.code() == 0 && !run.word().is_untested() => (
             Word::Observed,
             format!("a control run without {fault} was clean; {counts}"),
         ),
-        Some(Control::Run(run)) if !run.has_only_gaps() => {
+        Some(Control::Run(run)) if run.code() != 0 && !run.has_only_gaps() => {
             (plain, format!("a control run without {fault} failed too"))
         }
         Some(Control::Run(_)) | None => (
@@ -164,11 +164,13 @@ impl RunVerdict {
             self.test_run(terms)
                 .map(|(word, why)| test("run", word, Found::Gap, why)),
         );
-        // A failure of the harness may be what broke a claim.
+        // A failure of the harness may be what broke a claim, unless that was broken before.
+        let stands =
+            |test: &Test<'_>| test.word == Word::Violated && outcome.proven.contains(&test.name);
         let broken = tests
             .iter()
             .map(|test| test.word)
-            .find(|word| word.code() == Word::NotValid.code());
+            .find(|word| word.code() == Word::NotValid.code() && !tests.iter().any(stands));
         let own = broken
             .or(tests.iter().map(|test| test.word).min())
             .unwrap_or(Word::NotValid);

@@ -1,11 +1,15 @@
 //! The symptoms of a run, and the one table of what can excuse them.
 //!
-//! An excuse covers one symptom at one node and time. None covers a run, or a failure of the harness.
+//! An excuse covers one symptom at one node and time. A kill covers only earlier writes, on the shard whose data it hit.
+//! None covers a run, or a failure of the harness.
+
+use std::collections::BTreeMap;
 
 use checkers::Verdict;
 use checkers::calls::Calls;
+use checkers::calls::functions::Access;
 use checkers::faults::{Event, events_of};
-use checkers::history::Kind as Completion;
+use checkers::history::{Kind as Completion, Op, Process, Value};
 use serde::{Deserialize, Serialize};
 
 use super::outcome::Symptom;
@@ -15,7 +19,9 @@ use crate::nemesis::effects::crashes::Harm;
 use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::witness::Seen;
 use crate::systems::description::SystemFile;
+use crate::systems::description::process::ALL;
 use crate::systems::description::survival::After;
+use crate::systems::layout::Layout;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::evidence::Observed;
@@ -49,11 +55,8 @@ fn excepted_by_the_file(run: &Run<'_>, symptom: &Symptom) -> Option<Excuse> {
     let mut exceptions = run.system.exceptions();
     exceptions.find_map(|(claim, after)| {
         let (applies, event) = match after {
-            After::Kill => (run.was_killed(1, symptom), "a kill"),
-            After::KillAll => (
-                run.was_killed(run.plan.data_count(), symptom),
-                "a kill of all nodes",
-            ),
+            After::Kill => (run.was_killed(false, symptom), "a kill"),
+            After::KillAll => (run.was_killed(true, symptom), "a kill of all nodes"),
             After::TornWrite => (run.refused_torn_write(symptom), "a torn write"),
             After::Failover => (
                 run.has_no_second_failover && symptom.suspicion.is_some(),
@@ -127,6 +130,9 @@ struct Run<'a> {
     /// The faults that were proven.
     faults: Vec<Event<'a>>,
     seen: Seen,
+    layout: Layout,
+    /// The kills and power losses of the data, by the position of their fault, each with its victims.
+    kills: Vec<(usize, Vec<usize>)>,
     has_no_second_failover: bool,
 }
 
@@ -167,24 +173,88 @@ impl Run<'_> {
         all
     }
 
-    fn before(&self, symptom: &Symptom) -> impl Iterator<Item = &Event<'_>> {
-        // A crash that a fault comes upon is noticed while that fault is injected.
-        let is_crash = symptom.claim == Claim::NO_CRASH;
-        self.faults.iter().filter(move |fault| {
-            let since = if is_crash { fault.ended } else { fault.began };
-            symptom.at_ms.is_none_or(|at| at >= since / MS)
-        })
+    /// A violation among writes that no kill covers, of a claim that need not hold after a kill.
+    fn uncovered<'f>(
+        &self,
+        claim: &str,
+        findings: impl Iterator<Item = &'f Finding>,
+        calls: &Calls,
+    ) -> Option<Symptom> {
+        let symptom = |write| Symptom {
+            claim: claim.to_owned(),
+            write,
+            ..Symptom::default()
+        };
+        excepted_by_the_file(self, &symptom(None))
+            .filter(|_| !Claim::is_of_every_run(claim) && !Claim::is_own(claim))?;
+        let bare = |call: u32| {
+            let write = (
+                calls.time(calls.begins[call as usize]),
+                self.layout.group_of_call(calls, call),
+            );
+            Some(symptom(Some(write))).filter(|one| excepted_by_the_file(self, one).is_none())
+        };
+        if claim == Claim::NO_LOST_WRITES.as_str()
+            && let Some(lost) = checkers::loss::ledger(calls)
+                .lost()
+                .find_map(|row| bare(row.call?))
+        {
+            return Some(lost);
+        }
+        let accesses = Vec::from_iter(calls.accesses());
+        let is_write = |call: &u32| accesses[*call as usize] == Access::Writes;
+        // The proof of a stale read has the old write too. In other proofs any write may be the one that is gone.
+        let is_stale = [Claim::NO_STALE_READS, Claim::READ_AFTER_WRITE]
+            .iter()
+            .any(|one| one.as_str() == claim);
+        for finding in findings {
+            let writes = calls.by_indices(&finding.ops).into_iter().filter(is_write);
+            if let Some(found) = (if is_stale { writes.max() } else { writes.min() }).and_then(bare)
+            {
+                return Some(found);
+            }
+        }
+        // Only the first violations have findings, so the keys that no kill has touched are checked by themselves.
+        let mut firsts = BTreeMap::new();
+        for call in (0..).take(calls.len()).filter(is_write) {
+            firsts.entry(calls.key[call as usize]).or_insert(call);
+        }
+        let young = BTreeMap::from_iter(
+            firsts
+                .into_iter()
+                .filter_map(|(key, call)| Some((calls.value(key), bare(call)?))),
+        );
+        let counts = |op: &Op| {
+            op.process == Process::Nemesis
+                || op.key.as_ref().is_some_and(|key| young.contains_key(key))
+        };
+        young
+            .values()
+            .next()
+            .filter(|_| self.plan.violates_among(calls, claim, counts))
+            .cloned()
     }
 
-    fn was_killed(&self, at_once: usize, symptom: &Symptom) -> bool {
-        let outages = self.seen.operations().map_or(&[][..], |all| &all.outages);
-        self.before(symptom).any(|fault| {
-            let record = Record::of(fault.value);
-            [Kind::Kill, Kind::PowerLoss]
-                .iter()
-                .any(|kind| fault.f == kind.row().name)
-                && (record.nodes.unwrap_or_default().len() >= at_once
-                    || record.fault_id.is_some_and(|id| outages.contains(&id)))
+    fn before(&self, symptom: &Symptom) -> impl Iterator<Item = &Event<'_>> {
+        self.faults
+            .iter()
+            .filter(move |fault| precedes(fault, symptom))
+    }
+
+    /// `wholly`: all nodes of a shard at once.
+    fn was_killed(&self, wholly: bool, symptom: &Symptom) -> bool {
+        let (began, shard) = symptom.write.unwrap_or_default();
+        let shard = shard.or_else(|| self.layout.group_of(symptom.node.as_ref()?));
+        let groups = self.layout.groups();
+        let groups = shard.and_then(|at| groups.get(at..=at)).unwrap_or(&groups);
+        self.kills.iter().any(|(at, victims)| {
+            let is_hit = |group: &Vec<usize>| match wholly {
+                true => group.iter().all(|node| victims.contains(node)),
+                false => group.iter().any(|node| victims.contains(node)),
+            };
+            precedes(&self.faults[*at], symptom)
+                && began <= self.faults[*at].ended
+                && groups.iter().any(is_hit)
         })
     }
 
@@ -228,6 +298,65 @@ impl Run<'_> {
     }
 }
 
+fn precedes(fault: &Event<'_>, symptom: &Symptom) -> bool {
+    // A crash that a fault comes upon is noticed while that fault is injected.
+    let since = if symptom.claim == Claim::NO_CRASH {
+        fault.ended
+    } else {
+        fault.began
+    };
+    symptom.at_ms.is_none_or(|at| at >= since / MS)
+}
+
+/// See [`Run::kills`]. A node's first process holds its data.
+fn kills(
+    plan: &Scenario,
+    layout: &Layout,
+    faults: &[Event<'_>],
+    seen: &Seen,
+) -> Vec<(usize, Vec<usize>)> {
+    let (services, outages) = (
+        plan.services().all,
+        seen.operations().map_or(&[][..], |all| &all.outages),
+    );
+    let is_kill = |fault: &Event<'_>| {
+        [Kind::Kill, Kind::PowerLoss]
+            .iter()
+            .any(|kind| fault.f == kind.row().name)
+    };
+    Vec::from_iter(
+        faults
+            .iter()
+            .enumerate()
+            .filter(|(_, fault)| is_kill(fault))
+            .map(|(at, fault)| {
+                let (record, process) = (
+                    Record::of(fault.value),
+                    fault
+                        .value
+                        .get("process")
+                        .and_then(Value::as_str)
+                        .filter(|name| *name != ALL),
+                );
+                // The other nodes had left.
+                let is_outage = record.fault_id.is_some_and(|id| outages.contains(&id));
+                let is_victim = |node: &usize| {
+                    let first = services.iter().find(|service| service.node == *node);
+                    is_outage
+                        || record
+                            .nodes
+                            .iter()
+                            .flatten()
+                            .any(|name| layout.position(name) == Some(*node))
+                            && process
+                                .zip(first)
+                                .is_none_or(|(name, first)| name == first.process)
+                };
+                (at, (0..layout.data).filter(is_victim).collect())
+            }),
+    )
+}
+
 impl Finding {
     /// Of a broken invariant or a failed assertion: the time of the last event before it was noticed.
     pub(in crate::report) fn noticed(&self, calls: &Calls) -> Option<u64> {
@@ -259,15 +388,20 @@ pub(super) fn symptoms(
     };
     let mut faults = events_of(calls.nemesis());
     faults.retain(|fault| fault.id().is_some() && Record::of(fault.value).proven);
+    let observed = Observed::of(calls).unwrap_or_default();
+    let layout = observed.layout.unwrap_or_else(|| plan.layout());
     let run = Run {
         plan,
         system,
+        kills: kills(plan, &layout, &faults, &observed.seen),
         faults,
-        seen: Observed::of(calls).unwrap_or_default().seen,
+        seen: observed.seen,
+        layout,
         has_no_second_failover: (verdict.situations()).is_some_and(|all| all.no_second_failover),
     };
     for claim in (verdict.claims.iter()).filter(|claim| claim.verdict == Verdict::Violated) {
         let findings = claim.findings.iter().filter_map(|id| verdict.finding(id));
+        all.extend(run.uncovered(&claim.claim, findings.clone(), calls));
         match claim.claim == Claim::NO_CRASH {
             true => all.extend(run.crashes()),
             false => all.extend(run.violations(&claim.claim, findings, calls)),
@@ -281,7 +415,7 @@ pub(super) fn symptoms(
     all.sort_by_key(|symptom| symptom.at_ms.unwrap_or(u64::MAX));
     let mut distinct: Vec<Symptom> = Vec::new();
     for mut symptom in all {
-        symptom.excuse = run.excuse(&symptom);
+        (symptom.excuse, symptom.write) = (run.excuse(&symptom), None);
         let timeless = |one: &Symptom| Symptom {
             at_ms: None,
             ..one.clone()

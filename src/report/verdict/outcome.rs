@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use checkers::Verdict;
+use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 
 use super::RunVerdict;
@@ -10,6 +11,8 @@ use super::excuses::Excuse;
 use crate::nemesis::effects::Kind;
 use crate::settings::is_default;
 use crate::store::{self, ATTEMPTS, CONTROL, VERDICT};
+use crate::trial::Scenario;
+use crate::trial::checklist::Checklist;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::Gap;
 use crate::trial::undeclared::Unpromised;
@@ -22,6 +25,9 @@ pub(crate) struct Outcome {
     pub symptoms: Vec<Symptom>,
     #[serde(skip_serializing_if = "is_default")]
     pub gap: Option<Gap>,
+    /// If a step failed: the violated claims that the failure cannot explain.
+    #[serde(skip_serializing_if = "is_default")]
+    pub proven: Vec<String>,
     /// The rows of the earlier attempts, in order.
     pub attempts: Vec<RunVerdict>,
     #[serde(skip_serializing_if = "is_default")]
@@ -43,6 +49,9 @@ pub(crate) struct Symptom {
     pub suspicion: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
     pub excuse: Option<Excuse>,
+    /// The write that was lost or missed, if one is known: when it began, and its shard.
+    #[serde(skip)]
+    pub write: Option<(u64, Option<usize>)>,
 }
 
 /// The run without the undeclared fault.
@@ -52,6 +61,28 @@ pub(crate) enum Control {
     Run(Box<RunVerdict>),
     /// 0.3.0 made none, and its stored runs keep their exit code if the fault occurred.
     NotRecorded,
+}
+
+/// A crash is often why the step failed. Other violations stand if the history had them before that step began.
+pub(super) fn before_failure(plan: &Scenario, calls: &Calls, verdict: &RunVerdict) -> Vec<String> {
+    let events = calls.nemesis();
+    let Some(at) = events.iter().position(|op| op.error.is_some()) else {
+        return Vec::new();
+    };
+    let id = |at: usize| events[at].value.get(checkers::faults::FAULT_ID);
+    // The order of a fault, or the beginning of the phase.
+    let order = (0..at).rfind(|other| events[*other].f == events[at].f && id(*other) == id(at));
+    let began = events[order.unwrap_or(at)].time;
+    let violated = (verdict.claims.iter()).filter(|one| one.verdict == Verdict::Violated);
+    let stands = |claim: &String| {
+        *claim == Claim::NO_CRASH
+            || *claim == Claim::ASSERTIONS
+            || plan.violates_by(calls, claim, began)
+    };
+    violated
+        .map(|one| one.claim.clone())
+        .filter(stands)
+        .collect()
 }
 
 impl RunVerdict {
@@ -106,7 +137,7 @@ impl RunVerdict {
         self.exit_code = self.code();
     }
 
-    /// Adds the earlier attempts and the control run from the run's directory. `stored` has those whose files are gone.
+    /// Adds the earlier attempts, the control run and the checklist from the run's directory. `stored` has those whose files are gone.
     pub(crate) fn recall(&mut self, directory: &Path, stored: Outcome) {
         let row = |place: &Path| {
             let text = store::read_file(&place.join(VERDICT)).ok()?;
@@ -130,5 +161,7 @@ impl RunVerdict {
         if !outcome.attempts.is_empty() || outcome.control.is_some() {
             self.conclude(outcome);
         }
+        let checklist = Checklist::of(directory, std::slice::from_ref(self));
+        self.add_section(Some(checklist).filter(|list| !is_default(list)));
     }
 }

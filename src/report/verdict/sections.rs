@@ -53,6 +53,14 @@ impl Section for crate::report::causes::Causes {
     const NAME: &str = "causes";
 }
 
+impl Section for crate::report::checklist::Aims {
+    const NAME: &str = "aims";
+}
+
+impl Section for crate::trial::checklist::Checklist {
+    const NAME: &str = "checklist";
+}
+
 impl Section for Layout {
     const NAME: &str = "layout";
 }

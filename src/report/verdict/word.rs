@@ -77,7 +77,8 @@ impl Word {
             Self::NothingToCheck => Status::NothingToCheck.words(),
             Self::Observed => "! OBSERVED",
             Self::AsExpected => "! OBSERVED, as expected",
-            Self::NotTested | Self::Skipped => "? NOT TESTED",
+            Self::NotTested => "? NOT TESTED",
+            Self::Skipped => "- SKIPPED",
             Self::Held => Status::Held.words(),
         }
     }

@@ -61,11 +61,6 @@ impl Machine {
         }
     }
 
-    /// Since the last sample.
-    pub(in crate::run) fn was_overloaded(&mut self) -> bool {
-        self.sample().is_some_and(Sample::is_overloaded)
-    }
-
     /// What it did since the last sample, if the next is due. A machine that does not say has none.
     pub(super) fn sample(&mut self) -> Option<Sample> {
         if self.at.elapsed() < INTERVAL {

@@ -112,7 +112,7 @@ pub(in crate::run) fn set_aside(place: &Path) -> Result<(), StoreError> {
         std::fs::create_dir_all(&aside)?;
         for entry in std::fs::read_dir(place)? {
             let name = entry?.file_name();
-            if name != ATTEMPTS {
+            if name != ATTEMPTS && name != store::CHECKLIST {
                 std::fs::rename(place.join(&name), aside.join(&name))?;
             }
         }

@@ -96,7 +96,11 @@ impl Signature {
         promises: &Promises,
     ) -> Vec<Self> {
         let mut all = Self::all(verdict);
-        all.retain(|one| promises.0.contains(&one.claim) || Claim::is_own(one.claim.checker()));
+        all.retain(|one| {
+            promises.0.contains(&one.claim)
+                || Claim::is_own(one.claim.checker())
+                || one.claim == Claim::FAILS_OVER
+        });
         // An attached system that does not recover gets no repeat.
         if all
             .iter()

@@ -29,8 +29,8 @@ use crate::suites::promises::Promises;
 use crate::report::verdict::RunVerdict;
 use crate::run::budget::FEWEST_CLIENTS;
 use crate::systems::description::process::ALL;
-use crate::systems::description::survival::ONE;
-use crate::systems::description::{Exploring, SystemFile};
+
+use crate::systems::description::Exploring;
 use crate::systems::probe::Pace;
 use crate::trial::load::{CasKeys, Load};
 use crate::trial::{Scenario, containers};
@@ -116,21 +116,6 @@ pub(crate) struct Swarm {
     decks: Decks,
 }
 
-/// That `survives` has a word which names no fault.
-pub(crate) fn unknown_fault(system: &SystemFile) -> Option<String> {
-    let known = [
-        &HARSHER[..],
-        &["torn-write", crate::suites::standard::operations::ROLLBACK],
-    ]
-    .concat();
-    let mut kinds = system
-        .survived()
-        .into_iter()
-        .map(|word| word.trim_end_matches(ONE));
-    let kind = kinds.find(|kind| !known.contains(kind))?;
-    Some(suggest::unknown("fault of explore.survives", kind, known))
-}
-
 /// Whether the hosts can have this kind of fault.
 fn is_possible(kind: &str, base: &Scenario) -> bool {
     !base.in_docker()
@@ -160,7 +145,7 @@ impl Swarm {
             .system
             .described()
             .ok_or("the reference nodes are searched in memory")?;
-        unknown_fault(system).map_or(Ok(()), Err)?;
+
         let facts = Exploring {
             survives: Some(system.survived().into_iter().map(String::from).collect()),
             ..system.explore.clone()

@@ -4,11 +4,9 @@ use crate::nemesis::effects::Effect;
 use crate::nemesis::effects::crashes::Harm;
 use crate::nemesis::effects::operations::{Condition, Procedure};
 use crate::systems::description::SystemFile;
+use crate::systems::description::survival::ROLLBACK;
 use crate::trial::Scenario;
 use crate::trial::operations::lacks;
-
-/// The word of `survives` for a rollback after an upgrade.
-pub(crate) const ROLLBACK: &str = "rollback";
 
 /// What a system's file would need for this trial.
 pub(super) fn undescribed(file: &Scenario, system: &SystemFile) -> Option<&'static str> {
@@ -67,8 +65,9 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
             Condition::Failover,
         ];
     }
-    if fitted.has(Procedure::Backup) {
-        trial.load.delete_percent = 0;
+    // These trials are short, and a copy of the data must have deletes to lose.
+    if (fitted.has(Procedure::Backup) || fitted.upgrades()) && trial.load.delete_percent > 0 {
+        trial.load.delete_percent = 12;
     }
     // Frequent snapshots reach some bugs and hide others, so the other trials keep the makers' settings.
     if [Procedure::FullUpgrade, Procedure::Resize, Procedure::Damage]
@@ -85,9 +84,6 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static st
     let (operations, system) = (trial.operations()?, trial.system.described()?);
     if system.explore.in_memory && (operations.upgrades() || operations.has(Procedure::Damage)) {
         return Some("the system file says explore.in-memory");
-    }
-    if system.explore.does_not_start && operations.upgrades() {
-        return Some("the new version does not start even without data; `probe` says why");
     }
     if !system.mixes_versions()
         && operations.has(Procedure::RollingUpgrade)

@@ -61,24 +61,71 @@ fn on_one_node_each_further_workload_meets_a_kill() {
 }
 
 #[test]
-fn a_promise_that_the_client_cannot_check_is_named() {
+fn each_stated_promise_gets_a_trial_or_stays_open() {
     let mut base = system(Path::new("etcd")).unwrap().unwrap();
-    base.system.described_mut().unwrap().explore.claims =
-        vec!["no-lost-writes".into(), "read-after-write".into()];
-    let notes = |speaks: &[&str]| Standard::of(&base, speaks, &[]).unwrap().left_out;
-    let note = "no trial checks these promised claims: read-after-write".to_owned();
-    assert!(notes(&["add", "read-set"]).contains(&note));
-    assert!(!notes(&["read", "write"]).concat().contains("promised"));
+    let facts = &mut base.system.described_mut().unwrap().explore;
+    facts.claims = ["no-lost-writes", "read-after-write", "watch"]
+        .map(String::from)
+        .into();
+    facts.survives = Some(vec!["power-loss".into(), "disk-full".into()]);
+    let unplanned = |speaks: &[&str], only: &[String]| {
+        let list = Standard::of(&base, speaks, only).unwrap().checklist;
+        Vec::from_iter(
+            list.open()
+                .filter(|entry| !entry.planned)
+                .map(|entry| entry.item.name.clone()),
+        )
+    };
+    assert_eq!(
+        unplanned(&["add", "read-set"], &[]),
+        ["read-after-write", "watch", "disk-full"]
+    );
+    assert_eq!(
+        unplanned(&["read", "write", "publish", "watch"], &[]),
+        ["disk-full"]
+    );
+    assert!(unplanned(&["read", "write"], &["all-killed".into()]).is_empty());
 }
 
 #[test]
-fn a_promise_that_only_a_search_checks_names_the_search() {
+fn a_mistyped_promise_is_an_error_whatever_the_options() {
     let mut base = system(Path::new("etcd")).unwrap().unwrap();
-    base.system.described_mut().unwrap().explore.claims =
-        vec!["linearizable".into(), "watch".into(), "queue".into()];
-    let set = Standard::of(&base, &["read", "write", "publish", "watch"], &[]).unwrap();
-    let note = set.left_out.last().unwrap();
-    assert!(note.ends_with("; `schism explore` checks watch"), "{note}");
+    let promises = &mut base.system.described_mut().unwrap().promises;
+    promises.last_mut().unwrap().survives = vec!["kill".into(), "powerloss".into()];
+    let error = Standard::of(&base, &["read", "write"], &[]).err().unwrap();
+    assert!(error.contains("did you mean `power-loss`"), "{error}");
+}
+
+#[test]
+fn only_runs_that_decide_close_the_checklist() {
+    let base = system(Path::new("raft")).unwrap().unwrap();
+    let Standard {
+        trials,
+        mut checklist,
+        ..
+    } = Standard::of(&base, &base.system.operations(), &[]).unwrap();
+    let (pauses, others): (Vec<_>, Vec<_>) = trials
+        .iter()
+        .partition(|trial| trial.has_fault(Kind::Pause));
+    others
+        .iter()
+        .for_each(|trial| checklist.learn(&judged(trial).row()));
+    let mut missed = pauses[0].clone();
+    missed.faults[0].target = Some(Target::Follower);
+    checklist.learn(&judged(&missed).row());
+    assert_eq!(checklist.unchecked().as_deref(), Some("fault pause"));
+    checklist.leave_out(pauses[0], "--time");
+    assert_eq!(
+        checklist.lines()[0],
+        (State::Waived, "fault pause; 1 trial (--time)".into())
+    );
+    checklist.learn(&judged(pauses[0]).row());
+    assert!(
+        checklist
+            .entries
+            .iter()
+            .all(|entry| entry.state == State::Checked)
+    );
 }
 
 #[test]

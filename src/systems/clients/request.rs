@@ -152,7 +152,8 @@ impl Names {
             f: known.ok_or_else(|| unknown(op))?,
             key: op.key.as_ref().map(|key| self.long(key)).transpose()?,
             value: op.value.clone(),
-            is_final: op.node.is_some(),
+            // The audit also asks each node for the reads of clients.
+            is_final: op.node.is_some() && !matches!(op.f.as_str(), "read" | "read-set"),
             ..Request::default()
         };
         match (request.f, op.value.as_list()) {

@@ -10,6 +10,22 @@ use super::{SystemFile, Word};
 /// The suffix of a fault that is survived on one node at a time.
 pub(crate) const ONE: &str = ":one";
 
+pub(crate) const TORN_WRITE: &str = "torn-write";
+/// The word for a rollback after an upgrade.
+pub(crate) const ROLLBACK: &str = "rollback";
+/// What `survives` can name.
+pub(crate) const DECLARABLE: [&str; 9] = [
+    "clock",
+    "power-loss",
+    TORN_WRITE,
+    "disk-full",
+    "disk-error",
+    "disk-read-only",
+    "disk-old",
+    "damage",
+    ROLLBACK,
+];
+
 /// An event after which a claim need not hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

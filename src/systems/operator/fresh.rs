@@ -17,6 +17,20 @@ const PAUSE: Duration = Duration::from_millis(250);
 const FIRST_WRITE: Duration = Duration::from_secs(15);
 
 impl Operator {
+    pub(super) async fn fresh_error(&self, node: usize, timeout: Duration) -> Option<String> {
+        let request =
+            (self.shared).scratch_write(self.directory.shards.of_node(node).unwrap_or(0))?;
+        let answer = self
+            .shared
+            .fresh_link(None)
+            .ask(node, &request, timeout)
+            .await;
+        answer
+            .error()
+            .filter(|_| has_tried(&answer))
+            .map(str::to_owned)
+    }
+
     /// Waits until each group takes a write, where that shows its leader or fresh clients will need it. What they try during a
     /// fault must be known to work, and a topic or a queue may need all nodes to be created.
     pub(super) async fn write_first(&self) {

@@ -6,6 +6,7 @@ mod clean_up;
 mod clocks;
 mod forming;
 mod fresh;
+mod health;
 pub(crate) mod inspector;
 mod logs;
 mod members;
@@ -34,6 +35,7 @@ use self::stage::{Said, Stage};
 use crate::hosts::agent::files;
 use crate::hosts::attached::Attached;
 use crate::hosts::durability::Durability;
+use crate::hosts::procedures::Act;
 use crate::hosts::remote::{RemoteError, ask_all, on_all};
 use crate::hosts::roles::Roles;
 use crate::hosts::{Clocks, Db, Equal, Job, Kept, Leaders, Members, Node, NodeState, Processes};
@@ -44,8 +46,7 @@ use crate::systems::clients::request::enough_for;
 use crate::systems::described::Tenure;
 use crate::systems::description::Permission;
 use crate::systems::description::process::Process;
-use crate::systems::host::{not_within, retry};
-use crate::systems::host::{until, until_equal, wrong};
+use crate::systems::host::{retry, until, until_equal, wrong};
 use crate::systems::routing::Directory;
 
 /// How long a step may take; an installation gets more.
@@ -66,6 +67,7 @@ pub(super) struct Operator {
     directory: Arc<Directory>,
     inspector: Arc<inspector::Inspector>,
     version: OnceLock<String>,
+    successes: Mutex<BTreeMap<Act, usize>>,
     /// The nodes that said their role when last asked; for a leader, what else the step said.
     roles: Arc<Mutex<BTreeMap<String, Option<String>>>>,
     known: Mutex<attached::Known>,
@@ -145,7 +147,7 @@ impl Operator {
             outputs: Arc::clone(&outputs),
             role,
         });
-        let mut controls = Vec::from_iter(stages.flat_map(|stage| stage.controls()));
+        let mut controls = Vec::from_iter(stages.flat_map(|stage| stage.controls(nodes)));
         controls.sort_by_key(|control| control.stage.role().name != shared.options.data_role());
         Self {
             inspector: inspector::Inspector::new(controls[0].stage.clone(), nodes, &directory),
@@ -169,6 +171,7 @@ impl Operator {
             shared,
             directory,
             version: OnceLock::new(),
+            successes: Mutex::default(),
             roles: Arc::default(),
             known: Mutex::default(),
             pace,
@@ -352,12 +355,6 @@ impl Operator {
     }
 }
 
-/// Why a node has not settled after healing.
-enum Unsettled {
-    NotReady(String),
-    Behind(String),
-}
-
 impl Db for Operator {
     fn ports(&self) -> &[u16] {
         &self.ports
@@ -464,99 +461,18 @@ impl Db for Operator {
 
     fn await_equal<'a>(&'a self, nodes: &'a [Node], limit: Duration) -> Job<'a, Equal> {
         Box::pin(async move {
-            let (stage, steps, data) = (
-                self.stage(),
-                &self.shared.options.steps,
-                self.with_data(nodes),
-            );
-            if stage.is_watched.load(Ordering::Relaxed) {
-                on_all(nodes, files::prove_tracer).await?;
-            }
-            let promoted = *held(&self.promoted);
-            if let Some(rejoin) = &steps.rejoin
-                && promoted.is_some()
-            {
-                let leader = self.some_leader(data).await;
-                let target = &self.shared.targets[leader];
-                let others = data.iter().filter(|node| *node.name != *target.name);
-                let others: Vec<&Node> = others.collect();
-                on_all(&others, async |node| {
-                    stage.step("rejoin", Some(rejoin), node, Some(target)).await
-                })
-                .await?;
-            }
-            let stages = self.stages();
-            let settled = async |node: &Node| {
-                for stage in stages.iter().filter(|stage| stage.has_member(node)) {
-                    stage.answers(node).await.map_err(Unsettled::NotReady)?;
-                    let settled = stage.is_settled(node, "end").await;
-                    // Only the data can differ.
-                    settled.map_err(|why| {
-                        if stage.role == self.stage().role {
-                            Unsettled::Behind(why)
-                        } else {
-                            Unsettled::NotReady(why)
-                        }
-                    })?;
-                }
-                Ok(())
-            };
-            let states = ask_all(nodes, async |node| retry(limit, || settled(node)).await).await;
-            self.place_the_rest(data).await;
-            if let Some(step) = &steps.before_final_reads {
-                let leader = &nodes[self.some_leader(data).await];
-                let done = stage
-                    .step("before-final-reads", Some(step), leader, None)
-                    .await;
-                // A node that is down is the finding, and may be why the step failed.
-                if !states
-                    .iter()
-                    .any(|state| matches!(state, Err(Unsettled::NotReady(_))))
-                {
-                    done?;
-                }
-            }
-            let word = |state: &Result<(), Unsettled>| match state {
-                Ok(()) if steps.settled.is_some() => Value::str("has settled"),
-                Ok(()) => Value::str("answers"),
-                Err(Unsettled::NotReady(why)) => Equal::not_ready(why),
-                Err(Unsettled::Behind(why)) => Value::str(&not_within(limit, why)),
-            };
-            let states_by_name = nodes.iter().zip(&states);
-            let reached = states.iter().all(Result::is_ok);
-            if let Some(state) = steps.state.as_ref().filter(|_| reached) {
-                let states = || async {
-                    let said = ask_all(data, async |node| stage.state(state, node).await).await;
-                    let is_equal = |group: &Vec<usize>| {
-                        group
-                            .iter()
-                            .all(|at| said[*at].is_ok() && said[*at] == said[group[0]])
-                    };
-                    let states = data
-                        .iter()
-                        .zip(&said)
-                        .filter(|(node, _)| stage.has_member(node))
-                        .map(|(node, said)| {
-                            let said = said.as_ref().unwrap_or_else(|why| why);
-                            (node.name.to_string(), Value::str(said))
-                        });
-                    Equal {
-                        reached: self.groups().iter().all(is_equal),
-                        is_compared: true,
-                        states: states.collect(),
-                    }
-                };
-                return Ok(until_equal(limit, states).await);
-            }
-            Ok(Equal {
-                reached,
-                // A node can say that it lacks something; what all of them hold is never compared.
-                is_compared: steps.settled.is_some()
-                    && states[..data.len()].iter().any(Result::is_err),
-                states: states_by_name
-                    .map(|(node, state)| (node.name.to_string(), word(state)))
-                    .collect(),
+            self.rejoin_all(nodes).await?;
+            let look = || self.ask_health(nodes, "end");
+            if retry(limit, || async {
+                look().await.is_well().then_some(()).ok_or(())
             })
+            .await
+            .is_err()
+            {
+                return Ok(Equal::from(&look().await));
+            }
+            self.before_final_reads(nodes).await?;
+            Ok(until_equal(limit, || async { Equal::from(&look().await) }).await)
         })
     }
 

@@ -1,10 +1,13 @@
 //! The steps of an operator's procedures, and the evidence of what they did.
 
+use std::time::Duration;
+
 use checkers::history::{F, Value};
 use sha2::{Digest, Sha256};
 use workloads::generator::Invocation;
 
 use super::{EVERY, Operator, STEP_LIMIT, cause, held};
+use crate::hosts::health::Health;
 use crate::hosts::procedures::{Act, Build, Procedures};
 use crate::hosts::remote::Command;
 use crate::hosts::scripts::{Library, PROCESS};
@@ -117,9 +120,30 @@ impl Procedures for Operator {
             let leader = Some(&self.shared.targets[leader]);
             self.stage()
                 .step(act.step(), step.as_ref(), node, leader)
-                .await
-                .map(drop)
+                .await?;
+            *held(&self.successes).entry(act.clone()).or_default() += 1;
+            Ok(())
         })
+    }
+
+    fn successes(&self, act: &Act) -> usize {
+        held(&self.successes).get(act).copied().unwrap_or(0)
+    }
+
+    fn rejoin<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, ()> {
+        Box::pin(self.rejoin_all(nodes))
+    }
+
+    fn health<'a>(&'a self, nodes: &'a [Node], phase: &'a str) -> Job<'a, Health> {
+        Box::pin(async move { Ok(self.ask_health(nodes, phase).await) })
+    }
+
+    fn prepare_final_reads<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, ()> {
+        Box::pin(self.before_final_reads(nodes))
+    }
+
+    fn refusal(&self, node: usize, timeout: Duration) -> Job<'_, Option<String>> {
+        Box::pin(async move { Ok(self.fresh_error(node, timeout).await) })
     }
 
     fn members<'a>(&'a self, node: &'a Node) -> Option<Job<'a, Vec<String>>> {

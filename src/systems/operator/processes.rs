@@ -23,10 +23,11 @@ pub(super) struct Control {
     pub process: Process,
     /// For each node. The processes of a role share the step `start`, which runs once at a time.
     starts: Arc<Vec<tokio::sync::Mutex<()>>>,
+    nodes: Vec<Node>,
 }
 
 impl Stage {
-    pub(super) fn controls(&self) -> Vec<Control> {
+    pub(super) fn controls(&self, nodes: &[Node]) -> Vec<Control> {
         let mut processes = self.role().processes.clone();
         if processes.is_empty() {
             processes.push(Process {
@@ -42,11 +43,27 @@ impl Stage {
             process,
 
             starts: Arc::clone(&starts),
+            nodes: nodes.to_vec(),
         }))
     }
 }
 
 impl Control {
+    async fn earlier_roles_answer(&self) -> Result<(), String> {
+        for role in 0..self.stage.role {
+            let stage = Stage {
+                role,
+                ..self.stage.clone()
+            };
+            for node in self.nodes.iter().filter(|node| stage.has_member(node)) {
+                // A paused node must not hold the start up.
+                let said = tokio::time::timeout(super::EVERY, stage.answers(node)).await;
+                said.map_err(|error| error.to_string())??;
+            }
+        }
+        Ok(())
+    }
+
     /// What the pid file holds, of a process that nothing else restarts.
     async fn written_pid(&self, node: &Node) -> Option<String> {
         let file = self
@@ -132,14 +149,24 @@ impl Processes for Control {
             let is_revived = node.control(self.daemon(node)).revive().await?;
             stage.lead_localhost(node, &stage.shared.nodes).await?;
             if process.run.is_some() {
-                Server {
-                    stage,
-                    node,
-                    process,
+                let start = async || {
+                    Server {
+                        stage,
+                        node,
+                        process,
+                    }
+                    .start()
+                    .await?;
+                    self.await_start(node).await
+                };
+                let was_early = self.earlier_roles_answer().await.is_err();
+                let started = start().await;
+                // Its first start came after those roles, so it may exit without them.
+                if was_early && stage.check_servers(node).await.is_err() {
+                    drop(until(stage.ready_limit(), || self.earlier_roles_answer()).await);
+                    return start().await;
                 }
-                .start()
-                .await?;
-                return self.await_start(node).await;
+                return started;
             }
             let unit = process.unit.as_ref();
             let by_unit = unit.map(|unit| Step {

@@ -405,9 +405,34 @@ impl Probe<'_> {
         };
         self.outage(&subjects, processes).await?;
         self.long_reads_after_restart(&long, processes).await?;
+        self.await_recovery().await;
         match are_served && self.reads_only_leader == self.shared.options.followers_refuse_reads() {
             true => self.partition(&subjects, network).await,
             false => Ok(()),
+        }
+    }
+
+    /// A pause or a restart of the leader can start a failover, during which a read may fail.
+    async fn await_recovery(&self) {
+        let limit = self
+            .shared
+            .options
+            .explore
+            .recovery
+            .unwrap_or(READY_LIMIT * 4);
+        let is_well = || async {
+            self.operator
+                .ask_health(&self.nodes, "end")
+                .await
+                .is_well()
+                .then_some(())
+                .ok_or(())
+        };
+        if super::host::retry(limit, is_well).await.is_err() {
+            self.say(
+                Mark::Open,
+                "the step ready or settled still fails after the leader's outage",
+            );
         }
     }
 

@@ -8,7 +8,7 @@ use checkers::history::{History, Nanos, Op};
 use checkers::queue::Redelivering;
 use checkers::{Availability, Budget, Checker, Report, Verdict};
 
-use super::{Observed, Settling, eviction, shards};
+use super::{Observed, Pending, Settling, audit, eviction, shards};
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
@@ -19,12 +19,14 @@ struct Checked<'a> {
 }
 
 /// Each gets the reports on all claims.
-const AMENDMENTS: [fn(&Checked<'_>, &mut [Report]); 5] = [
+const AMENDMENTS: [fn(&Checked<'_>, &mut [Report]); 7] = [
+    lost_appends,
     redelivered_messages,
     uncompared_replicas,
     equal_states,
     worst_shard,
     evicted_keys,
+    pending_work,
 ];
 
 impl Scenario {
@@ -77,6 +79,16 @@ impl Scenario {
         }
         // Convergence that nobody asked for is reported only if it is decided.
         reports.pop_if(|report| is_unasked && report.verdict == Verdict::Undecided);
+        for (claim, anomaly) in run
+            .observed
+            .iter()
+            .flat_map(|observed| audit::violations(self, calls, observed))
+        {
+            reports.retain(|report| !is_on(report, claim) || report.verdict == Verdict::Violated);
+            if is_new(&claim, &reports) {
+                reports.push(super::own::report(claim, vec![anomaly], None));
+            }
+        }
         reports
     }
 
@@ -97,8 +109,19 @@ impl Scenario {
 
     /// Whether the history before that time violates a claim.
     pub(crate) fn violates_by(&self, calls: &Calls, claim: &str, time: Nanos) -> bool {
+        self.violates_among(calls, claim, |op| op.time < time)
+    }
+
+    /// Whether these events of the history violate a claim by themselves.
+    pub(crate) fn violates_among(
+        &self,
+        calls: &Calls,
+        claim: &str,
+        counts: impl Fn(&Op) -> bool,
+    ) -> bool {
         let mut ops = events(calls);
-        ops.retain(|op| op.time < time);
+        ops.retain(counts);
+        (0..).zip(&mut ops).for_each(|(index, op)| op.index = index);
         let (Ok(history), Ok(claim)) = (History::new(ops), claim.parse()) else {
             return true;
         };
@@ -130,7 +153,7 @@ impl Checked<'_> {
     /// Whether the cluster came to rest, and its replicas should be equal then.
     fn should_be_equal(&self) -> bool {
         self.end()
-            .is_some_and(|end| end.stable && end.leadership().is_ok())
+            .is_some_and(|end| end.stable && end.rivals(&end.leaders).is_empty())
             && !self.plan.has_failover()
             && !self.plan.may_differ()
     }
@@ -210,6 +233,54 @@ fn redelivered_messages(run: &Checked<'_>, reports: &mut [Report]) {
     }
 }
 
+fn lost_appends(run: &Checked<'_>, reports: &mut [Report]) {
+    if run.plan.checks_lost_appends()
+        && let Some(report) = reports
+            .iter_mut()
+            .find(|report| is_on(report, Claim::NO_LOST_WRITES))
+    {
+        *report = audit::lost_appends(run.calls, &events(run.calls));
+    }
+}
+
+/// A write that is on its way is not lost, and replicas that catch up have not diverged. What the load itself has shown stands.
+fn pending_work(run: &Checked<'_>, reports: &mut [Report]) {
+    let Some((
+        Settling {
+            pending: Some(pending),
+            awaited,
+            ..
+        },
+        phase,
+    )) = run.end().zip(audit::final_phase(run.calls))
+    else {
+        return;
+    };
+    for report in reports
+        .iter_mut()
+        .filter(|report| report.verdict == Verdict::Violated)
+    {
+        let Some(claim) = Claim::of_checker(&report.checker) else {
+            continue;
+        };
+        let stands = Claim::is_of_every_run(claim.checker())
+            || Claim::is_own(claim.checker())
+            || Claim::OF_FRESH_READS.contains(&claim)
+            || (claim, *pending) == (Claim::CONVERGENCE, Pending::Effects)
+            || run
+                .plan
+                .violates_by(run.calls, &claim.to_string(), phase.time);
+        if !stands {
+            *report = Report::undecided(
+                &report.checker,
+                awaited
+                    .as_deref()
+                    .unwrap_or("the replicas had no time to catch up"),
+            );
+        }
+    }
+}
+
 fn worst_shard(run: &Checked<'_>, reports: &mut [Report]) {
     if let Some(layout) = run.observed.as_ref().and_then(|all| all.layout.as_ref()) {
         shards::worst_availability(layout, run.calls, reports);
@@ -275,7 +346,10 @@ mod tests {
         const UNCOMPARED: &str = r#"{"settling": {"stable": true, "uncompared": "why"}}"#;
         const EVICTED: &str =
             r#"{"seen": {"durability": {"evicted": 1}}, "writes": {"attempts": 9}}"#;
+        const UNEQUAL_STATES: &str =
+            r#"{"settling": {"divergence": {"states": [["n1", "7 a"], ["n2", "7 b"]]}}}"#;
         for (history, observed, claim, verdict) in [
+            (EQUAL, UNEQUAL_STATES, "convergence", Violated),
             (EQUAL, STABLE, "convergence", Held),
             (EQUAL, UNCOMPARED, "convergence", Undecided),
             (UNEQUAL, UNCOMPARED, "convergence", Violated),

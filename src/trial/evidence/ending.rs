@@ -68,7 +68,20 @@ impl Ending<'_> {
 
     /// Why the cluster did not settle, and the remedy.
     pub(super) fn unsettled(&self) -> Option<String> {
-        let why = self.unread().or_else(|| self.restless())?;
+        let awaited = || {
+            Some(format!(
+                "{}; {}",
+                self.settling()?.awaited.as_ref()?,
+                self.more_time()
+            ))
+        };
+        let is_pending = self
+            .settling()
+            .is_some_and(|end| end.pending.is_some() && end.unready.is_empty());
+        let why = (awaited().filter(|_| is_pending))
+            .or_else(|| self.unread())
+            .or_else(|| self.restless())
+            .or_else(awaited)?;
         Some(format!("the cluster did not settle: {why}"))
     }
 
@@ -82,7 +95,12 @@ impl Ending<'_> {
             self.remedy(unread.nodes.iter().copied())
         };
         let (nodes, error) = (unread.nodes.join(", "), unread.error);
-        Some(format!("final reads failed on {nodes} ({error}); {remedy}"))
+        let place = if nodes == crate::systems::clients::ANY_NODE {
+            String::new()
+        } else {
+            format!(" on {nodes}")
+        };
+        Some(format!("final reads failed{place} ({error}); {remedy}"))
     }
 
     fn restless(&self) -> Option<String> {

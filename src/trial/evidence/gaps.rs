@@ -81,7 +81,9 @@ fn inapplicable(facts: &Facts<'_>) -> Option<String> {
     // If the driver chooses the nodes, a failover is all that the history can show.
     let is_unobservable = all.failover_ms.is_some() && all.clinging.is_none()
         || !plan.reach.is_empty() && plan.reach.iter().all(|one| !one.needs_failover())
-        || !plan.system.has_leader();
+        || !plan.system.has_leader()
+        // These faults test a node without any failover.
+        || plan.reach.is_empty() && (plan.faults.is_empty() || plan.has_fault(Kind::Clock));
     let is_wanted = |one: &&Occurrence| plan.reach.contains(&one.situation);
     if all.with(Reach::Reached).any(|one| is_wanted(&one))
         || is_unobservable && !facts.awaits_impossible()

@@ -4,6 +4,7 @@
 //! whether the run could have shown one. All of it comes from the history and the trial, so a
 //! stored run gets the same verdict again.
 
+mod audit;
 mod claims;
 mod course;
 mod ending;
@@ -29,15 +30,19 @@ use checkers::calls::Calls;
 use checkers::faults::events_of;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::audit::{Divergence, FailingAction, Pending};
 use self::ending::Ending;
 use self::facts::Facts;
 pub(crate) use self::gaps::{Gap, GapKind};
 use self::replicas::Replicas;
 pub(crate) use self::rules::{Cause, Doubt, Severity};
+use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::witness::Seen;
 use crate::settings;
+use crate::systems::client::Route;
 use crate::systems::layout::Layout;
 use crate::systems::reference::ClusterKind;
+use crate::systems::workload::Objects;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::scenario::{Subject, Waiver};
@@ -62,6 +67,9 @@ pub(crate) struct Observed {
     /// What went wrong before any fault, so that the recovery of each node was not checked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unchecked: Option<String>,
+    /// What a member never served, although the system file says that it does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unserved: Option<String>,
     #[serde(skip_serializing_if = "settings::is_default")]
     pub own: crate::systems::inspection::Inspection,
     /// None unless the run tests failover.
@@ -96,6 +104,13 @@ pub(crate) struct Settling {
     /// If the nodes differed when the time for recovery was over: for how long no final read had changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unchanged_ms: Option<u64>,
+    /// What the audit still waited for in the end, unless other fields say it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub awaited: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending: Option<Pending>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub divergence: Option<Divergence>,
     /// The nodes that did not get ready after healing, and why.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unready: BTreeMap<String, String>,
@@ -119,11 +134,13 @@ pub(crate) struct Writes {
     pub after_ms: u64,
     /// Their most frequent error.
     pub error: Option<String>,
-    /// Why they may have gone to the wrong node.
+    /// Why their failure proves nothing: they may have gone to the wrong node, or come too early.
     pub misdirected: Option<String>,
     /// The nodes that no longer do what all did before the faults, each with what that is. Checkers read it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub lapses: BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub action: Option<FailingAction>,
 }
 
 impl Observed {
@@ -305,16 +322,35 @@ impl Scenario {
 
     /// Whether all nodes of a described system take writes, and it does not promise that they know each other's.
     pub(crate) fn may_lag(&self) -> bool {
+        self.system.is(|system| system.equals) && !self.expects_fresh_reads()
+    }
+
+    pub(crate) fn expects_fresh_reads(&self) -> bool {
         let is_fresh = |claim: &Claim| {
             Claim::OF_FRESH_READS
                 .iter()
                 .any(|fresh| fresh.as_str() == claim.as_str())
         };
-        self.system.is(|system| system.equals)
-            && !self
-                .expect
-                .iter()
-                .any(|(claim, expected)| is_fresh(claim) && *expected == Expected::Held)
+        (self.expect.iter()).any(|(claim, expected)| is_fresh(claim) && *expected == Expected::Held)
+    }
+
+    /// Whether a read of clients goes to the node that took the writes.
+    pub(crate) fn reads_at_leader(&self) -> bool {
+        self.data_count() == 1
+            || self.system.has_leader()
+                && self.load.clients_ask == Route::Leader
+                && !self.system.is(|system| system.equals)
+    }
+
+    pub(crate) fn takes_backups(&self) -> bool {
+        self.operations()
+            .is_some_and(|all| all.has(Procedure::Backup))
+    }
+
+    pub(crate) fn checks_lost_appends(&self) -> bool {
+        self.load.objects() == Objects::Lists
+            && self.system.described().is_some()
+            && self.expect.contains_key(&Claim::NO_LOST_WRITES)
     }
 
     /// Whether each node holds only a part of the keys.

@@ -26,7 +26,7 @@ pub(crate) struct Unread<'r> {
     pub is_partial: bool,
 }
 
-/// A final read that one node answered with an error, and another served.
+/// A final read that failed at one node, and that another served.
 pub(crate) struct Refusal<'r> {
     pub f: &'r F,
     pub key: &'r Value,
@@ -40,14 +40,17 @@ pub(crate) fn is_refusal(error: &str) -> bool {
     !kind.is_silence() && !kind.is_slowness()
 }
 
+/// The elements of a set come in any order.
+pub(crate) fn sorted(mut value: Value) -> Value {
+    if let Value::List(elements) = &mut value {
+        elements.sort_unstable();
+    }
+    value
+}
+
 impl Replicas {
     pub(super) fn of(calls: &Calls) -> Self {
-        let is_phase = |op: &&Op| op.f == "phase" && op.value.as_str() == Some("final");
-        let begun = calls
-            .nemesis()
-            .iter()
-            .find(is_phase)
-            .map_or(usize::MAX, |phase| phase.index);
+        let begun = super::audit::final_phase(calls).map_or(usize::MAX, |phase| phase.index);
         let finals =
             ["final-read", "final-read-set", "final-read-counter"].map(|f| calls.function(f));
         let poll = calls.function("poll");
@@ -63,16 +66,15 @@ impl Replicas {
     /// Takes the next event of a final read.
     pub(crate) fn take(&mut self, op: &Op) {
         // States after different positions of a log need not be equal.
-        let is_comparable = op.kind != Kind::Invoke && op.value.get("version").is_none();
+        let is_comparable = op.kind != Kind::Invoke
+            && !matches!(op.f.as_str(), "txn" | "read")
+            && op.value.get("version").is_none();
         let Some(node) = op.node.clone().filter(|_| is_comparable) else {
             return;
         };
         let responses = self.0.entry((op.f.clone(), op.key.clone())).or_default();
         if op.kind == Kind::Ok {
-            let mut value = op.value.clone();
-            if let Value::List(elements) = &mut value {
-                elements.sort_unstable();
-            }
+            let mut value = sorted(op.value.clone());
             // A log is polled batch by batch.
             if op.f == "poll"
                 && let Some(log) = op.key.as_ref().and_then(Value::as_str)
@@ -121,7 +123,7 @@ impl Replicas {
                 continue;
             };
             for (node, response) in responses {
-                if response.as_ref().is_err_and(|error| is_refusal(error)) {
+                if response.is_err() {
                     first.entry(node).or_insert(Refusal {
                         f,
                         key,
@@ -134,9 +136,9 @@ impl Replicas {
         first.into_values().collect()
     }
 
-    /// Whether a node served some of its reads, and not the others.
-    pub(crate) fn is_partly_read(&self) -> bool {
-        self.unread().is_some_and(|unread| unread.is_partial)
+    /// Whether some object was read at two nodes.
+    pub(crate) fn are_compared(&self) -> bool {
+        self.0.values().any(|responses| responses.len() > 1)
     }
 
     /// Which nodes differ, if any do: `n1 differs from n2, n3`.

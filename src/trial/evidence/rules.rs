@@ -39,6 +39,7 @@ pub(crate) enum Cause {
     Unsettled,
     ReplicasDiffer,
     SurvivalUnchecked,
+    Unserved,
     MissedSituation,
 }
 
@@ -111,6 +112,7 @@ const RULES: &[Rule] = &[
     (Cause::Unsettled,          Topic::Ending, Severity::Partial,  |facts| facts.ending.unsettled()),
     (Cause::ReplicasDiffer,     Topic::Ending, Severity::Partial,  replicas_differ),
     (Cause::SurvivalUnchecked,  Topic::Run,    Severity::Partial,  survival_unchecked),
+    (Cause::Unserved,           Topic::Run,    Severity::Partial,  unserved),
     (Cause::MissedSituation,    Topic::Run,    Severity::Partial,  missed_situation),
 ];
 
@@ -138,6 +140,7 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
         .or(too_fast)
         .map(str::to_owned)
         .or_else(|| super::procedures::untested(facts))
+        .or_else(|| tally?.untested.clone())
 }
 
 fn unfelt_partition(facts: &Facts<'_>) -> Option<String> {
@@ -171,6 +174,14 @@ fn survival_unchecked(facts: &Facts<'_>) -> Option<String> {
     facts.observed?;
     let mut claims = Claim::OF_EVERY_RUN.into_iter();
     claims.find_map(|claim| claim.judge().judge(facts.calls, &Budget::unlimited()).why)
+}
+
+fn unserved(facts: &Facts<'_>) -> Option<String> {
+    let lapse = facts.observed?.unserved.as_ref()?;
+    Some(format!(
+        "even before any fault {lapse}, so its recovery cannot be checked; see its log, and {}",
+        facts.ending.more_time()
+    ))
 }
 
 fn missed_situation(facts: &Facts<'_>) -> Option<String> {

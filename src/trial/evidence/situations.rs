@@ -148,6 +148,8 @@ pub(super) fn of(
     let alone = |outage: &&Outage| {
         outage.of_leader && outage.is_total() && outage.nodes.len() * 2 <= course.size(outage)
     };
+    let seen = super::Observed::of(calls).and_then(|observed| observed.failovers);
+    let fresh = seen.as_ref().map_or(&[][..], |seen| &seen.fresh);
     let leaders = course.outages.iter().filter(alone);
     let failovers = leaders
         .clone()
@@ -156,6 +158,7 @@ pub(super) fn of(
         failovers.max(),
         leaders
             .filter(|outage| outage.how != How::OneWay && !course.needs_victim(outage))
+            .filter(|outage| !outage.has_fresh_write(fresh))
             .map(|outage| outage.to - outage.from)
             .max(),
     );
@@ -163,7 +166,7 @@ pub(super) fn of(
         |time: Nanos| time / 1_000_000,
         plan.system.described().is_some(),
     );
-    let no_second_failover = course.refuses_second_failover();
+    let no_second_failover = course.refuses_second_failover(fresh);
     let mut situations = Situations {
         no_second_failover,
         list: list.collect(),
@@ -176,8 +179,8 @@ pub(super) fn of(
             .map(ms),
         ..Situations::default()
     };
-    if let Some(seen) = super::Observed::of(calls).and_then(|observed| observed.failovers) {
-        course.add_remarks(&seen.fresh, &mut situations);
+    if seen.is_some() {
+        course.add_remarks(fresh, &mut situations);
     }
     situations.excuse();
     situations

@@ -1,13 +1,18 @@
 //! Whether a copy of the data, such as a backup, has the writes that were acknowledged before it: pure.
 
+mod held;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
 
 use checkers::history::{F, Kind, Nanos, Op, Process, Value};
 use workloads::finals::{self, Finals};
 use workloads::generator::Invocation;
+
+pub(crate) use self::held::Held;
 
 /// The writes of a history. No key gets the same value twice.
 #[derive(Default)]
@@ -17,24 +22,47 @@ pub(crate) struct Writes {
     finals: Finals,
     lists: BTreeSet<Value>,
     has_accounts: bool,
+    /// The changes of counters. Their values are amounts.
+    increments: Vec<Write>,
+    /// By key, the acknowledged values that no read has shown.
+    unseen: BTreeMap<Value, Vec<Unseen>>,
+    reads_began: BTreeMap<Process, Nanos>,
+    /// Whether a node has shown a write only some time after it had acknowledged it, as a job queue does.
+    has_late_effects: bool,
 }
 
-#[derive(PartialEq)]
+#[derive(Default, PartialEq)]
 pub(crate) struct Write {
     /// Keys with their values or elements.
     pub parts: Vec<(Value, Value)>,
+    /// That of its invocation.
+    pub index: usize,
     replaces: bool,
+    is_conditional: bool,
     pub began: Nanos,
     pub acknowledged: Option<Nanos>,
     has_failed: bool,
 }
 
-/// All that any node returned, by key.
-#[derive(Default, PartialEq)]
-pub(crate) struct Held {
-    values: BTreeMap<Value, BTreeSet<Value>>,
-    /// The sum of all accounts.
-    pub total: Option<i64>,
+struct Unseen {
+    value: Value,
+    node: Option<Arc<str>>,
+    acknowledged: Nanos,
+    /// Whether a later read at that node has lacked it.
+    was_missed: bool,
+}
+
+impl fmt::Display for Write {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.parts[0] {
+            (key, Value::Nil) => write!(f, "the delete of key {key}"),
+            (key, value) => write!(f, "{value} in key {key}"),
+        }
+    }
+}
+
+pub(super) fn reads_list(op: &Op, list: &Value) -> bool {
+    steps(&op.value, "r").any(|(key, _)| key == list)
 }
 
 /// The key and the argument of each such step of a transaction.
@@ -48,49 +76,81 @@ fn steps<'v>(txn: &'v Value, name: &'v str) -> impl Iterator<Item = (&'v Value, 
         })
 }
 
-impl Held {
-    /// Takes the result of a read.
-    pub(crate) fn take(&mut self, f: &F, key: Option<&Value>, result: &Value) {
-        let mut add = |key: &Value, value: &Value| {
-            let all = value.as_list().unwrap_or(std::slice::from_ref(value));
-            // A message of a log comes after its offset.
-            let all = all
-                .iter()
-                .map(|one| one.as_list().and_then(<[Value]>::last).unwrap_or(one));
-            self.values
-                .entry(key.clone())
-                .or_default()
-                .extend(all.cloned());
-        };
-        match (key, result) {
-            (_, txn) if *f == "txn" => steps(txn, "r").for_each(|(key, list)| add(key, list)),
-            (Some(key), polled) if *f == "poll" => add(
-                key,
-                key.as_str()
-                    .and_then(|log| polled.get(log))
-                    .unwrap_or(&Value::Nil),
-            ),
-            (Some(key), value) => add(key, value),
-            (None, Value::Map(accounts)) => {
-                self.total = Some(accounts.values().filter_map(Value::as_int).sum())
-            }
-            (None, _) => {}
+impl Writes {
+    pub(crate) fn len(&self) -> usize {
+        self.all.len() + self.increments.len()
+    }
+
+    fn list_of(&mut self, op: &Op) -> &mut Vec<Write> {
+        match op.f.as_str() {
+            "increment" | "decrement" => &mut self.increments,
+            _ => &mut self.all,
         }
     }
 
-    fn has(&self, (key, value): &(Value, Value)) -> bool {
-        self.values.get(key).is_some_and(|all| all.contains(value))
+    fn complete(&mut self, op: &Op) {
+        if let Some(at) = self.open.remove(&op.process) {
+            let write = &mut self.list_of(op)[at];
+            write.acknowledged = (op.kind == Kind::Ok).then_some(op.time);
+            write.has_failed = op.kind == Kind::Fail;
+            if op.kind == Kind::Ok && matches!(op.f.as_str(), "write" | "add") {
+                let (key, value) = write.parts[0].clone();
+                let unseen = self.unseen.entry(key).or_default();
+                // Only the last value of a register can be awaited.
+                if op.f == "write" {
+                    unseen.clear();
+                }
+                unseen.push(Unseen {
+                    value,
+                    node: op.node.clone(),
+                    acknowledged: op.time,
+                    was_missed: false,
+                });
+            }
+        } else if let Some(began) = self
+            .reads_began
+            .remove(&op.process)
+            .filter(|_| op.kind == Kind::Ok)
+            && let Some(unseen) = op.key.as_ref().and_then(|key| self.unseen.get_mut(key))
+        {
+            let shown = BTreeSet::from_iter(
+                op.value
+                    .as_list()
+                    .unwrap_or(std::slice::from_ref(&op.value)),
+            );
+            unseen.retain_mut(|one| {
+                let is_shown = shown.contains(&one.value);
+                self.has_late_effects |= is_shown && one.was_missed;
+                one.was_missed |= one.acknowledged < began && one.node == op.node;
+                !is_shown
+            });
+        }
     }
-}
 
-impl Writes {
+    /// Whether these final reads lack writes that may still show.
+    pub(crate) fn awaits_effects(&self, reads: &[Op], reads_at_leader: bool) -> bool {
+        let lacks_some = || !self.missing(&Held::of(reads), Nanos::MAX).is_empty();
+        match reads.iter().any(|op| op.f == "txn") {
+            // Nothing compares the replicas of a list, so one that lags may have served it.
+            true => !reads_at_leader && lacks_some(),
+            false => self.has_late_effects && lacks_some() && !self.lacks_seen_write(reads),
+        }
+    }
+
+    /// Whether these final reads lack a write that had taken effect.
+    pub(crate) fn lacks_seen_write(&self, reads: &[Op]) -> bool {
+        self.missing(&Held::of(reads), Nanos::MAX)
+            .iter()
+            .any(|write| {
+                let (key, value) = &write.parts[0];
+                let mut unseen = self.unseen.get(key).into_iter().flatten();
+                !unseen.any(|one| write.replaces || one.value == *value)
+            })
+    }
+
     pub(crate) fn take(&mut self, op: &Op) {
         if op.kind != Kind::Invoke {
-            if let Some(at) = self.open.remove(&op.process) {
-                self.all[at].acknowledged = (op.kind == Kind::Ok).then_some(op.time);
-                self.all[at].has_failed = op.kind == Kind::Fail;
-            }
-            return;
+            return self.complete(op);
         }
         self.finals.take(op);
         self.has_accounts |= op.f == "transfer";
@@ -98,6 +158,27 @@ impl Writes {
             ("cas", Some(key), Some([_, new])) => vec![(key.clone(), new.clone())],
             ("write" | "delete" | "add" | "send", Some(key), _) => {
                 vec![(key.clone(), op.value.clone())]
+            }
+            ("increment" | "decrement", Some(key), _) => {
+                let sign = if op.f == "increment" { 1 } else { -1 };
+                Vec::from_iter(
+                    op.value
+                        .as_int()
+                        .map(|amount| (key.clone(), Value::Int(sign * amount))),
+                )
+            }
+            // The element need no longer be there.
+            ("remove", Some(key), _) => {
+                let part = (key.clone(), op.value.clone());
+                let added = self.all.iter_mut().rfind(|write| write.parts[0] == part);
+                added
+                    .into_iter()
+                    .for_each(|write| write.acknowledged = None);
+                return;
+            }
+            ("read" | "read-set", ..) => {
+                self.reads_began.insert(op.process, op.time);
+                return;
             }
             ("txn", ..) => {
                 self.lists
@@ -109,9 +190,12 @@ impl Writes {
             _ => return,
         };
         if !parts.is_empty() {
-            self.open.insert(op.process, self.all.len());
-            self.all.push(Write {
+            let at = self.list_of(op).len();
+            self.open.insert(op.process, at);
+            self.list_of(op).push(Write {
                 parts,
+                index: op.index,
+                is_conditional: op.f == "cas",
                 replaces: matches!(op.f.as_str(), "write" | "cas" | "delete"),
                 began: op.time,
                 acknowledged: None,
@@ -121,9 +205,17 @@ impl Writes {
     }
 
     /// The operations that read all of them at these nodes.
-    pub(crate) fn reads(&self, nodes: &[std::sync::Arc<str>]) -> Vec<Invocation> {
-        let mut reads = finals::final_ops(self.finals.keys(), nodes);
-        reads.extend(self.lists.iter().map(|key| {
+    pub(crate) fn reads(&self, nodes: &[Arc<str>]) -> Vec<Invocation> {
+        [
+            finals::final_ops(self.finals.keys(), nodes),
+            self.reads_of_clients(),
+        ]
+        .concat()
+    }
+
+    /// The reads of lists and accounts, which name no node.
+    pub(crate) fn reads_of_clients(&self) -> Vec<Invocation> {
+        let mut reads = Vec::from_iter(self.lists.iter().map(|key| {
             let step = Value::List(vec![Value::str("r"), key.clone(), Value::Nil]);
             Invocation::new(F::new("txn"), None, Value::List(vec![step]))
         }));
@@ -135,9 +227,12 @@ impl Writes {
     }
 
     pub(crate) fn are_read(&self, held: &Held) -> bool {
-        let mut parts = self.all.iter().flat_map(|write| &write.parts);
-        parts.all(|(key, _)| held.values.contains_key(key))
-            && held.total.is_some() == self.has_accounts
+        let mut parts = self
+            .all
+            .iter()
+            .chain(&self.increments)
+            .flat_map(|write| &write.parts);
+        parts.all(|(key, _)| held.has_key(key)) && held.total.is_some() == self.has_accounts
     }
 
     pub(crate) fn acknowledged_before(&self, time: Nanos) -> impl Iterator<Item = &Write> {
@@ -146,7 +241,54 @@ impl Writes {
             .filter(move |write| write.acknowledged.is_some_and(|at| at < time))
     }
 
-    /// Those of them that are neither held nor replaced by a write that may have come later.
+    /// With the changes of counters.
+    pub(crate) fn count_before(&self, time: Nanos) -> usize {
+        let all = self.all.iter().chain(&self.increments);
+        all.filter(|write| write.acknowledged.is_some_and(|at| at < time))
+            .count()
+    }
+
+    /// The keys that had taken an unconditional write by then, each once.
+    pub(crate) fn plainly_written(&self, time: Nanos) -> impl Iterator<Item = &Value> {
+        let (mut seen, plain) = (
+            BTreeSet::new(),
+            self.acknowledged_before(time)
+                .filter(|write| !write.is_conditional),
+        );
+        plain
+            .map(|write| &write.parts[0].0)
+            .filter(move |key| seen.insert(*key))
+    }
+
+    /// The counters of a copy that no moment since that time explains, unless those of its source are wrong too.
+    pub(crate) fn miscounted(&self, held: &Held, source: &Held, time: Nanos) -> Vec<String> {
+        let mut bounds: BTreeMap<&Value, [i64; 2]> = BTreeMap::new();
+        for write in &self.increments {
+            let ((key, amount), is_due) = (
+                &write.parts[0],
+                write.acknowledged.is_some_and(|at| at < time),
+            );
+            let (amount, [least, most]) = (
+                amount.as_int().filter(|_| !write.has_failed).unwrap_or(0),
+                bounds.entry(key).or_default(),
+            );
+            *least += if is_due { amount } else { amount.min(0) };
+            *most += if is_due { amount } else { amount.max(0) };
+        }
+        Vec::from_iter(bounds.into_iter().filter_map(|(key, [least, most])| {
+            let wrong = |held: &Held| {
+                let mut counts = held.values.get(key)?.iter().filter_map(Value::as_int);
+                let first = counts.clone().next();
+                first.filter(|_| counts.all(|count| !(least..=most).contains(&count)))
+            };
+            let count = wrong(held).filter(|_| wrong(source).is_none())?;
+            Some(format!(
+                "counter {key} is {count}, and must be from {least} to {most}"
+            ))
+        }))
+    }
+
+    /// The writes acknowledged before that time that are neither held nor replaced by a write that may have come later.
     pub(crate) fn missing(&self, held: &Held, time: Nanos) -> Vec<&Write> {
         let mut newest: BTreeMap<&Value, Nanos> = BTreeMap::new();
         for write in self
@@ -179,7 +321,11 @@ impl Writes {
             .values
             .iter()
             .flat_map(|(key, all)| all.iter().map(move |value| (key, value)));
-        let foreign = values.filter(|part| *part.1 != Value::Nil && !possible.contains(part));
+        let foreign = values.filter(|part| {
+            *part.1 != Value::Nil
+                && !possible.contains(part)
+                && !self.finals.keys().counters.contains(part.0)
+        });
         let halves = self.all.iter().filter_map(|write| {
             let (key, value) = write.parts.iter().find(|part| held.has(part))?;
             let (other_key, other) = write.parts.iter().find(|part| !held.has(part))?;

@@ -5,10 +5,13 @@ use crate::trial::claim::Claim;
 
 type Suspicion = (Claim, fn(&Facts<'_>) -> Option<String>);
 
-const SUSPICIONS: [Suspicion; 5] = [
+const SUSPICIONS: [Suspicion; 8] = [
     (Claim::INVARIANTS, super::own::unclear_invariant),
     (Claim::RECOVERS, unrecovered),
     (Claim::RECOVERS, still_failing),
+    (Claim::RECOVERS, unsettled),
+    (Claim::PROCEDURES, failing_action),
+    (Claim::NO_CRASH, restarted),
     (Claim::FAILS_OVER, no_failover),
     (Claim::FAILS_OVER, no_second_failover),
 ];
@@ -21,6 +24,26 @@ pub(super) fn of(facts: &Facts<'_>) -> Vec<(Claim, String)> {
 
 fn unrecovered(facts: &Facts<'_>) -> Option<String> {
     facts.ending.unrecovered().and(facts.ending.unsettled())
+}
+
+fn unsettled(facts: &Facts<'_>) -> Option<String> {
+    facts.ending.settling()?.awaited.as_ref()?;
+    facts.ending.unsettled()
+}
+
+fn failing_action(facts: &Facts<'_>) -> Option<String> {
+    let action = facts.observed?.writes.as_ref()?.action.as_ref()?;
+    let is_reported = action.is_proven() || super::procedures::untested(facts).is_some();
+    (!is_reported)
+        .then(|| format!("{action}; the trial actions shows whether it works before a crash"))
+}
+
+fn restarted(facts: &Facts<'_>) -> Option<String> {
+    let nodes = Some(&facts.seen()?.restarted).filter(|nodes| !nodes.is_empty())?;
+    Some(format!(
+        "the server of {} ended, and its command started another; if it does so by design, write process.may-restart = true",
+        Vec::from_iter(nodes.iter().cloned()).join(", ")
+    ))
 }
 
 fn still_failing(facts: &Facts<'_>) -> Option<String> {

@@ -40,7 +40,7 @@ fn only_a_file_allows_a_system_to_refuse_a_second_failover() {
 fn a_refused_quorum_through_a_victim_is_no_missing_failover() {
     has(
         &check("quorum-refused", 0, "", ""),
-        &["NOT TESTED", "no quorum that needed a crashed node"],
+        &["SKIPPED", "no quorum that needed a crashed node"],
     );
 }
 
@@ -57,6 +57,6 @@ fn writes_that_wait_through_a_quorum_loss_have_tested_it() {
 fn a_shard_of_two_has_no_third_node_to_partition() {
     has(
         &check("shard-of-two", 0, "", ""),
-        &["NOT TESTED", "three nodes in a shard"],
+        &["SKIPPED", "three nodes in a shard"],
     );
 }

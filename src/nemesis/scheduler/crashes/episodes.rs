@@ -156,21 +156,46 @@ impl<B: Backend> Director<'_, B> {
         victims
     }
 
+    /// Has the partitioned nodes miss writes. Only `behind` is a promise, so it takes as long as the server needs.
+    async fn lag(&mut self, behind: Option<usize>) {
+        let (surges, begun) = (
+            &self.scene.life.shared.directory.steering.surges,
+            self.elapsed(),
+        );
+        let since = self.cut.as_ref().map_or(0, |(_, since)| *since);
+        let Some(writes) = behind else {
+            surges
+                .during(
+                    self.scene
+                        .within(LAG.1, |state| state.acknowledged - since >= LAG.0),
+                )
+                .await;
+            return;
+        };
+        let timeout = LONG_CATCH_UP.max(self.scene.life.shared.load / 4);
+        let lags = (self.scene).await_progress(timeout, |state| {
+            (since + writes).saturating_sub(state.acknowledged)
+        });
+        if surges.during(lags).await {
+            (self.has_lagged, self.tally.untested) = (true, None);
+            // The crashes after it keep their time.
+            self.begun += self
+                .elapsed()
+                .saturating_sub(self.crashes.longest().max(begun));
+        } else if !self.has_lagged {
+            let missed = self.acknowledged() - since;
+            self.tally.untested = Some(format!(
+                "its victim missed only {missed} of {writes} writes, so it may have needed no snapshot"
+            ));
+        }
+    }
+
     /// The victim returns after many writes, and then the quorum depends on what it has fetched.
     async fn catch_up(&mut self, victim: usize) -> Result<(), End> {
         let shared = self.scene.life.shared;
-        let since = self.cut.as_ref().map_or(0, |(_, since)| *since);
         // A long lag is for a snapshot, and this server has sent none.
         let behind = (self.crashes.behind).filter(|_| !self.aim.only_appends(Moment::CatchUp));
-        let (writes, limit) = behind.map_or(LAG, |writes| (writes, LONG_CATCH_UP));
-        let lags = self
-            .scene
-            .within(limit, |state| state.acknowledged - since >= writes);
-        if !shared.directory.steering.surges.during(lags).await && behind.is_some() {
-            self.tally.coverage.limits.insert(format!(
-                "a victim missed fewer than {writes} writes, so it may have needed no snapshot"
-            ));
-        }
+        self.lag(behind).await;
         self.count().await?;
         // The next write needs the victim. So it gets the snapshot first, and little after it.
         if let Some(chain) = self.chain(Moment::CatchUp) {

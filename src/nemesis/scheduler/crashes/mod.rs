@@ -16,6 +16,7 @@ mod episodes;
 mod operations;
 mod points;
 mod scene;
+mod stall;
 mod step;
 mod votes;
 mod writers;
@@ -146,6 +147,7 @@ impl<B: Backend> Life<'_, B> {
             begun: self.board.now(),
             quorum_patience: crashes.patience(),
             may_reset: false,
+            has_lagged: false,
             tally: Tally::default(),
         })
     }
@@ -197,6 +199,8 @@ struct Director<'a, B> {
     quorum_patience: Duration,
     /// Whether partitions only serve to choose a quorum. Elections and operations are tested with silent ones.
     may_reset: bool,
+    /// Whether a victim has missed as many writes as `behind` says.
+    has_lagged: bool,
     tally: Tally,
 }
 
@@ -376,6 +380,7 @@ impl<B: Backend> Director<'_, B> {
                 self.may_reset && self.elapsed() > begun + self.aim.points.restart + SILENCE;
             return Ok(true);
         }
+        self.check_majority().await?;
         self.give_up_quorum().await.map(|()| false)
     }
 

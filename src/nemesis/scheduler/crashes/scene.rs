@@ -18,6 +18,7 @@ use crate::nemesis::scheduler::life::Life;
 use crate::nemesis::scheduler::pacing::WRITES;
 use crate::nemesis::scheduler::triggers::Fired;
 use crate::nemesis::timetable::{Occurrence, Step};
+use crate::wait::Wait;
 
 /// How often a quorum is broken while one trap waits, and for how long. A partition is silent until it is proven, so the writes
 /// under way get their reset only when TCP sends again. For a new connection that takes a second.
@@ -156,6 +157,31 @@ impl<'a, B: Backend> Scene<'a, B> {
             && holds(&board.state())
     }
 
+    pub(super) fn wait(&self, timeout: Duration) -> Wait {
+        Wait::new(timeout, self.life.shared.clock, self.life.board.now())
+    }
+
+    /// Whether `left` comes down to zero. Each new value of it renews the timeout.
+    pub(super) async fn await_progress(
+        &self,
+        timeout: Duration,
+        left: impl Fn(&State) -> usize,
+    ) -> bool {
+        let (board, mut wait) = (self.life.board, self.wait(timeout));
+        loop {
+            wait.see(left(&board.state()));
+            if wait.expiry(board.now()).is_some()
+                || self.goes_on().is_err()
+                || self.life.shared.has_lost_node.get()
+            {
+                return false;
+            }
+            if self.within(timeout / 8, |state| left(state) == 0).await {
+                return true;
+            }
+        }
+    }
+
     pub(super) fn others(&self, apart: &[usize]) -> Vec<usize> {
         let mut others = Vec::from_iter(
             self.group
@@ -245,10 +271,15 @@ impl<'a, B: Backend> Scene<'a, B> {
         // Only a bare quorum must collect writes that the others lack.
         let wanted = if cut.is_empty() { 3 } else { WRITES };
         let writes = async {
-            let has_writes = |state: &State| state.writes_since(self.shard, since, cut) >= wanted;
-            let is_ready = |state: &State| has_writes(state) || has_started(state, down);
+            let left =
+                |state: &State| wanted.saturating_sub(state.writes_since(self.shard, since, cut));
+            let is_ready = |state: &State| left(state) == 0 || has_started(state, down);
             self.within(limit * START_PATIENCES, is_ready).await;
-            let has_writes = self.within(limit, has_writes).await;
+            let has_writes = match cut {
+                [] => self.await_progress(limit, left).await,
+                // A system may refuse a bare quorum, and the episodes have a budget. `check_majority` waits where it must not.
+                _ => self.within(limit, |state| left(state) == 0).await,
+            };
             board.change(|_| is_over.set(true));
             has_writes
         };

@@ -169,6 +169,9 @@ impl<B: Backend> Director<'_, B> {
             }
         };
         let hit = scene.sprung(victim, serves).await?;
+        if hit.is_none() && is_stalled.get() {
+            self.check_majority().await?;
+        }
         if hit.is_none() && is_stalled.get() && moment == Moment::CatchUp && !cut.is_empty() {
             // The cluster may have evicted the victim, and need the others to take it back.
             self.arm(victim, moment, self.chain(moment)).await?;

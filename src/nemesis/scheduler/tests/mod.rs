@@ -447,6 +447,8 @@ fn run<const ON_HOSTS: bool>(race: Option<&[&str]>, seed: u64, log: &mut String,
         origin: ORIGIN,
         warms_up: false,
         survives_power_loss: false,
+        clock: crate::wait::Clock::Plain,
+        majority_bound: None,
         load: LOAD,
         is_attached,
     };

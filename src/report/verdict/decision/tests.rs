@@ -106,8 +106,7 @@ fn a_further_symptom_never_improves_the_exit_code() {
         let symptom = add_symptom(&mut run, rng);
         assert_eq!(worse(before, run.code()), run.code(), "{seed}");
         assert!(run.word() <= Word::Observed, "{seed}");
-        let is_clean =
-            matches!(run.outcome().control, Some(Control::Run(control)) if control.code() == 0);
+        let is_clean = matches!(run.outcome().control, Some(Control::Run(control)) if control.code() == 0 && control.word() != Word::Skipped);
         match symptom.excuse {
             Some(Excuse::Declared(_)) => {}
             Some(Excuse::Needs(_)) if is_clean => {}
@@ -146,6 +145,23 @@ fn the_word_agrees_with_the_stored_code_and_nothing_excuses_the_harness() {
             run.word() != Word::Held || gap.is_none() && symptoms.is_empty(),
             "{seed}"
         );
+    });
+}
+
+#[test]
+fn a_failed_step_hides_no_earlier_violation_and_is_never_excused() {
+    for_seeds(|seed, mut run, _| {
+        let is_violated = run
+            .decision()
+            .tests
+            .iter()
+            .any(|test| test.word == Word::Violated);
+        run.status = Status::NotValid;
+        run.conclude(Outcome {
+            proven: CLAIMS.map(String::from).into(),
+            ..run.outcome()
+        });
+        assert_eq!(run.code(), if is_violated { 1 } else { 3 }, "{seed}");
     });
 }
 

@@ -16,6 +16,8 @@ use crate::nemesis::target::Target;
 use crate::run::budget::{self, Budget};
 use crate::suites::standard::Standard;
 use crate::trial::Scenario;
+use crate::trial::checklist::{Checklist, Item, State, Topic};
+use crate::trial::claim::Claim;
 use crate::trial::situation::{Reach, Situation, Situations};
 
 /// How often a trial is run for a situation that it misses.
@@ -161,16 +163,47 @@ fn joined(first: &[Fault], second: &[Fault]) -> Vec<Fault> {
 
 impl Swarm {
     /// Takes the standard trials that need no fault and no workload that the search leaves out.
-    pub(crate) fn begin_with_standard(&mut self, base: &Scenario, speaks: &[&str]) {
-        let mut trials = Standard::of(base, speaks, &[])
-            .map(|set| set.trials)
-            .unwrap_or_default();
+    pub(crate) fn begin_with_standard(&mut self, base: &Scenario, speaks: &[&str]) -> Checklist {
+        let Standard {
+            mut trials,
+            mut checklist,
+            ..
+        } = Standard::of(base, speaks, &[]).unwrap_or_default();
         trials.retain(|trial| {
             self.workloads.contains(&&*trial.load.workload)
                 && (trial.data_count() == base.data_count()
                     || trial.operations().is_some() && trial.unpromised().is_none())
                 && trial.faults.iter().all(|fault| self.may_have(fault))
         });
+        let items = BTreeSet::from_iter(trials.iter().flat_map(Scenario::items));
+        let is_promised = |name: &str| {
+            name == Claim::FAILS_OVER.as_str()
+                || self
+                    .promises
+                    .0
+                    .iter()
+                    .any(|claim| claim.to_string() == name)
+        };
+        let stated = Checklist::of_promises(base).entries;
+        // The standard trials assume some claims that a search does not.
+        checklist.entries.retain(|entry| {
+            entry.item.kind != Topic::Claim
+                || is_promised(&entry.item.name)
+                || stated.iter().any(|one| one.item == entry.item)
+        });
+        let is_drawn = |item: &Item| {
+            items.contains(item)
+                || item.kind == Topic::Node
+                || self.has(&item.name)
+                || item.name != Claim::FAILS_OVER && is_promised(&item.name)
+        };
+        checklist.mark(State::Waived, "--skip", |entry| {
+            !self.skipped.is_empty() && entry.planned && !is_drawn(&entry.item)
+        });
+        checklist
+            .entries
+            .iter_mut()
+            .for_each(|entry| entry.planned |= is_drawn(&entry.item));
         if let Some(pace) = &self.measured {
             for trial in &mut trials {
                 *trial = Budget::default().at_pace(trial, pace, None);
@@ -187,6 +220,7 @@ impl Swarm {
         (self.aim.opening.make_contiguous()).sort_by_key(|at| budget::rank(&trials[*at]));
         self.aim.never_fails_over = base.data_count() == 1;
         self.aim.standard = trials;
+        checklist
     }
 
     /// The next standard trial. It finds bugs even if the history cannot show its situation, as when nodes forward requests.

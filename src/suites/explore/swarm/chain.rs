@@ -197,7 +197,12 @@ impl Swarm {
             lasts + fault.reaction.delay.unwrap_or_default()
         };
         if let Some(crashes) = plan.faults.iter().find_map(|fault| fault.effect.crashes()) {
-            return crashes.time() + crashes.behind.map_or(time(5.0), |_| LONG_CATCH_UP);
+            let lag = self
+                .measured
+                .as_ref()
+                .map(|pace| pace.time_for(crashes.behind))
+                .unwrap_or_default();
+            return crashes.time() + crashes.behind.map_or(time(5.0), |_| LONG_CATCH_UP.max(lag));
         }
         if let Some(operations) = plan.operations() {
             return operations.time() + time(15.0 * self.unit);

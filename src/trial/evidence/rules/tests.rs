@@ -140,6 +140,7 @@ const CASES: &[Case] = &[
     (Cause::ReplicasDiffer, Severity::Partial, |run| run.last("final-read").value = Value::Nil),
     (Cause::SurvivalUnchecked, Severity::Partial, |run| run.set("evidence", "seen.nodes", json!(0))),
     (Cause::SurvivalUnchecked, Severity::Partial, |run| run.set("evidence", "writes.attempts", json!(0))),
+    (Cause::Unserved, Severity::Partial, |run| run.set("evidence", "unserved", json!("n3 takes no writes"))),
     (Cause::MissedSituation, Severity::Partial, |run| run.plan.reach.push(Situation::AllKilled)),
 ];
 

@@ -35,6 +35,14 @@ pub(in super::super) fn absences(
     )
 }
 
+impl Outage {
+    /// Whether the other nodes served a fresh client meanwhile.
+    pub(super) fn has_fresh_write(&self, fresh: &[Fresh]) -> bool {
+        let mut written = fresh.iter().flat_map(|one| &one.written);
+        written.any(|(at, node)| (self.from..self.to).contains(&(at * MS)) && !self.has(Some(node)))
+    }
+}
+
 impl Course<'_> {
     fn absence(&self, outage: &Outage) -> Option<Absence> {
         let how = match outage.how {
@@ -69,7 +77,7 @@ impl Course<'_> {
     }
 
     /// Where only a replica in sync may lead, a new leader has none yet. A system that promises linearizability gets no such excuse.
-    pub(super) fn refuses_second_failover(&self) -> bool {
+    pub(super) fn refuses_second_failover(&self, fresh: &[Fresh]) -> bool {
         let bound = self.plan.failover_bound().as_secs() * SECOND;
         let mut leaders = self.outages.iter().filter(|outage| outage.of_leader);
         let first = leaders.next().map(|outage| &outage.nodes);
@@ -77,8 +85,11 @@ impl Course<'_> {
             leaders.filter(|outage| Some(&outage.nodes) != first && !self.needs_victim(outage));
         self.plan.policy().is_of_set
             && !self.plan.expect.contains_key(&Claim::LINEARIZABLE)
-            && later
-                .any(|outage| outage.to - outage.from >= bound && self.failover(outage).is_none())
+            && later.any(|outage| {
+                outage.to - outage.from >= bound
+                    && self.failover(outage).is_none()
+                    && !outage.has_fresh_write(fresh)
+            })
     }
 
     /// Whether a crash trial has left only a quorum with its victim. A system may refuse that, since the victim may lack writes.

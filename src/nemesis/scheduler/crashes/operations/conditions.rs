@@ -171,9 +171,9 @@ impl<B: Backend> Operator<'_, B> {
         under: Condition,
     ) -> Result<Tried, End> {
         let mut tried = self.step(act, node, under).await?;
-        let (mut tries, deadline) = (1, self.now() + self.patience() / 2);
+        let (mut tries, mut wait) = (1, self.scene().wait(self.patience() / 2));
         // The wait for writes can take all the time.
-        while tried.result.is_err() && (self.now() < deadline || tries < 3) {
+        while tried.result.is_err() && (wait.expiry(self.now()).is_none() || tries < 3) {
             tries += 1;
             self.sleep(super::POLL * 3).await?;
             self.recover().await?;

@@ -16,6 +16,7 @@ use crate::hosts::remote::ask_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::damage::{self, Wound};
 use crate::nemesis::effects::operations::{Condition, Flaw};
+use crate::wait::Expiry;
 
 /// The kind of file that was damaged least often, with its next wound. Each kind begins with a flipped bit.
 fn choose(
@@ -79,6 +80,12 @@ impl<B: Backend> Operator<'_, B> {
             shared.directory.roster.absent().remove(&node);
         }
         let (count, kinds) = (done.values().sum::<usize>(), done.len());
+        // Clients read it only if it can lead, or if no node does.
+        let is_read =
+            compares || self.allows(Condition::Failover) || self.director.leader.is_none();
+        if harms && refused < count && !is_read {
+            self.results.untested.get_or_insert(format!("{} ran with damaged files, and nothing read its data; add a step state, or a final read that is local", host.name));
+        }
         Ok(match harms {
             true => format!(
                 "damaged {kinds} kinds of file on {}, {count} times; it refused to serve after {refused}",
@@ -142,21 +149,21 @@ impl<B: Backend> Operator<'_, B> {
             scene.life.shared,
             [vec![node], scene.others(&[node])].concat(),
         );
+        let (mut wait, system, hosts) = (scene.wait(shared.recovery), self.system, self.nodes);
+        let state = async |node: &usize| system.replica(&hosts[*node]).await.ok();
         loop {
-            let states = shared
-                .directory
-                .steering
-                .rests
-                .during(async {
-                    self.sleep(POLL + (self.now() - begun) / 4).await?;
-                    Ok::<_, End>(
-                        ask_all(&nodes, async |node| {
-                            self.system.replica(&self.nodes[*node]).await.ok()
-                        })
-                        .await,
-                    )
-                })
-                .await?;
+            let look = async {
+                self.sleep(POLL).await?;
+                let earlier = state(&node).await;
+                self.sleep(((self.now() - begun) / 4).min(self.patience()))
+                    .await?;
+                Ok::<_, End>((earlier, ask_all(&nodes, state).await))
+            };
+            let (earlier, states) = shared.directory.steering.rests.during(look).await?;
+            // It changed while the load rested, so it is catching up.
+            if earlier.is_some() && states[0].is_some() && earlier != states[0] {
+                wait.renew();
+            }
             let of_peers = states[1]
                 .clone()
                 .flatten()
@@ -170,7 +177,14 @@ impl<B: Backend> Operator<'_, B> {
                 (Some(_), None) => (Likeness::Unknown, self.patience()),
                 (None, _) => (Likeness::Unwell, self.patience()),
             };
-            if self.now() - begun >= limit {
+            let expiry = wait.expiry(self.now());
+            if expiry == Some(Expiry::OutOfTime) {
+                return Err(self.give_up(format!(
+                    "time ran out while {} was still catching up",
+                    self.name(node)
+                )));
+            }
+            if expiry.is_some() || wait.quiet() >= limit {
                 return Ok(likeness);
             }
             self.sleep(POLL).await?;

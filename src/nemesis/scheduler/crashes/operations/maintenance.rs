@@ -30,16 +30,18 @@ impl<B: Backend> Operator<'_, B> {
                         self.leader()
                     };
                     let tried = self.finish(&act, node, under).await?;
+                    let has_failed = tried.result.is_err();
                     match tried.result {
                         Ok(()) => successes += 1,
                         Err(why) if successes == 0 => {
                             self.results.untested = Some(format!("{act} never took effect: {why}"))
                         }
+                        // The audit decides whether it ever works again.
                         Err(_) => {}
                     }
                     self.director.audit().await?;
                     // Each try crashes at another point. The load comes to those of a checkpoint too rarely.
-                    if tried.met != Condition::CrashPoint || self.now() >= deadline {
+                    if has_failed || tried.met != Condition::CrashPoint || self.now() >= deadline {
                         break;
                     }
                 }

@@ -8,6 +8,7 @@ use crate::hosts::procedures::Act;
 use crate::hosts::remote::ask_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::operations::{Condition, Flaw};
+use crate::wait::Expiry;
 
 /// What the step `members` prints; none without that step.
 type List = Option<Vec<String>>;
@@ -184,13 +185,17 @@ impl<B: Backend> Operator<'_, B> {
     async fn change(&mut self, act: &Act, node: usize) -> Result<(), End> {
         let (under, before) = (self.deal(act), self.agreed(node).await?);
         let mut result = self.step(act, node, under).await?.result;
-        let (mut tries, deadline) = (1, self.now() + self.director.scene.life.shared.recovery / 2);
+        let (mut tries, mut wait) = (
+            1,
+            self.scene()
+                .wait(self.director.scene.life.shared.recovery / 2),
+        );
         // Only a removal must show at once: a node may join by its start.
         let must_show = *act == Act::Leave && before.is_some();
         while (result.is_err() || must_show)
             && !self.has_changed(&before, node, result.is_ok()).await?
         {
-            if tries >= 3 && (self.now() >= deadline || result.is_ok()) {
+            if tries >= 3 && (wait.expiry(self.now()).is_some() || result.is_ok()) {
                 return Err(self.give_up(match result {
                     Ok(()) => format!("{act} succeeded, but the step members shows no change"),
                     Err(why) => format!(
@@ -245,10 +250,10 @@ impl<B: Backend> Operator<'_, B> {
 
     /// Whether another member than this node has a new list. With `waits` it gets time for that.
     async fn has_changed(&self, before: &List, node: usize, waits: bool) -> Result<bool, End> {
-        let deadline = self.now() + self.patience() * u32::from(waits) / 2;
+        let mut wait = self.scene().wait(self.patience() * u32::from(waits) / 2);
         loop {
             let now = self.list(self.beside(node)).await;
-            if now.is_some() && now != *before || self.now() >= deadline {
+            if now.is_some() && now != *before || wait.expiry(self.now()).is_some() {
                 return Ok(now.is_some() && now != *before);
             }
             self.sleep(POLL).await?;
@@ -259,7 +264,7 @@ impl<B: Backend> Operator<'_, B> {
     async fn agreed(&mut self, but: usize) -> Result<List, End> {
         let mut nodes = self.director.scene.others(&[but]);
         nodes.sort_unstable();
-        let deadline = self.now() + self.director.scene.life.shared.recovery;
+        let mut wait = self.scene().wait(self.director.scene.life.shared.recovery);
         while self.system.members(&self.nodes[0]).is_some() {
             let lists = ask_all(&nodes, |node| self.list(*node)).await;
             let silent = lists.iter().position(Option::is_none);
@@ -267,7 +272,8 @@ impl<B: Backend> Operator<'_, B> {
                 self.results.comparisons += usize::from(self.has_writes);
                 return Ok(lists.into_iter().flatten().next());
             }
-            if self.now() >= deadline {
+            wait.see(&lists);
+            if let Some(expiry) = wait.expiry(self.now()) {
                 if let Some(at) = silent {
                     return Err(self.give_up(format!(
                         "the step members fails on {}",
@@ -279,7 +285,7 @@ impl<B: Backend> Operator<'_, B> {
                     Vec::from_iter(said.map(|(node, list)| {
                         format!("{} lists {}", self.name(*node), list.join(", "))
                     }));
-                if self.results.comparisons == 0 {
+                if self.results.comparisons == 0 || expiry == Expiry::OutOfTime {
                     return Err(self.give_up(format!("the step members must print the same on each node of a healthy cluster, but {}", because.join("; "))));
                 }
                 because.push(

@@ -16,7 +16,7 @@ const CHAIN: usize = 12;
 
 impl<'a, B: Backend> Operator<'a, B> {
     /// The members of all shards.
-    fn all_members(&self) -> Vec<usize> {
+    pub(super) fn all_members(&self) -> Vec<usize> {
         let scene = &self.director.scene;
         let (mut groups, roster) = (
             scene.life.shared.layout.groups(),

@@ -24,7 +24,8 @@ impl<B: Backend> Operator<'_, B> {
         nodes.sort_by_key(|node| {
             !self.elects() && (Some(*node) == leader) != (procedure == Procedure::Rollback)
         });
-        ask_all(&nodes, |node| scene.hosts.witness.note_build(*node)).await;
+        let all = self.all_members();
+        ask_all(&all, |node| scene.hosts.witness.note_build(*node)).await;
         let proved = match procedure {
             Procedure::PartialRollback => {
                 for version in [Version::New, Version::Old] {
@@ -51,7 +52,7 @@ impl<B: Backend> Operator<'_, B> {
                 let is_clean = !self.allows(Condition::Outage) || self.system.has(&Act::Upgrade);
                 self.switch(
                     if is_clean { Part::Stop } else { Part::Kill },
-                    &nodes,
+                    &[&nodes, &all[nodes.len()..]].concat(),
                     Version::New,
                     true,
                 )
@@ -117,6 +118,22 @@ impl<B: Backend> Operator<'_, B> {
             if turn == 0 && !is_last && self.allows(Condition::Outage) {
                 self.outage().await?;
             }
+        }
+        // The other shards follow without faults.
+        let (mut others, directory) = (
+            self.all_members().split_off(nodes.len()),
+            &self.scene().life.shared.directory,
+        );
+        let leads = |node: usize| {
+            directory
+                .shards
+                .of_node(node)
+                .and_then(|shard| directory.reported_leader(shard))
+                == Some(node)
+        };
+        others.sort_by_key(|node| leads(*node) == (version == Version::New));
+        for node in others {
+            self.switch(Part::Stop, &[node], version, false).await?;
         }
         Ok(())
     }

@@ -8,13 +8,15 @@ use checkers::history::{F, Kind, Nanos, Op, Value};
 use workloads::finals::Keys;
 use workloads::generator::{Context, Generator, Invocation, Next, from_fn, list, rate, time_limit};
 
-use super::{Observable, Phases, READY_LIMIT, RunError};
+use super::{Observable, Phases, RunError};
 use crate::run::interpreter::Interpreter;
 use crate::systems::error::ErrorKind;
 use crate::systems::shards::pinned;
 use crate::trial::evidence::load::most_frequent;
 use crate::trial::evidence::{Settling, Writes};
 
+/// How long a new cluster may take until it serves.
+pub(super) const FIRST_WRITE: Duration = Duration::from_secs(30);
 /// Operations a second, unless the load had fewer.
 const RATE: u32 = 50;
 /// Writes are tried at least so long, and each may take so long.
@@ -23,31 +25,30 @@ const GRACE: Duration = Duration::from_secs(2);
 const PLAIN: [(&str, &str); 3] = [("write", "r0"), ("add", "s0"), ("acquire", "l0")];
 
 impl<T: Observable> Phases<'_, T> {
-    /// A new cluster may listen long before it can write, and an episode of a search is too short to wait for that.
+    /// A new cluster may listen long before it can write.
     pub(super) async fn await_first_write(
         &mut self,
         interpreter: &mut Interpreter,
         roles: &Settling,
     ) -> Result<(), RunError> {
-        if self.plan.policy().is_drawn
+        if (self.plan.policy().is_drawn || self.plan.audits_members())
             && self.plan.system.described().is_some()
             && !self.plan.is_attached()
             && self.testbed.earlier_keys() == Keys::default()
         {
             let now = self.now();
-            self.try_writes(interpreter, &mut list([]), now, READY_LIMIT * 2, roles)
+            self.try_writes(interpreter, &mut list([]), (now, FIRST_WRITE), roles)
                 .await?;
         }
         Ok(())
     }
 
-    /// Tries writes until one succeeds on each shard, or until `limit` after healing is over.
+    /// Tries writes until one succeeds on each shard, or for `limit`.
     pub(super) async fn try_writes(
         &mut self,
         interpreter: &mut Interpreter,
         workload: &mut dyn Generator,
-        healed_at: Nanos,
-        limit: Duration,
+        (healed_at, limit): (Nanos, Duration),
         settling: &Settling,
     ) -> Result<Writes, RunError> {
         let mut writes = Writes::default();
@@ -80,30 +81,32 @@ impl<T: Observable> Phases<'_, T> {
             Some(plain) => plain,
             None => workload,
         };
-        let mut left = limit.saturating_sub(Duration::from_nanos(self.now() - healed_at));
-        if self.plan.system.described().is_some() {
-            // The final reads may have used up the time, and left the server overloaded.
-            left = left.max(limit / 4);
-        }
         let (per_s, timeout) = (
             load.rate.map_or(RATE, |rate| rate.min(RATE)),
             load.timeout.max(GRACE),
         );
-        // A client that times out connects anew. If that is slow, as on a busy machine, short timeouts keep every
-        // write from succeeding. So the second half of the time has few writes, and patient ones.
-        let rounds = match self.plan.system.described().is_some() && left / 4 > timeout {
-            true => vec![(left / 2, per_s, timeout), (left / 2, 1, left / 4)],
-            false => vec![(left.max(GRACE), per_s, timeout)],
-        };
-        let mut ends: Vec<Op> = Vec::new();
-        for (time, per_s, timeout) in rounds {
-            if !ends.iter().any(is_taken) {
-                let operations = UntilWritten {
-                    operations: &mut *operations,
-                    is_written: false,
+        let (mut wait, mut ends) = (self.wait(limit), Vec::<Op>::new());
+        loop {
+            // A client that times out connects anew. If that is slow, as on a busy machine, short timeouts keep every
+            // write from succeeding. So the second half of the time has few writes, and patient ones.
+            let (time, per_s, timeout) =
+                match self.plan.system.described().is_some() && limit / 4 > timeout {
+                    true if ends.is_empty() => (limit / 2, per_s, timeout),
+                    true => (wait.left(), 1, limit / 4),
+                    false => (wait.left(), per_s, timeout),
                 };
-                let mut paced = time_limit(time, rate(per_s, operations));
-                ends.extend(self.unrecorded(interpreter, &mut paced, timeout).await?);
+            let operations = UntilWritten {
+                operations: &mut *operations,
+                is_written: false,
+            };
+            let mut paced = time_limit(time.max(GRACE), rate(per_s, operations));
+            let new = self
+                .unrecorded(interpreter, &mut paced, self.clock().stretch(timeout))
+                .await?;
+            let is_done = new.is_empty() || new.iter().any(is_taken);
+            ends.extend(new);
+            if is_done || self.is_over(&mut wait) {
+                break;
             }
         }
         ends.retain(|op| op.kind != Kind::Invoke && is_write(op));
@@ -114,6 +117,7 @@ impl<T: Observable> Phases<'_, T> {
             && error.map(ErrorKind::parse) == Some(ErrorKind::NotLeader);
         Ok(Writes {
             lapses: Default::default(),
+            action: None,
             attempts: ends.len(),
             succeeded: success.is_some(),
             after_ms: success

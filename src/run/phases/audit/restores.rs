@@ -1,0 +1,293 @@
+//! Restores each backup of a run into an empty cluster, and audits that.
+
+use checkers::history::{Nanos, Op, Value};
+
+use super::probes::Probe;
+use super::rest::{Goal, Rest};
+use super::{Audit, Observable, Phases, RunError};
+use crate::nemesis::effects::operations::{Backup, Breach, Flaw, Results};
+use crate::report::words::many;
+use crate::run::interpreter::Interpreter;
+use crate::trial::evidence::snapshots::{Held, Write, Writes};
+
+const MS: Nanos = 1_000_000;
+/// How many restored keys are written again.
+const OVERWRITES: usize = 20;
+/// The values of those writes begin here, above all of a load.
+const NEW_VALUES: i64 = 500_000_000;
+
+/// Why a backup does not pass.
+enum Failure {
+    /// The last sentence continues "The backup …".
+    Flawed(Flaw, Vec<String>),
+    Untested(String),
+    Harness(RunError),
+}
+
+impl From<RunError> for Failure {
+    fn from(error: RunError) -> Self {
+        Self::Harness(error)
+    }
+}
+
+fn flawed(flaw: Flaw, examples: impl IntoIterator<Item = String>, conclusion: String) -> Failure {
+    Failure::Flawed(
+        flaw,
+        Vec::from_iter(examples.into_iter().take(3).chain([conclusion])),
+    )
+}
+
+fn lack(write: &Write) -> String {
+    let at = write.acknowledged.unwrap_or(0) as f64 / 1e9;
+    format!("it lacks {write}, acknowledged at {at:.2} s")
+}
+
+/// What is wrong with a copy of the data at that time, and not also with the cluster that it is of.
+fn flaw(writes: &Writes, time: Nanos, held: &Held, source: &Held) -> Option<Failure> {
+    let (mut missing, lost) = (writes.missing(held, time), writes.missing(source, time));
+    missing.retain(|write| !lost.contains(write));
+    let place = held
+        .node
+        .as_ref()
+        .map_or(String::new(), |node| format!(" on {node}"));
+    if !missing.is_empty() {
+        let due = many(writes.acknowledged_before(time).count(), "write");
+        let conclusion = format!(
+            "lacks {} of the {due} acknowledged before it{place}.",
+            missing.len()
+        );
+        return Some(flawed(
+            Flaw::IncompleteBackup,
+            missing.into_iter().map(lack),
+            conclusion,
+        ));
+    }
+    let (mut torn, known) = (writes.torn(held), writes.torn(source));
+    torn.retain(|words| !known.contains(words));
+    torn.extend(writes.miscounted(held, source, time));
+    torn.extend(held.contradictions(source));
+    (!torn.is_empty()).then(|| {
+        flawed(
+            Flaw::TornBackup,
+            torn,
+            format!("is not a consistent snapshot{place}."),
+        )
+    })
+}
+
+impl<T: Observable> Phases<'_, T> {
+    /// `source` has the final reads of the cluster that the backups are of.
+    pub(super) async fn restore_all(
+        &mut self,
+        interpreter: &mut Interpreter,
+        audit: &mut Audit<'_>,
+        source: &Rest,
+        results: &mut Results,
+    ) -> Result<(), RunError> {
+        self.display.phase("restore");
+        let (source, ledger) = (Held::of(&source.events), audit.ledger);
+        let last = results
+            .backups
+            .last()
+            .map_or(0, |backup| backup.began_ms * MS);
+        let due = ledger.count_before(last);
+        let obstacle = match ledger.are_read(&source) {
+            false => Some("the cluster could not be read"),
+            true => (due == 0 && source.total.is_none())
+                .then_some("this workload leaves no write that a backup must have"),
+        };
+        if let Some(why) = obstacle {
+            results
+                .untested
+                .get_or_insert(format!("no backup was restored, since {why}"));
+            return Ok(());
+        }
+        for (at, backup) in results.backups.iter().copied().enumerate() {
+            let (result, under) = (
+                self.restore(interpreter, audit, (at, backup), &source)
+                    .await,
+                backup.under.words(),
+            );
+            results.comparisons += usize::from(matches!(result, Ok(()) | Err(Failure::Flawed(..))));
+            match result {
+                Ok(()) => continue,
+                Err(Failure::Harness(error)) => return Err(error),
+                Err(Failure::Untested(why)) => {
+                    results.untested.get_or_insert(format!(
+                        "backup {}, taken {under}, was not restored: {why}",
+                        at + 1
+                    ));
+                }
+                Err(Failure::Flawed(anomaly, mut because)) => {
+                    let (at_ms, conclusion) = (backup.began_ms, because.pop().unwrap_or_default());
+                    because.push(format!(
+                        "The backup that began at {:.2} s, {under}, {conclusion}",
+                        at_ms as f64 / 1e3
+                    ));
+                    results.breaches.push(Breach {
+                        anomaly,
+                        at_ms,
+                        because,
+                    });
+                }
+            }
+            return Ok(());
+        }
+        results.proved.push(match source.total {
+            Some(_) => "restored each, with the right total".to_owned(),
+            None => format!(
+                "restored each, and none of {} was missing",
+                many(due, "write")
+            ),
+        });
+        Ok(())
+    }
+
+    async fn restore(
+        &mut self,
+        interpreter: &mut Interpreter,
+        audit: &mut Audit<'_>,
+        (at, backup): (usize, Backup),
+        source: &Held,
+    ) -> Result<(), Failure> {
+        if let Some((steps, nodes)) = self.testbed.steps() {
+            steps
+                .restore(nodes, at)
+                .await
+                .map_err(|error| Failure::Untested(format!("failed to {error}")))?;
+        }
+        interpreter.reconnect();
+        let (ledger, time, restored_at) = (audit.ledger, backup.began_ms * MS, self.now());
+        let rest = self
+            .await_copy(interpreter, audit, ledger, |held| {
+                flaw(ledger, time, held, source)
+            })
+            .await?;
+        let has_later = ledger
+            .acknowledged_before(Nanos::MAX)
+            .any(|write| write.began > backup.ended_ms * MS);
+        if has_later && Held::of(&rest.events) == *source {
+            return Err(Failure::Untested("the cluster still had all later writes, so it was not empty; correct the step wipe".to_owned()));
+        }
+        let broken = |what: String| {
+            flawed(
+                Flaw::BrokenRestore,
+                [],
+                format!("was restored, but {what}."),
+            )
+        };
+        let served = self
+            .await_service(interpreter, audit, &rest, restored_at)
+            .await?;
+        if let Some((node, what)) = served.lapses.first_key_value() {
+            return Err(broken(format!("{node} {what}")));
+        } else if let Some(action) = served.action {
+            // The audit of the source has run it too.
+            return Err(if action.successes > 0 {
+                broken(action.to_string())
+            } else {
+                Failure::Untested(action.to_string())
+            });
+        } else if !served.succeeded && !self.is_stopped() {
+            let what = format!(
+                "the cluster takes no writes ({})",
+                served.error.unwrap_or_default()
+            );
+            return Err(served
+                .misdirected
+                .map_or_else(|| broken(what), Failure::Untested));
+        } else if !rest.is_read || rest.expiry.is_some() && !self.plan.may_differ() {
+            let why = if rest.is_read {
+                "did not settle"
+            } else {
+                "could not be read"
+            };
+            return Err(Failure::Untested(format!("the restored cluster {why}")));
+        }
+        self.overwrite(interpreter, audit, time).await
+    }
+
+    /// A restored cluster may reuse its old revisions, so that new writes lose against restored ones.
+    async fn overwrite(
+        &mut self,
+        interpreter: &mut Interpreter,
+        audit: &Audit<'_>,
+        time: Nanos,
+    ) -> Result<(), Failure> {
+        let (Some(probe), mut new) = (Probe::of(&self.plan.load), Writes::default()) else {
+            return Ok(());
+        };
+        let keys = audit.ledger.plainly_written(time).take(OVERWRITES);
+        let writes = keys
+            .zip(NEW_VALUES..)
+            .map(|(key, value)| probe.write(key, Value::Int(value)));
+        self.ask(interpreter, writes.collect())
+            .await?
+            .iter()
+            .for_each(|op| new.take(op));
+        let lost = |held: &Held| {
+            let missing = Some(new.missing(held, Nanos::MAX)).filter(|all| !all.is_empty())?;
+            let conclusion = format!(
+                "was restored, but the cluster then lost {}.",
+                many(missing.len(), "new write")
+            );
+            Some(flawed(
+                Flaw::BrokenRestore,
+                missing.into_iter().map(lack),
+                conclusion,
+            ))
+        };
+        self.await_copy(interpreter, audit, &new, lost)
+            .await
+            .map(drop)
+    }
+
+    /// Steps 1 and 2 of the audit. Each replica must be without a flaw, unless replicas may differ.
+    async fn await_copy(
+        &mut self,
+        interpreter: &mut Interpreter,
+        audit: &Audit<'_>,
+        writes: &Writes,
+        flaw: impl Fn(&Held) -> Option<Failure>,
+    ) -> Result<Rest, Failure> {
+        let must_agree = !self.plan.may_differ();
+        let first_flaw = |events: &[Op]| {
+            let all = Some(Held::of(events)).filter(|all| writes.are_read(all))?;
+            flaw(&all)
+                .or_else(|| must_agree.then(|| Held::by_node(events).iter().find_map(&flaw))?)
+        };
+        let goal = Goal {
+            reads: self.of_own_shards(writes.reads(&self.finally_read())),
+            is_complete: &|events| first_flaw(events).is_none(),
+            is_hurried: true,
+        };
+        let members = self.await_members(interpreter, audit, &goal).await?;
+        let mut rest = self.await_rest(interpreter, audit, &goal, members).await?;
+        let end = &mut rest.settling;
+        if self.is_stopped() || end.pending.is_some() {
+            return Err(Failure::Untested(
+                end.awaited
+                    .take()
+                    .unwrap_or("the run was interrupted".to_owned()),
+            ));
+        }
+        let difference = (rest
+            .replicas
+            .difference()
+            .filter(|_| end.unchanged_ms.is_some()))
+        .or(end.divergence.as_ref().map(ToString::to_string));
+        let diverged = difference.filter(|_| must_agree).map(|words| {
+            flawed(
+                Flaw::BrokenRestore,
+                [],
+                format!("was restored, but {words}."),
+            )
+        });
+        // A poll that fails leaves the end of its log unknown.
+        let is_whole = rest.is_read || rest.events.iter().all(|op| op.f != "poll");
+        first_flaw(&rest.events)
+            .filter(|_| is_whole)
+            .or(diverged)
+            .map_or(Ok(rest), Err)
+    }
+}

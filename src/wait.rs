@@ -1,0 +1,164 @@
+//! The one way to wait for a system under test.
+//!
+//! Progress renews a wait, so its timeout bounds a stall and not the work. Time counts less while this machine is short of CPU
+//! time, so a slow machine makes a wait longer and does not change how it ends.
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+/// Progress renews a wait for at most this many timeouts.
+const RENEWALS: u32 = 10;
+/// Bounds a wait on a machine that hardly runs.
+const MOST_SLOWNESS: f64 = 16.0;
+
+/// Why a wait ended without its goal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Expiry {
+    /// Nothing progressed for the whole timeout. Only this can accuse a system.
+    Stalled,
+    /// It was still progressing.
+    OutOfTime,
+}
+
+/// Whose time a wait counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Clock {
+    /// That of a simulation, or of servers that run elsewhere.
+    Plain,
+    /// That of servers which compete for the cores of this machine.
+    Shared,
+}
+
+impl Clock {
+    /// How many times longer than usual work takes now; at least 1.
+    pub(crate) fn slowness(self) -> f64 {
+        match self {
+            Self::Plain => 1.0,
+            Self::Shared => load_per_core().map_or(1.0, |load| load.clamp(1.0, MOST_SLOWNESS)),
+        }
+    }
+
+    /// A timeout for one request.
+    pub(crate) fn stretch(self, timeout: Duration) -> Duration {
+        timeout.mul_f64(self.slowness())
+    }
+}
+
+/// The load average lags by a minute, so the threads that are runnable now count too. A container sees the load of its whole host.
+fn load_per_core() -> Option<f64> {
+    let text = std::fs::read_to_string("/proc/loadavg").ok()?;
+    let mut numbers = text.split([' ', '/']).flat_map(str::parse::<f64>);
+    let (average, runnable) = (numbers.next()?, numbers.nth(2)?);
+    let stat = std::fs::read_to_string("/proc/stat").ok()?;
+    let cores = stat.matches("\ncpu").count().max(1);
+    let of_host = average.max(runnable - 1.0) / cores as f64;
+    Some(of_host.max(throttling().unwrap_or(1.0)))
+}
+
+/// The slowness that a container's CPU quota causes, from the share of time in which none of its threads could run.
+fn throttling() -> Option<f64> {
+    let text = std::fs::read_to_string("/sys/fs/cgroup/cpu.pressure").ok()?;
+    let (_, rest) = text.split_once("full avg10=")?;
+    let percent: f64 = rest.split(' ').next()?.parse().ok()?;
+    Some(100.0 / (100.0 - percent).max(1.0))
+}
+
+/// The caller looks at the system, reports progress, and asks for the [expiry](Self::expiry), in a loop.
+pub(crate) struct Wait {
+    timeout: Duration,
+    clock: Clock,
+    asked_at: Duration,
+    /// The time that has counted: in all, and since the last progress.
+    spent: Duration,
+    quiet: Duration,
+    has_progressed: bool,
+    facts: HashSet<u64>,
+}
+
+impl Wait {
+    pub(crate) fn new(timeout: Duration, clock: Clock, now: Duration) -> Self {
+        Self {
+            timeout,
+            clock,
+            asked_at: now,
+            spent: Duration::ZERO,
+            quiet: Duration::ZERO,
+            has_progressed: false,
+            facts: HashSet::new(),
+        }
+    }
+
+    pub(crate) fn renew(&mut self) {
+        self.has_progressed = true;
+    }
+
+    /// A fact is progress only the first time, so a system that goes round in circles stalls.
+    pub(crate) fn see(&mut self, fact: impl Hash) {
+        let mut hasher = DefaultHasher::new();
+        fact.hash(&mut hasher);
+        self.has_progressed |= self.facts.insert(hasher.finish());
+    }
+
+    /// None while the wait goes on.
+    pub(crate) fn expiry(&mut self, now: Duration) -> Option<Expiry> {
+        let passed = now.saturating_sub(std::mem::replace(&mut self.asked_at, now));
+        self.count(passed, self.clock.slowness())
+    }
+
+    fn count(&mut self, passed: Duration, slowness: f64) -> Option<Expiry> {
+        let counted = passed.div_f64(slowness);
+        self.spent += counted;
+        self.quiet = match std::mem::take(&mut self.has_progressed) {
+            true => Duration::ZERO,
+            false => self.quiet + counted,
+        };
+        match self.quiet >= self.timeout {
+            true => Some(Expiry::Stalled),
+            false => {
+                (self.spent >= self.timeout.saturating_mul(RENEWALS)).then_some(Expiry::OutOfTime)
+            }
+        }
+    }
+
+    /// The time since the last progress.
+    pub(crate) fn quiet(&self) -> Duration {
+        self.quiet
+    }
+
+    /// The least time until it stalls.
+    pub(crate) fn left(&self) -> Duration {
+        self.timeout.saturating_sub(self.quiet)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How and after how many seconds a wait of 10 s ends, if it sees one fact each second.
+    fn end(slowness: u32, fact: impl Fn(u32) -> u32) -> (Expiry, u32) {
+        let mut wait = Wait::new(Duration::from_secs(10), Clock::Plain, Duration::ZERO);
+        let ended = (1..9999).find_map(|second| {
+            wait.see(fact(second / slowness));
+            Some((wait.count(Duration::from_secs(1), slowness.into())?, second))
+        });
+        ended.unwrap()
+    }
+
+    #[test]
+    fn progress_renews_it_and_a_slow_machine_only_makes_it_longer() {
+        for slow in [1, 2, 8] {
+            assert_eq!(end(slow, |_| 0), (Expiry::Stalled, 10 * slow + 1));
+            assert_eq!(end(slow, |at| at.min(40)), (Expiry::Stalled, 50 * slow));
+            assert_eq!(end(slow, |at| at / 9), (Expiry::OutOfTime, 100 * slow));
+            assert_eq!(end(slow, |at| at % 3).0, Expiry::Stalled);
+        }
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_load_of_this_machine_can_be_read() {
+        assert!(load_per_core().is_some_and(|load| load >= 1.0));
+    }
+}
