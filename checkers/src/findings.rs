@@ -9,6 +9,7 @@ use crate::counts::Counts;
 use crate::explain::of_calls;
 use crate::history::Value;
 use crate::percentile::percentile;
+use crate::unexplained::Unexplained;
 use crate::{Anomaly, Report, Verdict};
 
 /// How many anomalies of each name are listed; all are counted.
@@ -40,6 +41,7 @@ pub(crate) struct Findings {
     anomalies: BTreeMap<&'static str, Vec<Listed>>,
     /// Why the claim is undecided, and the first object that it is undecided for.
     undecided: Option<(usize, String)>,
+    pub(crate) unexplained: Unexplained,
 }
 
 impl Findings {
@@ -163,6 +165,7 @@ impl Findings {
     /// Adds what another core found.
     pub(crate) fn join(mut self, other: Self) -> Self {
         self.skipped += other.skipped;
+        self.unexplained.join(other.unexplained);
         self.violations += other.violations;
         self.counts.join(&other.counts);
         for (name, numbers) in other.samples {
@@ -179,7 +182,7 @@ impl Findings {
         self
     }
 
-    /// Violated if there was a contradiction, else undecided if there is a reason or the history
+    /// Violated if there was a contradiction, else undecided if there is a reason, an operation is unexplained or the history
     /// lacks something, else held.
     pub(crate) fn report(mut self, checker: &str, calls: &Calls, lacks: Option<String>) -> Report {
         let why = self.undecided.take().map(|(_, why)| why).or(lacks);
@@ -188,6 +191,7 @@ impl Findings {
             Some(why) => Report::undecided(checker, why),
             None => Report::new(checker, Verdict::Held),
         };
+        self.unexplained.qualify(&mut report, calls);
         for (name, number) in self.counts.iter() {
             report.figure(name, number);
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::calls::Calls;
+use crate::calls::objects::Unreadable;
 use crate::explain::{duration, of_calls};
 use crate::findings::Findings;
 use crate::history::{Nanos, Value};
@@ -43,7 +44,7 @@ impl Checker for Leases {
             }
             match answers(calls, &own) {
                 Ok(answers) => judge(calls, key, &answers, &mut findings),
-                Err(why) => findings.undecided(|| why),
+                Err(Unreadable { call, reason }) => findings.unexplained.add(call, reason),
             }
         }
         let lacks = (findings.number("extended") == 0)
@@ -52,16 +53,16 @@ impl Checker for Leases {
     }
 }
 
-fn answers(calls: &Calls, own: &[u32]) -> Result<Vec<Answer>, String> {
+fn answers(calls: &Calls, own: &[u32]) -> Result<Vec<Answer>, Unreadable> {
     let (mut answers, mut grants) = (Vec::new(), 0);
     for &call in own {
         let name = calls.name(call);
-        let refuse = |why: &str| Err(format!("the {name} at index {} {why}", calls.index(call)));
+        let refuse = |reason| Err(Unreadable { call, reason });
         grants += u32::from(name == "grant");
         if !matches!(name, "grant" | "renew") {
-            return refuse("is neither a grant nor a renew");
+            return refuse("it is neither a grant nor a renew");
         } else if grants > 1 {
-            return refuse("needs a key of its own");
+            return refuse("it needs a key of its own");
         }
         let Some(completed) = calls.ended(call).filter(|_| calls.is_ok(call)) else {
             continue;
@@ -72,7 +73,7 @@ fn answers(calls: &Calls, own: &[u32]) -> Result<Vec<Answer>, String> {
                 Some(invoked.saturating_add(ttl.unsigned_abs().saturating_mul(CERTAIN_MS)))
             }
             Value::Nil if name == "renew" => None,
-            _ => return refuse("needs a TTL in milliseconds as its result"),
+            _ => return refuse("it needs a TTL in milliseconds as its result"),
         };
         answers.push(Answer {
             call,

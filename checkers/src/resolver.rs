@@ -89,10 +89,6 @@ impl Checker for Resolver {
         let tests = tested.determinism + tested.commutativity + tested.idempotence;
         let why = if all.is_empty() {
             Some("needs resolve events; none was recorded".to_owned())
-        } else if unreadable > 0 {
-            Some(format!(
-                "{unreadable} resolve events could not be read: their argument is not a list"
-            ))
         } else if tested.is_cut {
             Some("there are too many ways to put the conflicts together".to_owned())
         } else if tests + tested.associativity == 0 {
@@ -107,6 +103,9 @@ impl Checker for Resolver {
             report.verdict = Verdict::Undecided;
             report.why = why;
         }
+        report.add_unexplained(unreadable, || {
+            format!("{unreadable} resolve events could not be read: their argument is not a list")
+        });
         report
     }
 }

@@ -36,14 +36,25 @@ impl Checker for Watch {
                 log: BTreeMap::new(),
                 revisions: BTreeMap::new(),
             };
-            if let Err(why) = stream.judge(&own, budget) {
-                findings.undecided(|| why);
+            match stream.judge(&own, budget) {
+                Ok(()) => {}
+                Err(Stop::Spent) => findings.undecided(|| crate::budget::SPENT.to_owned()),
+                Err(Stop::Needs(call, what)) => {
+                    findings.unexplained.add(call, format!("it needs {what}"))
+                }
             }
         }
         let lacks = (findings.number("later_events") == 0)
             .then(|| "no watch delivered more than the first event of a key".to_owned());
         findings.report(self.name(), calls, lacks)
     }
+}
+
+/// Why a key is not judged to the end.
+enum Stop {
+    Spent,
+    /// This call lacks that.
+    Needs(u32, &'static str),
 }
 
 /// What is known of one key. Each fact has the operation that shows it.
@@ -57,41 +68,33 @@ struct Stream<'c> {
 }
 
 impl Stream<'_> {
-    fn judge(&mut self, own: &[u32], budget: &Budget) -> Result<(), String> {
+    fn judge(&mut self, own: &[u32], budget: &Budget) -> Result<(), Stop> {
         let calls = self.calls;
         let (publishes, mut watches): (Vec<u32>, Vec<u32>) =
             own.iter().partition(|call| calls.name(**call) == "publish");
-        let unreadable = |call: u32, needs: &str| {
-            format!(
-                "the {} at index {} needs {needs}",
-                calls.name(call),
-                calls.index(call)
-            )
-        };
+
         for &call in &publishes {
             if self
                 .published
                 .insert(calls.ops(call).0.value, call)
                 .is_some()
             {
-                return Err(unreadable(call, "a unique value"));
+                return Err(Stop::Needs(call, "a unique value"));
             }
         }
         for call in publishes.into_iter().filter(|call| calls.is_ok(*call)) {
             match calls.value(calls.result(call)) {
                 Value::Int(revision) => self.learn((revision, calls.ops(call).0.value), call),
-                _ => return Err(unreadable(call, "its revision as the result")),
+                _ => return Err(Stop::Needs(call, "its revision as the result")),
             }
         }
         watches.retain(|call| calls.is_ok(*call));
         let read = |call| match budget.is_spent() {
-            true => Err(crate::budget::SPENT.to_owned()),
-            false => delivery(calls, call).ok_or_else(|| {
-                unreadable(
-                    call,
-                    "a revision, and a list of [revision, value] as the result",
-                )
-            }),
+            true => Err(Stop::Spent),
+            false => delivery(calls, call).ok_or(Stop::Needs(
+                call,
+                "a revision, and a list of [revision, value] as the result",
+            )),
         };
         for &call in &watches {
             read(call)?

@@ -13,7 +13,7 @@ use crate::history::dictionary::{Act, Interned, NIL, Step};
 use crate::history::{Kind, Value};
 
 /// With this word begins the error of a compare-and-set that found another value.
-const MISMATCH: &str = "mismatch";
+pub(super) const MISMATCH: &str = "mismatch";
 
 /// What registers held before the first call, by number.
 #[derive(Clone, Debug, Default)]
@@ -337,6 +337,11 @@ impl Calls {
     pub fn is_mismatch(&self, call: u32) -> bool {
         let error = self.errors.get(&call).map(|text| self.values.get(*text));
         matches!(error, Some(Interned::Str(text)) if text.starts_with(MISMATCH))
+    }
+
+    /// Whether a [mismatch](Self::is_mismatch) is evidence. The clients of a run say so only if they found another value.
+    pub(crate) fn trusts_mismatches(&self) -> bool {
+        self.trusts_mismatches || self.has_phases()
     }
 
     /// Takes it that every compare-and-set that failed found another value. Returns how many

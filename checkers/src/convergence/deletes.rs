@@ -1,11 +1,12 @@
 //! What was deleted and came back.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 use super::state::{Read, State};
 use crate::calls::operations::StateOperation;
 use crate::calls::{BEFORE, NEVER, Rank};
 use crate::history::dictionary::NIL;
+use crate::sets::removals::Removals;
 
 /// Something that was there after its delete, and the calls that prove it.
 pub(super) struct Resurrected {
@@ -110,18 +111,10 @@ fn deleted(state: &State<'_>) -> HashMap<u32, Deleted> {
         }
     };
     // Where replicas may lag, a remove need not take what was added at another node: add-wins sets do not.
-    let may_lag = state.history.settling("may-lag").is_some();
-    let node = |call| state.history.node(call);
-    let mut adders: BTreeMap<u32, BTreeSet<Option<u16>>> = BTreeMap::new();
-    for change in state.changes.iter().filter(|_| may_lag) {
-        if let StateOperation::Add(value) = change.operation {
-            adders.entry(value).or_default().insert(node(change.call));
-        }
+    if state.history.settling("may-lag").is_some() {
+        let removals = Removals::of(state.object);
+        removes.retain(|(_, remove)| !removals.may_be_added(remove.call));
     }
-    removes.retain(|(value, remove)| {
-        let mut adders = adders.get(value).into_iter().flatten();
-        adders.all(|adder| adder.is_some() && *adder == node(remove.call))
-    });
     for (value, change) in removes {
         delete(value, (change.begins, change.ends, change.call));
     }

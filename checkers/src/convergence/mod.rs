@@ -72,6 +72,13 @@ impl ObjectChecker for Convergence {
         if !state.changes.is_empty() {
             let healed = *healed.get_or_insert_with(|| last_remedy(object.history));
             end_state(&state, healed, summary, findings);
+        } else if object.kind != ObjectKind::NodeState
+            && let Outcome::Differ(..) = Finals::of(&state).outcome(&state)
+        {
+            findings.unexplained.add(
+                state.finals[0].call,
+                "the nodes differ in a key that no client can have changed",
+            );
         }
         Ok(())
     }

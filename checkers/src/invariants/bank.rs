@@ -104,25 +104,37 @@ impl Ledger {
     fn of(object: &Object<'_>, findings: &mut Findings) -> Self {
         let history = object.history;
         let mut ledger = Self::default();
-        let mut unreadable = 0;
+        let mut unreadable = Vec::new();
+        // Before that, the accounts may not exist yet.
+        let opened = object
+            .with_role(Role::Transfer)
+            .find(|call| history.is_ok(*call));
+        let opened = opened.map_or(NEVER, |call| history.ends[call as usize]);
         for call in object
             .with_role(Role::Read)
             .filter(|call| history.is_ok(*call))
         {
             match ledger.sets.read(history, call) {
                 Some(seen) => ledger.reads.push(seen),
-                None => unreadable += usize::from(history.result(call) != NIL),
+                None if history.result(call) == NIL && history.begins[call as usize] <= opened => {}
+                None => unreadable.push(call),
             }
         }
         for call in object.with_role(Role::Transfer) {
             match amount(history, history.argument[call as usize]) {
                 Some(amount) => ledger.transfers.push(Transfer { call, amount }),
-                None => unreadable += 1,
+                None => unreadable.push(call),
             }
         }
         // Where nothing is moved and no balances are read, there is no bank.
         if !ledger.reads.is_empty() || !ledger.transfers.is_empty() {
-            findings.count("unreadable", unreadable);
+            findings.count("unreadable", unreadable.len());
+            for call in unreadable {
+                findings.unexplained.add(
+                    call,
+                    "a bank needs transfers {from, to, amount} and reads {account: balance}",
+                );
+            }
             findings.count("reads", ledger.reads.len());
             findings.count("transfers", ledger.transfers.len());
         }
@@ -197,18 +209,9 @@ impl Sets {
     }
 }
 
-/// Why a claim about banks is undecided, if calls are missing or cannot be read.
+/// Why a claim about banks is undecided, if calls are missing.
 fn lacks_banks(count: &dyn Fn(&str) -> usize) -> Option<String> {
-    let unreadable = count("unreadable");
-    if count("reads") == 0 {
-        return Some("needs reads that return the balance of every account".to_owned());
-    }
-    (unreadable > 0).then(|| {
-        format!(
-            "needs transfers {{from, to, amount}} and reads {{account: balance}}; {unreadable} \
-             were something else"
-        )
-    })
+    (count("reads") == 0).then(|| "needs reads that return the balance of every account".to_owned())
 }
 
 fn text(calls: &Calls, name: u32) -> String {

@@ -55,7 +55,7 @@ pub(super) fn judge_order(
     let lacking = if findings.number("reads") == 0 {
         let why = "needs reads of several keys, or of lists, each key and element written once";
         Some(why.to_owned())
-    } else if steps.unreadable > 0 || left_out > 0 {
+    } else if left_out > 0 {
         Some(steps.lacking().unwrap_or_else(|| {
             format!("needs keys that are written once; {left_out} were not, and are left out")
         }))

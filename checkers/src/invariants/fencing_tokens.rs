@@ -38,7 +38,12 @@ impl ObjectChecker for FencingTokens {
         {
             match answer(history, call).0 {
                 Some(token) => granted.push(Entry::new(history, call, token)),
-                None => findings.count("acquires_without_token", 1),
+                None => {
+                    findings.count("acquires_without_token", 1);
+                    findings
+                        .unexplained
+                        .add(call, "it needs a fencing token in its result");
+                }
             }
         }
         findings.count("tokens", granted.len());
@@ -74,13 +79,8 @@ impl ObjectChecker for FencingTokens {
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
-        let without = count("acquires_without_token");
         if count("tokens") == 0 {
             Some("needs acquires that are answered with a fencing token".to_owned())
-        } else if without > 0 {
-            Some(format!(
-                "needs a token in every acknowledged acquire; {without} had none"
-            ))
         } else if count("tokens_after_another") == 0 {
             Some("needs an acquire that began after another of that lock was granted".to_owned())
         } else {

@@ -67,6 +67,9 @@ impl ObjectChecker for GuardedResource {
             let number = history.argument[call as usize];
             let Some(token) = token(history, number) else {
                 findings.count("unreadable", 1);
+                findings
+                    .unexplained
+                    .add(call, "it needs {token, value} as its argument");
                 continue;
             };
             let writers = writers.entry(number).or_default();
@@ -93,6 +96,11 @@ impl ObjectChecker for GuardedResource {
             let number = history.result(reader);
             let Some(token) = token(history, number) else {
                 findings.count("unreadable", usize::from(number != NIL));
+                if number != NIL {
+                    findings
+                        .unexplained
+                        .add(reader, "it needs {token, value} as its result");
+                }
                 continue;
             };
             let writers = writers.get(&number).copied().unwrap_or_default();
@@ -141,12 +149,7 @@ impl ObjectChecker for GuardedResource {
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
-        let unreadable = count("unreadable");
-        if unreadable > 0 {
-            Some(format!(
-                "needs writes and reads of {{token, value}}; {unreadable} were something else"
-            ))
-        } else if count("stale_writes_accepted") + count("stale_writes_refused") == 0 {
+        if count("stale_writes_accepted") + count("stale_writes_refused") == 0 {
             let why = "needs a write with a lower token after a higher one was accepted: no \
                        client tried";
             Some(why.to_owned())

@@ -275,12 +275,7 @@ impl Checker for LeaderTerms {
             let led = |(term, nodes): &(&i64, &usize)| **nodes > 1 && leaders.contains_key(term);
             nodes.iter().filter(led).count()
         };
-        let lacking = if statuses.unreadable > 0 {
-            Some(format!(
-                "needs node, role and term (or epoch) in every status; {} lacked one",
-                statuses.unreadable
-            ))
-        } else if asked_of_two == 0 {
+        let lacking = if asked_of_two == 0 {
             Some("needs a term with a leader in which two nodes reported their role".to_owned())
         } else {
             None
@@ -293,6 +288,12 @@ impl Checker for LeaderTerms {
         findings.count("statuses_after_another_of_the_node", pairs);
         findings.count_contradictions();
         let mut report = findings.report(self.name(), calls, lacking);
+        report.add_unexplained(statuses.unreadable, || {
+            format!(
+                "needs node, role and term (or epoch) in every status; {} lacked one",
+                statuses.unreadable
+            )
+        });
         statuses.dual_leaders(calls, &mut report);
         report
     }

@@ -63,12 +63,17 @@ impl ObjectChecker for Monotonic {
             let row = row(history, result).filter(|_| result != history.argument[call as usize]);
             match row {
                 Some(row) => increments.push(Entry::new(history, call, row)),
-                None => findings.count("increments_without_value", 1),
+                None => {
+                    findings.count("increments_without_value", 1);
+                    findings
+                        .unexplained
+                        .add(call, "it needs the new value in its result");
+                }
             }
         }
         findings.count("increments", increments.len());
         rows.extend_from_slice(&increments);
-        rows.extend(read_rows(object));
+        rows.extend(read_rows(object, findings));
         repeated(&values(&increments), &mut |first, again| {
             findings.violation(object, "duplicate-value", || {
                 let conclusion = format!("Two increments both returned {}.", again.value);
@@ -104,12 +109,7 @@ impl ObjectChecker for Monotonic {
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
-        let without = count("increments_without_value");
-        if without > 0 {
-            Some(format!(
-                "needs the value in the answer to every acknowledged increment; {without} had none"
-            ))
-        } else if count("increments_after_a_value") == 0 {
+        if count("increments_after_a_value") == 0 {
             Some("needs an increment that began after another was acknowledged or seen".to_owned())
         } else {
             None
@@ -129,7 +129,7 @@ fn values(rows: &[Row]) -> Vec<Entry<i64>> {
 }
 
 /// What reads returned: a value, or a list of rows, each by the read that was over first.
-fn read_rows(object: &Object<'_>) -> Vec<Row> {
+fn read_rows(object: &Object<'_>, findings: &mut Findings) -> Vec<Row> {
     let history = object.history;
     let mut seen: Table<u32, Row> = Table::default();
     for call in object
@@ -152,6 +152,11 @@ fn read_rows(object: &Object<'_>) -> Vec<Row> {
                 if entry.ends < first.ends {
                     *first = entry;
                 }
+            } else if item != NIL && object.has_any(&[Role::Increment]) {
+                findings
+                    .unexplained
+                    .add(call, "it needs a number or {value, ts} as its result");
+                break;
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Ids that rise along real time; the page is `checkers/pages/ordered-ids.md`.
 
 use super::ordered::{Entry, sweep};
-use super::unique_ids::{given, lacks_ids};
+use super::unique_ids::given;
 use crate::by_object::ObjectChecker;
 use crate::calls::Calls;
 use crate::calls::objects::{Object, Unreadable};
@@ -92,6 +92,6 @@ impl ObjectChecker for OrderedIds {
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         let why = "needs an id that was requested after another was issued";
-        lacks_ids(count).or_else(|| (count("ids_after_another") == 0).then(|| why.to_owned()))
+        (count("ids_after_another") == 0).then(|| why.to_owned())
     }
 }

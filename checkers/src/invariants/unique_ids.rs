@@ -25,14 +25,12 @@ pub(super) fn given(object: &Object<'_>, findings: &mut Findings) -> Vec<u32> {
         answered.partition(|call| history.result(*call) != NIL);
     findings.count("ids", given.len());
     findings.count("answers_without_id", without.len());
+    for call in without {
+        findings
+            .unexplained
+            .add(call, "it needs an id as its result");
+    }
     given
-}
-
-/// Why the claim is undecided where answers had no id.
-pub(super) fn lacks_ids(count: &dyn Fn(&str) -> usize) -> Option<String> {
-    let without = count("answers_without_id");
-    let why = || format!("needs an id in every acknowledged answer; {without} had none");
-    (without > 0).then(why)
 }
 
 impl ObjectChecker for UniqueIds {
@@ -109,7 +107,7 @@ impl ObjectChecker for UniqueIds {
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         let why = "needs two ids from one generator";
-        lacks_ids(count).or_else(|| (count("ids_after_another") == 0).then(|| why.to_owned()))
+        (count("ids_after_another") == 0).then(|| why.to_owned())
     }
 }
 

@@ -16,6 +16,10 @@ use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::Step;
 use crate::history::dictionary::{Interned, NIL};
+use crate::unexplained::UNWRITTEN;
+
+/// Why a transaction is unexplained.
+pub(super) const NO_STEPS: &str = r#"it needs steps ["r" key value] and ["w" key value]"#;
 
 /// A key of an object.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +52,7 @@ pub(super) struct WriteOnce {
     pub(super) reads: Vec<Read>,
     /// Of all reads, one after the other: twice a key's place, and one more if it was seen.
     looked: Vec<u32>,
-    pub(super) unreadable: usize,
+
     /// Whether there are writes: of a history without them only reads are judged.
     has_writes: bool,
 }
@@ -64,7 +68,9 @@ impl WriteOnce {
         for (call, role) in calls.with_roles(&roles) {
             let at = call as usize;
             if !asked(calls, call, &mut steps) {
-                once.unreadable += usize::from(role == Role::Transaction);
+                if role == Role::Transaction {
+                    findings.unexplained.add(call, NO_STEPS);
+                }
                 continue;
             }
             let mut reads = false;
@@ -87,7 +93,7 @@ impl WriteOnce {
             if answered(calls, reader, &mut steps) {
                 once.read(calls, reader, &steps, &failed, findings);
             } else {
-                once.unreadable += 1;
+                findings.unexplained.add(reader, NO_STEPS);
             }
         }
         once
@@ -195,15 +201,23 @@ impl WriteOnce {
         });
     }
 
-    /// The elements of lists. What no client wrote is passed over: there may be other ways to add.
+    /// The elements of lists. What no client wrote is unexplained, and no violation: there may be other ways to add.
     pub(super) fn of_lists(calls: &Calls, findings: &mut Findings) -> Self {
         let mut once = Self::default();
         let readers = calls.with_roles(&[Role::Read, Role::ReadSet]);
         let readers = readers.map(|(call, _)| call);
         let is_read = |call: &u32| calls.is_ok(*call) && list(calls, *call).is_some();
-        let readers: Vec<u32> = readers.filter(is_read).collect();
+        let (readers, others): (Vec<u32>, Vec<u32>) = readers.partition(is_read);
         // What is never read as a list, such as a register, is none.
         let objects: HashSet<u32> = readers.iter().map(|&r| calls.key[r as usize]).collect();
+        for call in others
+            .into_iter()
+            .filter(|call| calls.is_ok(*call) && calls.result(*call) != NIL)
+        {
+            if asked_nothing(calls, call) && objects.contains(&calls.key[call as usize]) {
+                findings.unexplained.add(call, "its result is not a list");
+            }
+        }
         let mut removed: Vec<Pair> = Vec::new();
         let mut failed: Table<Pair, u32> = Table::default();
         let adds = [Role::Write, Role::Add, Role::Append];
@@ -231,10 +245,13 @@ impl WriteOnce {
         for reader in readers {
             let from = once.looked.len();
             let object = calls.key[reader as usize];
+            let mut is_explained = true;
             for &element in list(calls, reader).unwrap_or_default() {
                 let Some(place) = once.places.find((object, element)) else {
                     if let Some(writer) = failed.get(&(object, element)) {
                         impossible(calls, reader, element, *writer, findings);
+                    } else {
+                        is_explained = false;
                     }
                     continue;
                 };
@@ -245,6 +262,9 @@ impl WriteOnce {
                 } else if let Some(writer) = key.writer {
                     impossible(calls, reader, element, writer, findings);
                 }
+            }
+            if !is_explained {
+                findings.unexplained.add(reader, UNWRITTEN);
             }
             once.finish(reader, from, true);
         }
@@ -266,13 +286,6 @@ impl WriteOnce {
 
     /// Why a claim about transactions is undecided, if something cannot be judged.
     pub(super) fn lacking(&self) -> Option<String> {
-        if self.unreadable > 0 {
-            return Some(format!(
-                "needs transactions of [\"r\" key value] and [\"w\" key value]; {} were something \
-                 else",
-                self.unreadable
-            ));
-        }
         let left_out = self.left_out();
         (left_out > 0).then(|| {
             format!("needs keys that are written once; {left_out} were not, and are left out")

@@ -10,6 +10,7 @@
 
 use super::before;
 use super::places::{Pair, Places};
+use super::write_once::NO_STEPS;
 use crate::calls::operations::Role;
 use crate::calls::transactions::{answered, asked};
 use crate::calls::{BEFORE, Calls, NO_VALUE, Rank};
@@ -19,6 +20,7 @@ use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::Step;
 use crate::history::dictionary::{Interned, NIL};
+use crate::unexplained::UNWRITTEN;
 use crate::{Anomaly, Budget, Checker, Report};
 
 /// No two transactions decided, each on what the other then changed.
@@ -34,18 +36,13 @@ impl Checker for WriteSkew {
         let mut findings = Findings::default();
         let inserts = Inserts::judge(calls, &mut findings);
         let pairs = Pairs::judge(calls, &mut findings);
-        let unreadable = inserts.unreadable + pairs.unreadable;
+
         let lacking = if inserts.inserts + pairs.decided == 0 {
             Some(
                 "needs inserts of [id nil] or [nil id], or transactions that read two keys and \
                  write one of them"
                     .to_owned(),
             )
-        } else if unreadable > 0 {
-            Some(format!(
-                "needs the operations that `schism explain write-skew` lists; {unreadable} were \
-                 something else"
-            ))
         } else if pairs.left_out > 0 {
             let left_out = pairs.left_out;
             Some(format!(
@@ -83,7 +80,6 @@ struct OfKey {
 struct Inserts {
     inserts: usize,
     contested: usize,
-    unreadable: usize,
 }
 
 /// The key and the id of an insert of `[id nil]` or `[nil id]`, or of `[key [id nil]]`.
@@ -116,7 +112,9 @@ impl Inserts {
                 continue;
             }
             let Some((key, id)) = inserted(calls, call) else {
-                out.unreadable += 1;
+                findings
+                    .unexplained
+                    .add(call, "it needs [id nil] or [nil id] as its argument");
                 continue;
             };
             out.inserts += 1;
@@ -185,7 +183,6 @@ struct Pairs {
     decided: usize,
     contested: usize,
     left_out: usize,
-    unreadable: usize,
 }
 
 /// The first look of a transaction at each key, before it wrote the key itself.
@@ -224,7 +221,7 @@ impl Pairs {
         for call in all() {
             let at = call as usize;
             if !asked(calls, call, &mut steps) {
-                out.unreadable += 1;
+                findings.unexplained.add(call, NO_STEPS);
                 continue;
             }
             for step in steps.iter().filter(|step| step.writes()) {
@@ -234,7 +231,13 @@ impl Pairs {
                 }
             }
         }
-        let left_out = left_out(&keys, written);
+        written.sort_unstable();
+        let left_out = left_out(&keys, &written);
+        // By value: a key that it was written to. Mostly there is only one, which saves the search.
+        let mut homes = vec![NO_VALUE; calls.values.len()];
+        for &(key, value) in &written {
+            homes[value as usize] = key;
+        }
         out.left_out = left_out.iter().filter(|out| **out).count();
         let mut decisions: Vec<Decision> = Vec::new();
         let (mut result, mut seen) = (Vec::new(), Vec::new());
@@ -246,7 +249,7 @@ impl Pairs {
             }
             let is_ok = outcome == Kind::Ok;
             if is_ok && !answered(calls, call, &mut result) {
-                out.unreadable += 1;
+                findings.unexplained.add(call, NO_STEPS);
                 continue;
             }
             looks(if is_ok { &result } else { &steps }, &mut seen);
@@ -254,6 +257,18 @@ impl Pairs {
                 let place = keys.find((calls.key[at], key));
                 place.filter(|place| !left_out[*place as usize])
             };
+            let is_written = |&(key, value): &Pair| {
+                let pair = (calls.key[at], key);
+                keys.list().get(homes[value as usize] as usize) == Some(&pair)
+                    || value == NIL
+                    || value == calls.initial(key)
+                    || keys
+                        .find(pair)
+                        .is_some_and(|key| written.binary_search(&(key, value)).is_ok())
+            };
+            if is_ok && !seen.iter().all(is_written) {
+                findings.unexplained.add(call, UNWRITTEN);
+            }
             let before = decisions.len();
             for &(x, a) in seen.iter().filter(|(key, _)| writes(&steps, *key)) {
                 for &(y, b) in seen.iter().filter(|(key, _)| !writes(&steps, *key)) {
@@ -291,11 +306,10 @@ impl Pairs {
     }
 }
 
-/// By the place of a key: whether a value was written to it twice, or nil.
-fn left_out(keys: &Places, mut written: Vec<Pair>) -> Vec<bool> {
+/// By the place of a key: whether a value was written to it twice, or nil. The writes are sorted.
+fn left_out(keys: &Places, written: &[Pair]) -> Vec<bool> {
     let mut left_out = vec![false; keys.list().len()];
-    written.sort_unstable();
-    for &(key, value) in &written {
+    for &(key, value) in written {
         left_out[key as usize] |= value == NIL;
     }
     for pair in written.windows(2).filter(|pair| pair[0] == pair[1]) {

@@ -6,11 +6,13 @@ use std::ops::Range;
 
 use super::grouping::narrow;
 use crate::calls::Calls;
+use crate::calls::functions::{Access, Function};
 use crate::calls::operations::Role;
 use crate::cores::{on_cores, shares, workers};
 use crate::history::Kind;
 use crate::history::dictionary::{Interned, NIL};
 use crate::model::Known;
+use crate::unexplained::Unexplained;
 
 /// The functions that decide, one bit each.
 const FUNCTIONS: [&str; 21] = [
@@ -177,8 +179,7 @@ impl Kinds {
             doubtful: Vec::new(),
             foreign: BTreeMap::new(),
         };
-        // The clients of a run say "mismatch" only if they found another value.
-        let checks_refusals = calls.has_phases() && calls.function("cas").is_some();
+        let checks_refusals = calls.trusts_mismatches() && calls.function("cas").is_some();
         for &key in &survey.order {
             let Seen { mask, calls } = survey.seen[key as usize];
             kinds.objects.push((key, calls));
@@ -235,6 +236,23 @@ impl Kinds {
             }
         }
         self.foreign.retain(|_, reason| !reason.is_empty());
+    }
+
+    /// The operations on objects that have no model, beside others that have one. A run has other claims for those.
+    pub(super) fn without_model(&self, calls: &Calls) -> Unexplained {
+        let mut all = Unexplained::default();
+        let is_foreign = Vec::from_iter(calls.fs.list().iter().map(|name| {
+            bit(name) == Some(FOREIGN)
+                && Function::named(name).is_some_and(|one| one.access != Access::Neither)
+        }));
+        if is_foreign.contains(&true) && !self.list.is_empty() && !calls.has_phases() {
+            for ((call, f), key) in (0..).zip(&calls.f).zip(&calls.key) {
+                if is_foreign[usize::from(*f)] && self.of[*key as usize] == 0 && calls.is_ok(call) {
+                    all.add(call, "no model has it; check it with another --claim, and leave it out here with --ignore");
+                }
+            }
+        }
+        all
     }
 
     /// Whether an object is judged by the model at that place.

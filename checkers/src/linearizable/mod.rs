@@ -137,6 +137,7 @@ impl Linearizable {
         }
         let (tallies, spent, doubtful) = judge_kinds(calls, &kinds, budget, in_order);
         tally::conclude(&mut report, tallies, doubtful, spent);
+        kinds.without_model(calls).qualify(&mut report, calls);
         report
     }
 }

@@ -4,6 +4,7 @@ use super::parse::{Act, Door, Start};
 use crate::calls::Calls;
 use crate::history::Kind;
 use crate::linearizable::grouping::narrow;
+use crate::unexplained::Unexplained;
 
 /// A value that was sent, or polled, with its offset.
 #[derive(Clone, Copy, Debug)]
@@ -45,9 +46,8 @@ pub(super) struct Logs {
     pub(super) starts: Vec<(u32, u32, Start)>,
     /// Whether there is a poll of unknown outcome: others may go on where it ended.
     pub(super) is_doubtful: bool,
-    /// Calls that cannot be read: the first by index and why, and how many.
-    pub(super) unreadable: Option<(usize, String)>,
-    pub(super) unreadable_count: usize,
+    /// Calls that cannot be read.
+    pub(super) unexplained: Unexplained,
     /// The index from which polls are final.
     pub(super) final_from: Option<usize>,
 }
@@ -72,8 +72,7 @@ impl Logs {
             let read = door.acts(call, &mut |log, act| logs.take(log, call, act));
             if let Err(reason) = read {
                 logs.forget(call);
-                logs.unreadable_count += 1;
-                logs.unreadable.get_or_insert((calls.index(call), reason));
+                logs.unexplained.add(call, reason);
             } else {
                 let outcome = calls.outcome[call as usize];
                 logs.is_doubtful |= outcome == Kind::Info && door.may_poll(call);

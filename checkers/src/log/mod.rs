@@ -105,7 +105,8 @@ impl Checker for Log {
             findings.count("logs", 1);
             Judge::of(calls, &logs, log, &mut slots).judge(&mut findings);
         }
-        let lacks = lacks(&logs, |name| findings.number(name));
+        let lacks = lacks(|name| findings.number(name));
+        findings.unexplained.join(logs.unexplained.clone());
         let mut report = findings.report(self.name(), calls, lacks);
         if let Some(anomaly) = cycle::find(calls, &logs) {
             (report.verdict, report.why) = (crate::Verdict::Violated, None);
@@ -117,14 +118,9 @@ impl Checker for Log {
 }
 
 /// What the history lacks, if it could not have refuted the claim.
-fn lacks(logs: &Logs, count: impl Fn(&str) -> usize) -> Option<String> {
+fn lacks(count: impl Fn(&str) -> usize) -> Option<String> {
     let lacks = if count("sends") == 0 || count("polled") == 0 {
         "needs sends to logs and polls that return their messages"
-    } else if let Some((index, reason)) = &logs.unreadable {
-        let unreadable = logs.unreadable_count;
-        return Some(format!(
-            "{unreadable} operations could not be read; the first, at index {index}: {reason}"
-        ));
     } else if count("acknowledged") == 0 {
         "needs acknowledged sends; nothing could be lost"
     } else if count("unseen") > 0 {

@@ -11,8 +11,8 @@ use crate::history::{Nanos, Value};
 /// | column | what stands there |
 /// |---|---|
 /// | `fate` | "present", "replaced" (later), "overwritten" (concurrently), "lost", "undecided", "recovered", "dirty", "duplicate", "phantom" |
-/// | `kind` | "register" or "element" |
-/// | `key`, `value` | the object; what was written or added. Text stands as it is, anything else as JSON |
+/// | `kind` | "register", "element", or the "removal" of an element |
+/// | `key`, `value` | the object; what was written, added or removed. Text stands as it is, anything else as JSON |
 /// | `index` | the index of the entry that began the write |
 /// | `process` | who wrote |
 /// | `node` | the node that answered; of a dirty, duplicate or phantom row the node that holds it |
@@ -67,7 +67,9 @@ fn write_head(out: &mut dyn Write) -> io::Result<()> {
 }
 
 fn write_row(row: &Row<'_>, out: &mut dyn Write) -> io::Result<()> {
-    let kind = if row.is_element {
+    let kind = if row.is_removal() {
+        "removal"
+    } else if row.is_element {
         "element"
     } else {
         "register"

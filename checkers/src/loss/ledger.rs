@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::windows::LossWindow;
+use crate::calls::functions::{Access, Function};
 use crate::calls::objects::{Object, ObjectKind, Typed, Unreadable};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NEVER, Rank};
@@ -11,6 +12,7 @@ use crate::history::dictionary::NIL;
 use crate::history::{Nanos, Process, Value};
 use crate::linearizable::grouping::narrow;
 use crate::sorting::sort_by_number;
+use crate::unexplained::Unexplained;
 
 /// What became of a write, or of what a node holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -132,6 +134,7 @@ pub struct Ledger<'c> {
     pub(super) seen_winner: usize,
     /// The first reason for which something is undecided.
     pub(super) why: Option<String>,
+    pub(super) unexplained: Unexplained,
     pub(super) is_cut_short: bool,
 }
 
@@ -179,10 +182,16 @@ impl<'l> Row<'l> {
         self.ledger.calls.value(self.key)
     }
 
-    /// The value that was written, or the element that was added.
+    /// The value that was written, or the element that was added or removed.
     #[must_use]
     pub fn value(&self) -> Value {
         self.ledger.calls.value(self.value)
+    }
+
+    /// Whether it removes its element.
+    pub(super) fn is_removal(&self) -> bool {
+        self.call
+            .is_some_and(|call| self.ledger.role(call) == Role::Remove)
     }
 
     /// The index of the entry that began the write.
@@ -350,6 +359,7 @@ impl<'c> Ledger<'c> {
             left: BTreeMap::new(),
             seen_winner: 0,
             why: None,
+            unexplained: Unexplained::default(),
             is_cut_short: false,
         };
         // By value: one more than its place among those of the object at hand.
@@ -363,13 +373,15 @@ impl<'c> Ledger<'c> {
                 ObjectKind::Register => ledger.register(&object, &mut slots),
                 ObjectKind::Set | ObjectKind::SetOrCounter => ledger.set(&object, &mut slots),
                 ObjectKind::Mixed => mixed(&object),
-                _ => continue,
+                ObjectKind::Lock | ObjectKind::NodeState | ObjectKind::Other => continue,
+                _ => {
+                    ledger.leave_out(&object);
+                    continue;
+                }
             };
             if let Err(Unreadable { call, reason }) = judged {
-                let index = calls.index(call);
-                ledger.leave_open(&object, || {
-                    format!("the operation at index {index} cannot be read: {reason}")
-                });
+                ledger.unexplained.add(call, reason);
+                ledger.leave_open(&object, || reason.to_owned());
             }
         }
         ledger
@@ -392,10 +404,29 @@ impl<'c> Ledger<'c> {
         self.fates[call as usize] = fate as u8;
     }
 
+    /// The ledger cannot show what became of the writes of other objects than registers and sets.
+    fn leave_out(&mut self, object: &Object<'_>) {
+        let writes = Function::all().filter(|one| one.access == Access::Writes);
+        let writes = writes.fold(0, |all, one| all | one.role.bit());
+        for &call in object.calls {
+            if self.calls.is_ok(call) && self.role(call).bit() & writes != 0 {
+                self.unexplained
+                    .add(call, "this claim needs registers or sets");
+            }
+        }
+    }
+
     /// Each acknowledged write of an object is undecided.
     pub(super) fn leave_open(&mut self, object: &Object<'_>, why: impl FnOnce() -> String) {
         self.why.get_or_insert_with(why);
-        for role in [Role::Write, Role::Put, Role::Cas, Role::Delete, Role::Add] {
+        for role in [
+            Role::Write,
+            Role::Put,
+            Role::Cas,
+            Role::Delete,
+            Role::Add,
+            Role::Remove,
+        ] {
             for call in object
                 .with_role(role)
                 .filter(|call| self.calls.is_ok(*call))
@@ -412,10 +443,18 @@ impl<'c> Ledger<'c> {
         is_final: impl Fn(&O) -> bool,
     ) -> Vec<Final> {
         let mut finals: Vec<Final> = Vec::new();
+        let mut nameless = Vec::new();
         for read in calls.iter().filter(|call| is_final(&call.operation)) {
             if let Some(node) = self.calls.node(read.call) {
                 let (call, held) = (read.call, self.calls.result(read.call));
                 finals.push(Final { node, call, held });
+            } else {
+                nameless.push(read.call);
+            }
+        }
+        for call in nameless.into_iter().filter(|_| !finals.is_empty()) {
+            if finals.iter().all(|of| of.held != self.calls.result(call)) {
+                self.unexplained.add(call, "it names no node");
             }
         }
         self.keys_finally_read += usize::from(!finals.is_empty());
@@ -508,7 +547,7 @@ impl<'c> Ledger<'c> {
                 Role::Delete => NIL,
                 _ => self.calls.argument[at],
             },
-            is_element: role == Role::Add,
+            is_element: matches!(role, Role::Add | Role::Remove),
             call: Some(call),
             holder: None,
         }

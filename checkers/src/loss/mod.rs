@@ -10,12 +10,12 @@
 //!
 //! | word | meaning |
 //! |---|---|
-//! | acknowledged | a write, compare-and-set, delete or add that was acknowledged to the client |
+//! | acknowledged | a write, compare-and-set, delete, add or removal that was acknowledged to the client |
 //! | present | some node has it |
-//! | replaced | no node has it, but some node has a value that may have replaced it, or its element was, or may have been, removed |
+//! | replaced | no node has it, but some node has a value that may have replaced it, or the opposite change of its element can have come later |
 //! | replaced later | of these: what is left began to be written after it had been acknowledged |
 //! | overwritten concurrently | of these: its write and that of what is left were concurrent, so that either may win by design (last write wins) |
-//! | **lost** | no node has it, nor any value that can have replaced it: for every final value, a moment by which it certainly took effect comes before the lost write began; or it is an element that no node has |
+//! | **lost** | no node has it, nor any value that can have replaced it: for every final value, a moment by which it certainly took effect comes before the lost write began; or it adds an element that no node has, or removes one that all have |
 //! | lost after seeing | of these: its own process had read or written a value that is left before it began, so that no clock skew excuses the loss |
 //! | undecided | the final reads do not show what became of it |
 //! | recovered | its outcome was unknown, and some node has it; legal |
@@ -29,7 +29,7 @@
 //! [`ledger`] gives every row, with the nodes that lack it, the faults around it and the
 //! promotion after it; [`write_csv`] writes rows as a table.
 //!
-//! **Names**: "lost-write", "lost-element", "dirty-write", "phantom-value",
+//! **Names**: "lost-write", "lost-element", "lost-removal", "dirty-write", "phantom-value",
 //! "duplicate-element"; every lost write with its key, value, node, times, the fault active when
 //! it was acknowledged, what the nemesis did next, and where the logs ended if it promoted.
 //!
@@ -150,10 +150,15 @@ fn explain(ledger: &Ledger<'_>, row: &Row<'_>) -> Anomaly {
     let value = short(&row.value());
     because.push(if row.is_element {
         let nodes: Vec<&str> = finals.iter().map(|of| ledger.name(of.node)).collect();
-        format!(
-            "{value} was acknowledged, but after recovery it is missing from {}.",
-            listed(&nodes)
-        )
+        let nodes = listed(&nodes);
+        match row.is_removal() {
+            true => format!(
+                "The removal of {value} was acknowledged, but after recovery {value} is on {nodes}."
+            ),
+            false => {
+                format!("{value} was acknowledged, but after recovery it is missing from {nodes}.")
+            }
+        }
     } else {
         let instead = finals
             .chunk_by(|one, other| one.held == other.held)
@@ -183,7 +188,9 @@ fn explain(ledger: &Ledger<'_>, row: &Row<'_>) -> Anomaly {
     ops.extend(finals.iter().filter_map(|of| calls.end_index(of.call)));
     ops.sort_unstable();
     ops.dedup();
-    let name = if row.is_element {
+    let name = if row.is_removal() {
+        "lost-removal"
+    } else if row.is_element {
         "lost-element"
     } else {
         "lost-write"
@@ -254,6 +261,7 @@ fn report(name: &str, ledger: &Ledger<'_>) -> Report {
         report.verdict = Verdict::Undecided;
         report.why = Some(why);
     }
+    ledger.unexplained.qualify(&mut report, ledger.calls);
     report
 }
 

@@ -79,6 +79,7 @@ impl Versions<'_> {
         for call in calls.iter().filter(|call| call.outcome != Kind::Fail) {
             if let RegisterOperation::Cas { old, new } = call.operation
                 && old != NIL
+                && new != NIL
                 && self.get(old).writer.is_some()
             {
                 parents.resize(self.list.len(), None);
@@ -128,12 +129,12 @@ impl Versions<'_> {
                         (version.f, version.writer) = (call.ends, Some(call.call));
                     }
                     version.a = call.begins;
-                    continue;
+                } else {
+                    is_unique &= version.writer.is_none() && version.f != BEFORE;
+                    version.writer.get_or_insert(call.call);
+                    version.a = version.a.min(call.begins);
+                    version.f = version.f.min(call.ends);
                 }
-                is_unique &= version.writer.is_none() && version.f != BEFORE;
-                version.writer.get_or_insert(call.call);
-                version.a = version.a.min(call.begins);
-                version.f = version.f.min(call.ends);
             }
             // Nil does not show which delete was seen, if any.
             if let Some(value) = call.operation.seen().filter(|value| *value != NIL) {
@@ -237,7 +238,16 @@ impl Ledger<'_> {
                 versions.get(value).a
             };
             let mut later = held.iter().take_while(|left| left.f >= from);
-            later.any(|left| !lineage.descends(versions.place(value), versions.place(left.value)))
+            // A conditional delete comes after the value that it found, and after that value's ancestors.
+            let last = call
+                .operation
+                .seen()
+                .filter(|_| value == NIL)
+                .unwrap_or(value);
+            later.any(|left| {
+                left.value != last
+                    && !lineage.descends(versions.place(last), versions.place(left.value))
+            })
         };
         // The latest moment by which a value that is left had taken effect.
         let youngest = versions.held().map(|version| version.f).max();

@@ -1,4 +1,5 @@
-//! Sets: an acknowledged element that no node has is lost, unless it was removed.
+//! Sets: an acknowledged element that no node has is lost, unless a removal can have come later. So is the
+//! removal of one that every node has, unless an add can have come later.
 
 use super::ledger::{Fate, Final, Ledger, Left, Stray};
 use crate::by_key::narrow;
@@ -6,6 +7,7 @@ use crate::calls::objects::{Object, Typed, Unreadable};
 use crate::calls::operations::SetOperation;
 use crate::history::Kind;
 use crate::history::dictionary::Interned;
+use crate::sets::removals::Removals;
 
 /// One element of the set at hand.
 #[derive(Clone, Copy, Debug)]
@@ -15,8 +17,7 @@ struct Element {
     failed: Option<u32>,
     /// Whether an add that did not fail is known.
     is_added: bool,
-    /// Whether a remove that did not fail is known: then its absence is right.
-    is_removed: bool,
+
     /// How many nodes have it, and the last of them by place.
     holders: usize,
     last: usize,
@@ -46,7 +47,7 @@ impl Elements<'_> {
                 value,
                 failed: None,
                 is_added: false,
-                is_removed: false,
+
                 holders: 0,
                 last: 0,
                 held: None,
@@ -72,8 +73,7 @@ impl<'c> Ledger<'c> {
                     elements.of(value).failed.get_or_insert(call.call);
                 }
                 SetOperation::Add(value) => elements.of(value).is_added = true,
-                SetOperation::Remove(value) => elements.of(value).is_removed = true,
-                SetOperation::Read(_) | SetOperation::FinalRead(_) => {}
+                SetOperation::Remove(_) | SetOperation::Read(_) | SetOperation::FinalRead(_) => {}
             }
         }
         for (turn, of) in (1..).zip(&finals) {
@@ -113,7 +113,7 @@ impl<'c> Ledger<'c> {
                 });
             }
         }
-        self.judge_adds(object, &calls, finals, &mut elements);
+        self.judge_changes(object, &calls, finals, &mut elements);
         Ok(())
     }
 
@@ -124,7 +124,7 @@ impl<'c> Ledger<'c> {
         }
     }
 
-    fn judge_adds(
+    fn judge_changes(
         &mut self,
         object: &Object<'_>,
         calls: &[Typed<SetOperation<'_>>],
@@ -132,18 +132,26 @@ impl<'c> Ledger<'c> {
         elements: &mut Elements<'_>,
     ) {
         let mut any_lost = false;
+        let removals = Removals::of(object);
         let mut partly: Vec<(u32, u32)> = Vec::new();
         for call in calls {
-            let SetOperation::Add(value) = call.operation else {
-                continue;
+            let (value, adds) = match call.operation {
+                SetOperation::Add(value) => (value, true),
+                SetOperation::Remove(value) if call.outcome == Kind::Ok => (value, false),
+                _ => continue,
             };
             let element = *elements.of(value);
-            let is_held = element.holders > 0;
+            let is_held = if adds {
+                element.holders > 0
+            } else {
+                element.holders < finals.len()
+            };
             let fate = match call.outcome {
                 Kind::Info if is_held => Fate::Recovered,
                 Kind::Info | Kind::Invoke | Kind::Fail => continue,
                 Kind::Ok if is_held => Fate::Present,
-                Kind::Ok if element.is_removed => Fate::Replaced,
+                Kind::Ok if adds && removals.may_be_removed(call.call) => Fate::Replaced,
+                Kind::Ok if !adds && removals.may_be_added(call.call) => Fate::Replaced,
                 Kind::Ok if self.is_settled(object, &finals, call.call) => {
                     any_lost = true;
                     self.lost.push(call.call);
@@ -151,7 +159,11 @@ impl<'c> Ledger<'c> {
                 }
                 Kind::Ok => Fate::Undecided,
             };
-            if is_held && element.holders < finals.len() && !element.is_removed {
+            if adds
+                && is_held
+                && element.holders < finals.len()
+                && !removals.may_be_removed(call.call)
+            {
                 if fate == Fate::Present {
                     self.divergent.push(call.call);
                 }

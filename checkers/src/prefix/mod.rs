@@ -17,7 +17,7 @@ use crate::calls::operations::Role;
 use crate::explain::of_calls;
 use crate::findings::Findings;
 use crate::history::dictionary::{Interned, NIL};
-use crate::stale::growing::{Growth, growth};
+use crate::stale::growing::{Growth, account, growth};
 use crate::stale::register::{Register, proof};
 use crate::stale::{has_versions, is_register};
 use crate::{Budget, Report};
@@ -55,28 +55,33 @@ impl ObjectChecker for Prefix {
             if register.load(object)? && !register.has_deletes() {
                 one_order(object, register, findings);
                 shown.extend(gaps::shown(object.history, register));
-                register.report_siblings(object.history, findings);
             } else {
                 findings.skipped += 1;
                 findings.undecided(|| {
                     let key = object.history.value(object.key);
-                    format!("the same value was written to {key} twice, so it could not be checked")
+                    format!("the same value was written to {key} twice, or it was deleted, so it could not be checked")
                 });
             }
         } else if has_versions(object)
             && let Some(calls) = growth(object)?
         {
             grown(object, &calls, findings);
+            account(object, &calls, findings);
         }
         Ok(())
     }
 
     fn check_history(&self, calls: &Calls, findings: &mut Findings) {
-        let logs = calls.with_roles(&[Role::NodeLog]).filter(|(call, _)| {
-            let result = || calls.values.get(calls.result(*call));
-            calls.is_ok(*call) && matches!(result(), Interned::List(_) | Interned::Nil)
-        });
-        let logs: Vec<u32> = logs.map(|(call, _)| call).collect();
+        let mut logs = Vec::new();
+        for (call, _) in calls
+            .with_roles(&[Role::NodeLog])
+            .filter(|(call, _)| calls.is_ok(*call))
+        {
+            match calls.values.get(calls.result(call)) {
+                Interned::List(_) | Interned::Nil => logs.push(call),
+                _ => findings.unexplained.add(call, "its result is not a list"),
+            }
+        }
         findings.count("logs", logs.len());
         let (compared, conflicts) = logs::conflicts(calls, &logs);
         findings.count("logs_compared", compared);
@@ -127,6 +132,9 @@ fn one_order(object: &Object<'_>, register: &Register, findings: &mut Findings) 
     findings.count("reads_with_node", found.reads);
     findings.count("reads_without_node", found.reads_without_node);
     findings.count("orders_compared", found.compared);
+    for call in &found.unexplained {
+        Register::unexplained(object.history, call, findings);
+    }
     if let Some(steps) = found.cycle {
         findings.count("no_single_order", 1);
         findings.violation(object, "no-single-order", || {

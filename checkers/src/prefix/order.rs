@@ -35,6 +35,8 @@ pub(super) struct Found {
     pub(super) reads_without_node: usize,
     /// Reads after which the same node showed something in a later read.
     pub(super) compared: usize,
+    /// The calls that found what no write explains.
+    pub(super) unexplained: Vec<Typed<RegisterOperation>>,
     /// A cycle, if there is one.
     pub(super) cycle: Option<Vec<Step>>,
 }
@@ -58,12 +60,16 @@ pub(super) fn judge(calls: &Calls, register: &Register) -> Found {
         if let RegisterOperation::Cas { old, new } = call.operation {
             if let (Some(old), Some(new)) = (register.place(old), register.place(new)) {
                 edges.push(edge(narrow(old), narrow(new), NO_CALL));
+            } else {
+                found.unexplained.push(*call);
             }
         } else if let Some(place) = register.shown(call) {
             match calls.node(call.call) {
                 Some(node) => by_node[usize::from(node)].push((call, narrow(place))),
                 None => found.reads_without_node += 1,
             }
+        } else if matches!(call.operation, RegisterOperation::Read(_)) {
+            found.unexplained.push(*call);
         }
     }
     for begun in &by_node {

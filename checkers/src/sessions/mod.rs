@@ -199,7 +199,11 @@ impl Checker for Sessions {
 
     fn judge(&self, calls: &Calls, budget: &Budget) -> Report {
         let analysis = Analysis::of(calls, &self.guarantees, budget);
-        let judged = |&guarantee: &Guarantee| analysis.report(guarantee);
+        let judged = |&guarantee: &Guarantee| {
+            let mut report = analysis.report(guarantee);
+            analysis.rows.unexplained.qualify(&mut report, calls);
+            report
+        };
         if let [one] = self.guarantees.as_slice()
             && one.name() == self.name
         {
@@ -488,12 +492,6 @@ impl<'a> Analysis<'a> {
             Some(format!(
                 "needs unique values: {} written the same value twice and could not be checked",
                 keys(rows.repeated)
-            ))
-        } else if rows.unreadable > 0 {
-            let first = rows.unreadable_why.as_deref().unwrap_or_default();
-            Some(format!(
-                "needs operations of registers: {} left out; the first, {first}",
-                keys(rows.unreadable)
             ))
         } else {
             None

@@ -8,9 +8,13 @@ use super::Lag;
 use super::register::Seen;
 use crate::calls::objects::{Object, ObjectKind, Typed, Unreadable};
 use crate::calls::operations::{CounterOperation, ListOperation};
-use crate::calls::{Calls, NEVER, Rank};
+use crate::calls::{BEFORE, Calls, NEVER, Rank};
+use crate::findings::Findings;
+use crate::hash::Table;
 use crate::history::Kind;
+use crate::history::dictionary::Interned;
 use crate::sorting::sort_by_number;
+use crate::unexplained::UNWRITTEN;
 
 /// Of more changes than this only the last are listed as proof.
 const LISTED: usize = 8;
@@ -38,19 +42,69 @@ pub(crate) fn growth(object: &Object<'_>) -> Result<Option<Vec<Typed<Growth>>>, 
         }
         return Ok(Some(calls));
     }
+    let mut negative = None;
     for call in object.operations() {
         let call = call?;
-        let (number, growth): (i64, fn(u64) -> Growth) = match call.operation {
-            CounterOperation::Change(by) => (by, Growth::By),
-            CounterOperation::Read(sum) => (sum, Growth::Seen),
-            CounterOperation::FinalRead(_) => continue,
-        };
-        let Ok(number) = u64::try_from(number) else {
-            return Ok(None);
-        };
-        calls.push(call.with(growth(number)));
+        match call.operation {
+            CounterOperation::Change(..0) => return Ok(None),
+            CounterOperation::Change(by) => calls.push(call.with(Growth::By(by.unsigned_abs()))),
+            CounterOperation::Read(..0) => negative = negative.or(Some(call.call)),
+            CounterOperation::Read(sum) => calls.push(call.with(Growth::Seen(sum.unsigned_abs()))),
+            CounterOperation::FinalRead(_) => {}
+        }
     }
-    Ok(Some(calls))
+    negative.map_or(Ok(Some(calls)), |call| {
+        Err(Unreadable {
+            call,
+            reason: UNWRITTEN,
+        })
+    })
+}
+
+/// Counts the reads that show more than had begun when they ended, or an element that nobody had begun to append.
+///
+/// **Cost**: O(n log n), and linear in the elements that were read.
+pub(crate) fn account(object: &Object<'_>, calls: &[Typed<Growth>], findings: &mut Findings) {
+    let (history, possible) = (object.history, possible(calls));
+    let mut appended: Table<u32, Rank> = Table::default();
+    if object.kind == ObjectKind::List {
+        let appends = calls
+            .iter()
+            .rev()
+            .filter(|call| matches!(call.operation, Growth::By(_)));
+        appended.extend(appends.map(|call| (history.argument[call.call as usize], call.begins)));
+    }
+    // The last list that was looked up, and by length the moment from which its prefix can have been there.
+    let (mut known, mut since): (&[u32], _) = (&[], vec![BEFORE]);
+    let mut begun = 0_u64;
+    for call in calls {
+        let seen = match call.operation {
+            Growth::By(by) => {
+                begun = begun.saturating_add(by);
+                continue;
+            }
+            Growth::Seen(seen) => seen,
+        };
+        let items = match history.values.get(history.result(call.call)) {
+            Interned::List(items) => items,
+            _ => &[],
+        };
+        if !known.starts_with(items) {
+            if !items.starts_with(known) {
+                since.truncate(1);
+            }
+            for item in &items[since.len() - 1..] {
+                since.push(since[since.len() - 1].max(*appended.get(item).unwrap_or(&NEVER)));
+            }
+            known = items;
+        }
+        let reached = || possible.get(possible.partition_point(|grown| grown.to < seen));
+        if since[items.len()] > call.ends
+            || seen > begun && reached().is_none_or(|grown| grown.at > call.ends)
+        {
+            findings.unexplained.add(call.call, UNWRITTEN);
+        }
+    }
 }
 
 /// How far an object had grown from a moment on.

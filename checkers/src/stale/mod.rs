@@ -8,6 +8,7 @@ mod freshness;
 pub(crate) mod growing;
 mod k_atomicity;
 mod measures;
+mod refusals;
 pub(crate) mod register;
 mod roles;
 mod visibility;
@@ -16,14 +17,14 @@ use std::collections::BTreeMap;
 
 pub use bound::{Bound, NoBound};
 
-use growing::growth;
+use growing::{Growth, growth};
 use measures::Measures;
 use register::{Register, Seen};
 
 use crate::by_object::ObjectChecker;
 use crate::calls::Calls;
-use crate::calls::objects::{Object, ObjectKind, Unreadable};
-use crate::calls::operations::Role;
+use crate::calls::objects::{Object, ObjectKind, Typed, Unreadable};
+use crate::calls::operations::{RegisterOperation, Role};
 use crate::explain::duration;
 use crate::findings::{Findings, LISTED};
 use crate::history::dictionary::NIL;
@@ -101,7 +102,10 @@ fn is_cas(history: &Calls, call: u32) -> bool {
 
 /// What came of the reads of one object.
 enum Judged {
-    Done,
+    /// With the calls that no version explains.
+    Register(Vec<Typed<RegisterOperation>>),
+    /// With all its calls.
+    Growing(Vec<Typed<Growth>>),
     /// Some value may have been written twice.
     Repeated,
     /// The object also shrinks, so that its reads reveal no version.
@@ -118,14 +122,14 @@ fn judge(
         if !register.load(object)? {
             return Ok(Judged::Repeated);
         }
-        register.judge(object.history, each);
+        Ok(Judged::Register(register.judge(object.history, each)))
     } else {
         let Some(calls) = growth(object)? else {
             return Ok(Judged::Shrinks);
         };
         growing::judge(object.history, &calls, each);
+        Ok(Judged::Growing(calls))
     }
-    Ok(Judged::Done)
 }
 
 fn report_repeated(object: &Object<'_>, findings: &mut Findings) {
@@ -177,18 +181,18 @@ impl ObjectChecker for Stale {
         })?;
         tally.count(findings);
         match judged {
-            Judged::Done => {
-                if is_register(object) {
-                    let others = register.observers().count() - tally.reads;
-                    findings.count("reads_not_judged", others);
-                    register.report_siblings(history, findings);
-                    measures.add_register(history, register);
+            Judged::Register(others) => {
+                findings.count("reads_not_judged", others.len());
+                for call in &others {
+                    Register::unexplained(history, call, findings);
                 }
-                self.list(object, register, tally.stale, findings);
+                measures.add_register(history, register);
             }
+            Judged::Growing(calls) => growing::account(object, &calls, findings),
             Judged::Repeated => report_repeated(object, findings),
             Judged::Shrinks => {}
         }
+        self.list(object, register, tally.stale, findings);
         Ok(())
     }
 
@@ -369,11 +373,14 @@ fn describe(object: &Object<'_>, register: &Register, seen: &Seen) -> (Vec<u32>,
         return (proof, conclusion);
     }
     let at = seen.call as usize;
-    let (found, reader, verb) = match is_cas(history, seen.call) {
-        true => (history.argument[at], "compare-and-set", "found"),
-        false => (history.result(seen.call), "read", "returned"),
+    let source = |found| register.source(found, history.ends[at]).unwrap_or(0);
+    let (place, reader, verb) = match register.refused_on(seen.call) {
+        Some(place) => (place, "compare-and-set", "was refused, so at best it found"),
+        None if is_cas(history, seen.call) => {
+            (source(history.argument[at]), "compare-and-set", "found")
+        }
+        None => (source(history.result(seen.call)), "read", "returned"),
     };
-    let place = register.source(found, history.ends[at]).unwrap_or(0);
     let Some(newer) = register.replacer(place) else {
         return (vec![seen.call], String::new());
     };
@@ -386,7 +393,7 @@ fn describe(object: &Object<'_>, register: &Register, seen: &Seen) -> (Vec<u32>,
             NIL => "A delete".to_owned(),
             value => history.value(value).to_string(),
         },
-        history.value(found),
+        history.value(register.versions[place].value),
         match (versions, seen.lag.versions_hi) {
             (1, 1) => "1 version".to_owned(),
             (least, most) if least == most => format!("{least} versions"),

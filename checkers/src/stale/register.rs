@@ -2,11 +2,13 @@
 //!
 //! Every bound comes from two moments of each value: `a`, the earliest at which it can have
 //! taken effect, and `f`, one by which it certainly had. No `f` is before its `a`: a read that
-//! was over before the write of its value began shows nothing, and is not judged.
+//! was over before the write of its value began shows nothing, and is unexplained.
 //!
 //! Each delete makes a version of its own. A successful compare-and-set is also a read of what it expected.
+//! One that was refused with a mismatch is a read of any other value, and the freshest counts.
 
 use super::Lag;
+use super::refusals;
 use crate::by_key::narrow;
 use crate::calls::objects::{Object, Typed, Unreadable};
 use crate::calls::operations::RegisterOperation;
@@ -15,6 +17,7 @@ use crate::findings::Findings;
 use crate::history::Kind;
 use crate::history::dictionary::NIL;
 use crate::sorting::sort_by_number;
+use crate::unexplained::UNWRITTEN;
 
 /// No call.
 pub(crate) const NO_CALL: u32 = u32::MAX;
@@ -74,6 +77,8 @@ pub(crate) struct Register {
     places: Vec<u32>,
     /// For each delete: its `a`, and the place of the delete with the latest `f` so far.
     deletes: Vec<(Rank, u32)>,
+    /// The refusals that are stale or unexplained, in order, each with the place of the freshest version that explains it.
+    refusals: Vec<(u32, Option<usize>)>,
 }
 
 impl Register {
@@ -118,10 +123,12 @@ impl Register {
                 self.push(value, call.begins, call.ends, call.call);
             }
         }
-        for call in calls.iter().filter(|call| call.outcome != Kind::Fail) {
+        let writes = calls
+            .iter()
+            .filter(|call| call.outcome != Kind::Fail && call.operation.written().is_some());
+        for (place, call) in (1..).zip(writes) {
             if let RegisterOperation::Cas { old, new } = call.operation
                 && old != new
-                && let Some(place) = self.place(new)
             {
                 self.versions[place].parent = self.place(old).map(narrow);
             }
@@ -223,17 +230,20 @@ impl Register {
         last
     }
 
-    /// Leaves the claim undecided if a read returned several values: it shows no single version.
-    pub(crate) fn report_siblings(&self, history: &Calls, findings: &mut Findings) {
-        if !history.values.has_composites() {
-            return;
-        }
-        if let Some((call, _)) = self.reads().find(|(_, value)| history.is_composite(*value)) {
-            let index = history.index(call);
-            findings.undecided(|| {
-                format!("the read at index {index} returned several values, not one")
-            });
-        }
+    /// Counts an operation that no version explains.
+    pub(crate) fn unexplained(
+        history: &Calls,
+        call: &Typed<RegisterOperation>,
+        findings: &mut Findings,
+    ) {
+        let reason = match call.operation.seen() {
+            _ if call.outcome == Kind::Fail => {
+                "it was refused, but no client can have written another value by then"
+            }
+            Some(value) if history.is_composite(value) => "it returned several values, not one",
+            _ => UNWRITTEN,
+        };
+        findings.unexplained.add(call.call, reason);
     }
 
     /// The place of the value that a read returned, unless no client had begun to write it.
@@ -249,10 +259,21 @@ impl Register {
         !self.deletes.is_empty()
     }
 
-    /// The reads and successful compare-and-sets, each with the value that it found.
-    pub(super) fn observers(&self) -> impl Iterator<Item = (&Typed<RegisterOperation>, u32)> {
-        let done = self.calls.iter().filter(|call| call.outcome == Kind::Ok);
-        done.filter_map(|call| Some((call, call.operation.seen()?)))
+    /// The place of the version that a stale refusal is taken to have found.
+    pub(super) fn refused_on(&self, call: u32) -> Option<usize> {
+        let at = self
+            .refusals
+            .binary_search_by_key(&call, |one| one.0)
+            .ok()?;
+        self.refusals[at].1
+    }
+
+    /// A moment by which a version had certainly been replaced.
+    pub(super) fn gone(&self, version: &Version) -> Rank {
+        let swapped = version
+            .child
+            .map_or(NEVER, |child| self.versions[child as usize].f);
+        version.replaced.min(swapped)
     }
 
     /// The place of the freshest version that explains a value which was found by that moment.
@@ -266,16 +287,31 @@ impl Register {
         }
     }
 
-    /// Judges every read whose value some client may have written, in the order of their starts.
-    pub(crate) fn judge(&self, history: &Calls, mut each: impl FnMut(Seen)) {
+    /// Judges every read whose value some client may have written, in the order of their starts. Returns the others.
+    pub(crate) fn judge(
+        &mut self,
+        history: &Calls,
+        mut each: impl FnMut(Seen),
+    ) -> Vec<Typed<RegisterOperation>> {
+        self.refusals = refusals::wrong(history, self);
+        let (mut refusals, mut unexplained) = (self.refusals.iter().peekable(), Vec::new());
         let versions = &self.versions;
         let f = |at: usize| versions[self.by_f[at] as usize].f;
         let (mut effective, mut possible) = (0, 0);
         let mut counts = Counts::default();
         // The last delete that has certainly taken effect, or the initial value.
         let mut deleted = 0;
-        for (read, value) in self.observers() {
-            let Some(place) = self.source(value, read.ends) else {
+        for read in &self.calls {
+            let source = match (read.outcome, read.operation.seen()) {
+                (Kind::Ok, Some(value)) => self.source(value, read.ends),
+                (Kind::Fail, _) => match refusals.next_if(|one| one.0 == read.call) {
+                    Some((_, place)) => *place,
+                    None => continue,
+                },
+                _ => continue,
+            };
+            let Some(place) = source else {
+                unexplained.push(*read);
                 continue;
             };
             let i = read.begins;
@@ -291,19 +327,18 @@ impl Register {
             }
             let version = &versions[place];
             let since = |moment: Rank| history.time(i) - history.time(moment.min(i));
-            let swapped = version
-                .child
-                .map_or(NEVER, |child| versions[child as usize].f);
+            let gone = self.gone(version);
             let mut lag = Lag {
-                behind_lo: since(version.replaced.min(swapped)),
-                versions_lo: usize::from(swapped < i),
+                behind_lo: since(gone),
+                versions_lo: usize::from(gone < i),
                 ..Lag::default()
             };
-            if version.replaced < i {
+            // A refusal may have found a value that was replaced earlier, and by fewer.
+            if version.replaced < i && read.outcome == Kind::Ok {
                 counts.add(versions.len(), &self.by_f[..effective]);
                 lag.versions_lo = effective - counts.below(version.newer as usize);
             }
-            let place = if value == NIL { deleted } else { place };
+            let place = if version.value == NIL { deleted } else { place };
             let version = &versions[place];
             lag.behind_hi = since(version.may_be_replaced);
             // What is certainly older began before `version.a`, and mostly before the read.
@@ -319,6 +354,7 @@ impl Register {
                 last: f(effective - 1),
             });
         }
+        unexplained
     }
 
     /// The certainly newer value that certainly took effect first.

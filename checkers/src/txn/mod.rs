@@ -115,6 +115,8 @@ struct Judged {
     open: Option<String>,
     /// The same of single levels.
     unsure: BTreeMap<Level, String>,
+    /// How many transactions cannot be read; `open` names the first.
+    unreadable: usize,
 }
 
 impl Judged {
@@ -165,15 +167,19 @@ impl Judged {
             figures: BTreeMap::new(),
             open: why,
             unsure: BTreeMap::new(),
+            unreadable: 0,
         };
         let spent = || open(Some(crate::budget::SPENT.to_owned()));
         if !budget.allows(calls.len() * BYTES) {
             return spent();
         }
         let table = Table::of(calls);
-        if table.unreadable.is_some() {
+        if let Some((unreadable, _)) = table.unreadable {
             // What they wrote may explain any anomaly.
-            return open(lacking(&table, &Inferred::default(), 0));
+            return Self {
+                unreadable,
+                ..open(lacking(&table, &Inferred::default(), 0))
+            };
         }
         if !budget.allows((calls.len() + table.len()) * BYTES) {
             return spent();
@@ -198,6 +204,7 @@ impl Judged {
             ]),
             open: lacking(&table, &inferred, dependencies),
             unsure: BTreeMap::new(),
+            unreadable: 0,
         };
         judged.direct(&table, &inferred.found);
         if let Some(core) = clear.is_none().then(|| graph.core()).flatten() {
@@ -454,6 +461,7 @@ impl Judged {
             Some(why) => Report::undecided(level.name(), why),
             None => Report::new(level.name(), Verdict::Held),
         };
+        report.add_unexplained(self.unreadable, || self.open.clone().unwrap_or_default());
         for (name, number) in &self.figures {
             report.figure(name, *number);
         }

@@ -157,6 +157,20 @@ fn defined(calls: &[Made], is_set: bool) -> (Vec<Option<Fate>>, usize, usize, us
         })
     };
     let fate = |call: &Made| {
+        let settled = all_read && began.is_some_and(|began| call.ends < began);
+        if call.f == "remove" && call.is_ok() {
+            return Some(match settled {
+                _ if answered
+                    .iter()
+                    .any(|read| !held(read).contains(&call.argument)) =>
+                {
+                    Fate::Present
+                }
+                _ if calls.iter().any(|c| c.may_undo("add", call)) => Fate::Replaced,
+                true => Fate::Lost,
+                false => Fate::Undecided,
+            });
+        }
         let value = written(call)?;
         let is_held = everything.contains(&value);
         match call.kind {
@@ -165,11 +179,9 @@ fn defined(calls: &[Made], is_set: bool) -> (Vec<Option<Fate>>, usize, usize, us
             Kind::Ok if is_held => return Some(Fate::Present),
             Kind::Ok => {}
         }
-        let settled = all_read && began.is_some_and(|began| call.ends < began);
+
         if is_set {
-            let removed = calls
-                .iter()
-                .any(|c| c.f == "remove" && c.kind != Kind::Fail && c.argument == value);
+            let removed = calls.iter().any(|c| c.may_undo("remove", call));
             return Some(match settled {
                 _ if removed => Fate::Replaced,
                 true => Fate::Lost,
@@ -263,7 +275,15 @@ fn the_ledger_agrees_with_its_definition() {
         let expected: BTreeMap<(u64, String), Fate> = calls
             .iter()
             .zip(&fates)
-            .filter_map(|(call, fate)| Some(((call.begins, written(call)?.to_string()), (*fate)?)))
+            .filter_map(|(call, fate)| {
+                Some((
+                    (
+                        call.begins,
+                        written(call).unwrap_or(call.argument.clone()).to_string(),
+                    ),
+                    (*fate)?,
+                ))
+            })
             .collect();
         assert_eq!(found, expected, "{}", context());
         assert_eq!(ledger.count(Fate::Dirty), dirty, "{}", context());

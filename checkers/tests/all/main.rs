@@ -19,6 +19,7 @@ mod read_after_write;
 mod readers;
 mod readers_jepsen;
 mod register_orders;
+mod removals;
 mod resolver;
 mod sessions;
 mod sets;

@@ -291,14 +291,46 @@ fn set_agrees_with_its_definition() {
         let distinct: BTreeSet<&Value> = last.items.iter().collect();
         bad += last.items.len() - distinct.len();
         for add in calls.iter().filter(|c| c.f == "add" && c.kind == Kind::Ok) {
-            let gone = calls
-                .iter()
-                .any(|c| c.f == "remove" && c.kind != Kind::Fail && c.argument == add.argument);
+            let gone = calls.iter().any(|c| c.may_undo("remove", add));
             if last.items.contains(&add.argument) || gone {
             } else if add.ends < last.begins && !last.is_partial {
                 lost += 1;
             } else {
                 late += 1;
+            }
+        }
+        let is_final = |c: &&Made| c.f == "final-read-set" && c.is_ok();
+        let finals = Vec::from_iter(calls.iter().filter(is_final));
+        let are_last = finals.iter().map(|c| c.begins).min() == Some(last.begins);
+        for removal in calls
+            .iter()
+            .filter(|c| c.f == "remove" && c.is_before(last.begins))
+        {
+            let shows = |c: &Made| {
+                c.result
+                    .as_list()
+                    .is_some_and(|all| all.contains(&removal.argument))
+            };
+            let was_seen = |add: &Made| {
+                !add.is_ok()
+                    && calls.iter().any(|c| {
+                        c.f.starts_with("read")
+                            && shows(c)
+                            && c.precedes(removal)
+                            && add.begins <= c.ends
+                    })
+            };
+            if last.items.contains(&removal.argument)
+                && (!are_last || finals.iter().all(|c| shows(c)))
+                && !calls
+                    .iter()
+                    .any(|c| c.may_undo("add", removal) && !was_seen(c))
+            {
+                *(if last.is_partial {
+                    &mut late
+                } else {
+                    &mut lost
+                }) += 1;
             }
         }
         for value in distinct {

@@ -352,9 +352,10 @@ fn what_cannot_be_read_leaves_the_claim_open() {
     assert!(why("0:w1 0:ok").contains("nothing was checked"));
     assert!(why("0:r 0:ok=nil 0:w1 0:ok").contains("none could have been stale"));
     let nil = "0:w1 0:ok 0:wnil 0:ok 0:r 0:ok=nil 0:w1@y 0:ok 0:r@y 0:ok=1";
-    assert!(
-        why(nil).contains("writes nil"),
-        "the read of nil may be fresh"
+    assert_eq!(
+        judge(nil).verdict,
+        Verdict::Held,
+        "a write of nil is a delete"
     );
 }
 

@@ -22,6 +22,8 @@ const OWN_MODEL: &str = "check it with --model-program";
 pub(super) struct Doubts {
     /// The first one.
     why: Option<String>,
+    /// All of them.
+    calls: BTreeSet<u32>,
     /// The keys that may have changed in an unknown way. Nil stands for all.
     keys: BTreeSet<Value>,
     /// A flag that may settle the first one.
@@ -134,6 +136,7 @@ fn reads_without_key(reading: &mut Reading) {
 impl Doubts {
     pub(super) fn add(&mut self, calls: &Calls, at: usize, key: Option<u32>, why: &str) {
         let call = narrow(at);
+        self.calls.insert(call);
         self.why.get_or_insert_with(|| {
             format!("{} at index {} {why}", calls.name(call), calls.index(call))
         });
@@ -311,7 +314,8 @@ impl Doubts {
         };
         report.anomalies.retain(is_sound);
         if report.anomalies.is_empty() {
-            (report.verdict, report.why) = (Verdict::Undecided, Some(why.clone()));
+            report.verdict = Verdict::Undecided;
         }
+        report.add_unexplained(self.calls.len(), || why.clone());
     }
 }

@@ -122,6 +122,8 @@ struct World<'m> {
     looks: Vec<Look<'m>>,
     removed: BTreeSet<Name<'m>>,
     from_nowhere: bool,
+    /// Whether a list has an element without a known add.
+    unexplained: bool,
     in_lists: bool,
 }
 
@@ -232,6 +234,9 @@ impl<'m> World<'m> {
                 failed.contains(&name) && !world.writes.contains_key(&name)
             };
             world.from_nowhere |= seen.iter().any(only_failed);
+            world.unexplained |= seen
+                .iter()
+                .any(|item| !world.writes.contains_key(&(&call.key, item.clone())));
             let names: Vec<Name<'m>> = world.writes.keys().cloned().collect();
             for name in names.iter().filter(|name| name.0 == &call.key) {
                 if world.left_out(name) {
@@ -357,7 +362,7 @@ fn ordered(world: &World<'_>, before: impl Fn(&Name<'_>, &Name<'_>) -> bool) -> 
     let gone = |one: &Name<'_>, other: &Name<'_>| happened(one) && before(one, other);
     Truth {
         violated: world.from_nowhere || world.reversed(gone, true),
-        power: world.reversed(&before, false) && !world.any_left_out(),
+        power: world.reversed(&before, false) && !world.any_left_out() && !world.unexplained,
     }
 }
 

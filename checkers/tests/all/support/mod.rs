@@ -63,6 +63,14 @@ impl Made {
         self.is_ok() && self.ends < time
     }
 
+    /// Whether it is a call of `f` with the other's element that can have taken effect after the other.
+    pub(crate) fn may_undo(&self, f: &str, other: &Self) -> bool {
+        self.f == f
+            && self.may_have_happened()
+            && self.argument == other.argument
+            && !self.precedes(other)
+    }
+
     /// Whether it was certainly over before the other began.
     pub(crate) fn precedes(&self, other: &Self) -> bool {
         self.is_before(other.begins)
