@@ -174,6 +174,11 @@ fn on_keys(verdict: &RunVerdict) -> String {
 }
 
 fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
+    let shows = |anomaly: &str| {
+        verdict
+            .first_finding(claim)
+            .is_some_and(|first| first.anomaly == anomaly)
+    };
     match claim.claim.as_str() {
         "linearizable" => "the history is not linearizable".into(),
         "no-lost-writes" => match verdict.metric(Metric::Lost).filter(|lost| *lost > 0) {
@@ -183,12 +188,7 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
                 thousands(lost),
                 on_keys(verdict)
             ),
-            None if verdict
-                .first_finding(claim)
-                .is_some_and(|first| first.anomaly == "dirty-write") =>
-            {
-                "a write that failed took effect".into()
-            }
+            None if shows("dirty-write") => "a write that failed took effect".into(),
             None => "data is not what was acknowledged".into(),
         },
         "no-stale-reads" => {
@@ -197,6 +197,9 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             let worst = worst.map_or(String::new(), |us| format!(", up to {}", micros(us)));
             let were = if stale == 1 { "was" } else { "were" };
             format!("{} {were} stale{worst}", many(stale, "read"))
+        }
+        "read-after-write" if shows("phantom-read") => {
+            "a read returned a value that no write explains".into()
         }
         "read-after-write" => "a read missed an acknowledged write".into(),
         "no-crash" => {
@@ -221,6 +224,7 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             flaw.map_or("a procedure went wrong", Flaw::harm).into()
         }
         "fails-over" => "the majority took no write without the leader".into(),
+        "convergence" if shows("resurrected-delete") => "deleted data came back".into(),
         "convergence" => "the replicas diverged".into(),
         "recovers" => match verdict.figure(UNRECOVERED.0, UNRECOVERED.1) {
             Some(count) => format!("{} did not recover", many(count, "node")),
