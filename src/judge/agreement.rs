@@ -83,6 +83,10 @@ impl Check {
         for (place, reading) in readings.iter_mut().enumerate() {
             let models = self.models(&reading.calls);
             let notes = self.settle(&mut reading.calls);
+            let mut tokens = (!self.is_asked())
+                .then(|| super::tokens::check(&reading.calls))
+                .flatten();
+            tokens.iter_mut().for_each(|report| reading.qualify(report));
             for model in models
                 .iter()
                 .copied()
@@ -107,6 +111,9 @@ impl Check {
                     time,
                 );
                 one.reading = place;
+                let is_new =
+                    |new: &Report| one.reports.iter().all(|other| other.checker != new.checker);
+                one.reports.extend(tokens.clone().filter(is_new));
                 one.notes.splice(..0, notes.iter().cloned());
                 all.push(one);
                 flags.push(Vec::from_iter(

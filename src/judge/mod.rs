@@ -7,6 +7,7 @@ mod join;
 pub(crate) mod memory;
 mod model_program;
 mod readings;
+mod tokens;
 pub mod verify;
 mod watch;
 mod workload;
@@ -15,11 +16,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use checkers::calls::functions::Access;
 use checkers::calls::objects::ObjectKind;
 use checkers::calls::reading::Reading;
 use checkers::calls::{Assumption, Calls};
 use checkers::compose::side_by_side;
-use checkers::history::{Format, Hints, History, Value, Warning};
+use checkers::history::{Format, Hints, History, Kind, Value, Warning};
 use checkers::model::Known;
 use checkers::{Budget, Checker, Isolation, Level, Linearizable, Report, Verdict};
 
@@ -305,10 +307,11 @@ impl Check {
                 );
             }
             let mut reports = judged(&checkers, calls, budget);
+            // An initial value may explain both.
             let violations = |reports: &[Report]| {
                 reports
                     .iter()
-                    .filter(|r| r.verdict == Verdict::Violated)
+                    .filter(|r| r.verdict == Verdict::Violated || r.number("unexplained").is_some())
                     .count()
             };
             let before = violations(&reports);
@@ -332,8 +335,21 @@ impl Check {
                     calls,
                     budget,
                 );
+                // Where only final reads show an object, their claims take the place of linearizability.
+                let is_unread = |one: &Report| {
+                    one.verdict == Verdict::Undecided
+                        && one.number("keys_undecided") == Some(0)
+                        && one.number("keys_without_reads") > Some(0)
+                        && one.number("unexplained").is_none()
+                };
+                let replaces = matches!(&reports[..], [one] if is_unread(one))
+                    && !more.is_empty()
+                    && !budget.has_run_out();
+                if replaces {
+                    reports.clear();
+                }
                 more.retain(|one| {
-                    one.verdict == Verdict::Violated
+                    (replaces || one.verdict == Verdict::Violated)
                         && reports.iter().all(|other| other.checker != one.checker)
                 });
                 reports.extend(more);
@@ -470,6 +486,9 @@ impl Check {
         }
         if matches!(verdict.status, Status::Held | Status::Violated) {
             notes.extend(check.nil_reads(&calls));
+        }
+        if verdict.status == Status::Held && !calls.has_phases() {
+            notes.extend(failures(&calls));
         }
         notes.extend(check.weaker(&calls, &reports));
         verdict.notes.extend(notes);
@@ -652,6 +671,33 @@ impl Check {
 
 fn is_refuted(report: &Report) -> bool {
     report.checker == Claim::LINEARIZABLE.checker() && report.verdict == Verdict::Violated
+}
+
+/// How little a pass rests on, if most operations or most writes were not acknowledged.
+fn failures(calls: &Calls) -> Option<String> {
+    let (mut all, mut writes) = ([0_i64; 4], [0_i64; 4]);
+    if calls.outcome.iter().all(|outcome| *outcome == Kind::Ok) {
+        return None;
+    }
+    for (access, outcome) in calls.accesses().zip(&calls.outcome) {
+        all[*outcome as usize] += 1;
+        writes[*outcome as usize] += i64::from(access == Access::Writes);
+    }
+    [(all, "operation"), (writes, "write")]
+        .into_iter()
+        .find_map(|(counts, noun)| {
+            let [ok, failed, unknown] =
+                [Kind::Ok, Kind::Fail, Kind::Info].map(|kind| counts[kind as usize]);
+            (ok < failed + unknown).then(|| {
+                format!(
+                    "only {} of {} succeeded: {} failed, and {} had an unknown outcome",
+                    thousands(ok),
+                    many(ok + failed + unknown, noun),
+                    thousands(failed),
+                    thousands(unknown)
+                )
+            })
+        })
 }
 
 /// The first values of registers, each with how many had it, as a note.

@@ -5,6 +5,7 @@
     reason = "helpers of tests may panic as tests may"
 )]
 
+mod conditions;
 mod damage;
 mod flags;
 mod limits;
@@ -41,6 +42,15 @@ fn each_case_has_its_exit_code() {
     }
     for (code, file, part) in [
         (1, "first-append-lost.edn", "has 2 without 1"),
+        (0, "nearly-all-failed.edn", "20 failed"),
+        (1, "remove-lost.jsonl --claim convergence", "came back"),
+        (
+            1,
+            "remove-lost.jsonl --claim no-lost-writes",
+            "lost-removal",
+        ),
+        (1, "token-granted-twice.edn", "Token 41"),
+        (1, "run-reads-garbage", "10 operations are unexplained"),
         (1, "appends-out-of-order.edn", "has 2 before 1"),
         (
             0,

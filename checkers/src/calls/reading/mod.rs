@@ -8,6 +8,7 @@
 //!
 //! | step | file |
 //! |---|---|
+//! | writes with `If-Match` | `conditions` |
 //! | the shapes of each function | `shapes` |
 //! | a key inside the values | `keys` |
 //! | the meanings that shapes and `names` allow | `meanings` |
@@ -22,6 +23,7 @@
 //! | what is left unexplained | `doubts` |
 
 mod choice;
+pub(crate) mod conditions;
 mod doubts;
 mod edit;
 mod homonyms;
@@ -129,6 +131,8 @@ impl Reading {
         if first.calls.has_phases() {
             return vec![first];
         }
+        first.calls.trusts_mismatches = given.model == Some(Known::CasRegister);
+        conditions::read(&mut first, given);
         first.survey();
         values::blank_arguments(&mut first);
         let keyed = keys::read(first, given).into_iter();

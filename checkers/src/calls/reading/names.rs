@@ -208,12 +208,12 @@ pub(crate) fn absence(says: &impl Fn(&str) -> bool) -> Option<&'static str> {
 }
 
 /// Whether a field of this name is likely to hold the value.
-pub(super) fn is_value(field: &str) -> bool {
+pub(crate) fn is_value(field: &str) -> bool {
     has("value val v data body payload", field)
 }
 
 /// Whether a field of this name holds the version of a value.
-pub(super) fn is_version(field: &str) -> bool {
+pub(crate) fn is_version(field: &str) -> bool {
     is_one_of("version revision rev etag", field)
 }
 
@@ -248,6 +248,72 @@ pub(crate) fn is_success(word: &str, operation: &str) -> bool {
 pub(crate) fn is_expected(field: &str) -> bool {
     let is = |word: &String| has("old from expected expect prev previous compare", word);
     words(field).iter().any(is)
+}
+
+/// How a field makes a write conditional.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Precondition {
+    /// It names the version that must be there, as `If-Match` does.
+    Match,
+    /// `If-None-Match`.
+    NoneMatch,
+    /// It does if it is false, as `overwrite` does.
+    Waived,
+    Other,
+}
+
+pub(crate) fn precondition(field: &str) -> Option<Precondition> {
+    const WORDS: &str = "if unless cond condition conditions conditional precondition preconditions nx xx cas \
+        expected expect exclusive excl must only";
+    let whole = words(field).concat();
+    if whole.contains("nonematch") {
+        Some(Precondition::NoneMatch)
+    } else if whole.contains("ifmatch")
+        || is_one_of("if", field)
+            && is_one_of("match version etag", field)
+            && !is_one_of("not", field)
+    {
+        Some(Precondition::Match)
+    } else if is_one_of("overwrite replace upsert", field) || whole == "prevexist" {
+        Some(Precondition::Waived)
+    } else {
+        (is_one_of(WORDS, field) && !is_status(field)).then_some(Precondition::Other)
+    }
+}
+
+/// Whether a field is `If-Match` or `If-None-Match`.
+pub(crate) fn is_header(field: &str) -> bool {
+    matches!(
+        precondition(field),
+        Some(Precondition::Match | Precondition::NoneMatch)
+    )
+}
+
+/// The condition that a text such as `If-Match: 7` or `NX` states, and its operand.
+pub(crate) fn header(text: &str) -> Option<(Precondition, &str)> {
+    let start = text.trim_start_matches(['{', '"', '\'', ' ']).get(..2)?;
+    ["if", "nx", "xx"]
+        .iter()
+        .find(|word| word.eq_ignore_ascii_case(start))?;
+    let (name, operand) = text.split_once([':', '=']).unwrap_or((text, "true"));
+    Some((
+        precondition(name)?,
+        operand.trim_matches(['}', '"', '\'', ' ']),
+    ))
+}
+
+/// Whether a field of this name holds a fencing token.
+pub(crate) fn is_token(field: &str) -> bool {
+    is_one_of("token fence fencing", field)
+}
+
+/// Whether a field of this name counts what an operation has changed, as `deleted` and `rows_affected` do.
+pub(super) fn is_count(field: &str, operation: &str) -> bool {
+    let is_own = |word: &String| is_success(word, operation) && !is_done(word);
+    // Of a set, a bare count may be its size.
+    words(field).iter().any(is_own)
+        || is_one_of("affected rowcount changes", field)
+        || operation == "delete" && has("n count rows", field)
 }
 
 /// Whether it holds the new value.

@@ -17,7 +17,15 @@ use crate::history::{Kind, Value};
 pub(super) fn read(reading: &mut Reading, given: &Given) {
     named_pairs(reading);
     documents(reading);
-    rows(reading);
+    // These claims are about lists, however short.
+    if !given
+        .checkers
+        .iter()
+        .any(|name| ["causal-reverse", "sequential-keys"].contains(name))
+    {
+        rows(reading);
+    }
+    tokens(reading);
     if given.absent.is_empty() {
         absent_values(reading, given);
     }
@@ -363,6 +371,35 @@ fn empty_objects(reading: &mut Reading) {
     }
     calls.objects.take();
     reading.survey();
+}
+
+/// The one number in a grant whose name speaks of a fencing token is its `token`.
+fn tokens(reading: &mut Reading) {
+    let Some((f, _)) = reading
+        .profile("acquire")
+        .filter(|(_, one)| one.answers & MAP != 0)
+    else {
+        return;
+    };
+    let (calls, mut known) = (&mut reading.calls, Table::default());
+    let token = calls.values.text("token");
+    for at in calls.of_function(f) {
+        let mut all = fields(calls, calls.result[at]).to_vec();
+        if calls.is_echo(at) || all.iter().any(|one| one[0] == token) {
+            continue;
+        }
+        let mut named = all.iter_mut().filter(|[name, value]| {
+            number(calls, *value).is_some()
+                && *known
+                    .entry(*name)
+                    .or_insert_with(|| text(calls, *name).is_some_and(names::is_token))
+        });
+        if let (Some([name, _]), None) = (named.next(), named.next()) {
+            *name = token;
+            all.sort_by_key(|one| text(calls, one[0]));
+            calls.result[at] = calls.values.map(all.as_flattened());
+        }
+    }
 }
 
 /// An increment without an argument counts one.

@@ -223,6 +223,22 @@ fn flags(reading: &mut Reading, f: u16, role: Role) -> Option<String> {
         let mut named = all
             .iter()
             .filter(|[name, value]| is_flag(*value) && text(calls, *name).is_some_and(is_outcome));
+        // `{"deleted": 1}`. A write may count no change where the value was there already.
+        let count = || {
+            all.iter().find_map(|[name, count]| {
+                let flag = match (
+                    number(calls, *count).or_else(|| text(calls, *count)?.parse().ok())?,
+                    role,
+                ) {
+                    (0, Role::Delete | Role::Remove) => FALSE,
+                    (1, Role::Delete | Role::Remove | Role::Add | Role::Write | Role::Put) => TRUE,
+                    _ => return None,
+                };
+                let is_fine = status(calls, all).is_none_or(|word| says_done(calls, word))
+                    && all.iter().all(|one| one[1] != FALSE);
+                (is_fine && names::is_count(text(calls, *name)?, &operation)).then_some(flag)
+            })
+        };
         let flag = match (items(calls, result), named.next(), named.next()) {
             ([echo @ .., flag], ..) if echo == [asked] || echo == items(calls, asked) => {
                 Some(*flag).filter(|flag| is_flag(*flag) && !echo.is_empty())
@@ -251,7 +267,9 @@ fn flags(reading: &mut Reading, f: u16, role: Role) -> Option<String> {
             {
                 Some(TRUE)
             }
-            _ => (shape(calls, result) == MAP && all.iter().all(is_blank)).then_some(NIL),
+            _ => count().or_else(|| {
+                (shape(calls, result) == MAP && all.iter().all(is_blank)).then_some(NIL)
+            }),
         };
         is_changed |= flag.is_some();
         calls.result[at] = flag.unwrap_or(result);

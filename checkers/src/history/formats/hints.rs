@@ -51,6 +51,12 @@ impl Hints {
             })
     }
 
+    /// Whether a flag says what this field is, or one inside it.
+    pub(super) fn names(&self, field: &str) -> bool {
+        let mut all = self.key_fields().chain(self.scoped().map(|one| one.0));
+        all.any(|path| path == field || path.split('.').next() == Some(field))
+    }
+
     /// The names of the fields of the key.
     pub(super) fn key_fields(&self) -> impl Iterator<Item = &str> {
         let fields = self.scoped().filter(|one| one.1 == "key").map(|one| one.0);

@@ -13,6 +13,7 @@
 use std::collections::BTreeMap;
 
 use super::call_lines::may_be_result;
+use super::conditions::{Conditions, Remarks};
 use super::fields::{Field, Fields};
 use super::hints::{Hints, Inferred, Unit};
 use super::spare::{Denial, Spare};
@@ -64,6 +65,9 @@ pub(super) struct Conventions {
     has_invocations: bool,
     has_keys: bool,
     spare: Spare,
+    conditions: Conditions,
+    /// Those of the entry at hand.
+    remarks: Remarks,
 
     /// The unknown field that was taken for a result.
     result: Option<String>,
@@ -73,7 +77,7 @@ impl Conventions {
     /// Whether keys are independent, once events of numbered clients need nothing else from here.
     pub(super) fn settled(&self) -> Option<bool> {
         self.independent
-            .filter(|_| self.has_numbered && self.unit().is_none())
+            .filter(|_| self.has_numbered && self.unit().is_none() && self.conditions.is_idle())
     }
 
     pub(super) fn new(options: Options) -> Self {
@@ -100,6 +104,7 @@ impl Conventions {
         let mut inferred = Inferred {
             said: key
                 .chain(result)
+                .chain(self.conditions.said())
                 .chain(self.unit().map(Unit::said))
                 .collect(),
             key_fields: self.key.clone(),
@@ -115,6 +120,22 @@ impl Conventions {
             self.spare.offer_keys(hints.is_part, &mut inferred);
         }
         inferred
+    }
+
+    /// Takes a write's condition out of the unknown fields.
+    fn find_condition<'a>(&mut self, fields: &mut Fields<'a>, tape: &Tape<'a>) {
+        let Some(hints) = &self.hints else { return };
+        let f = fields.f.map_or("", |f| text(f, "", tape));
+        fields.others.retain(|&(name, node, source)| {
+            hints.names(name)
+                || !self.conditions.note(
+                    &mut self.remarks,
+                    f,
+                    name,
+                    text(node, source, tape),
+                    Some(tape.view(node)),
+                )
+        });
     }
 
     /// Looks for the key among the unknown fields of a client's entry.
@@ -222,6 +243,7 @@ impl Conventions {
         sink: &mut impl Sink,
     ) -> Result<(), String> {
         if fields.process != Some(Process::Nemesis) {
+            self.find_condition(fields, tape);
             self.find_result(fields, tape);
             fields.value = tape.with_fractions(fields.value);
             self.find_key(fields, tape);
@@ -271,7 +293,17 @@ impl Conventions {
         if let Some(unit) = self.unit() {
             event.time = event.time.map(|time| time.saturating_mul(unit.nanos()));
         }
-        sink.event(&event);
+        if event.kind != Kind::Invoke
+            && self.remarks.has_condition()
+            && self.has_invocations
+            && !self.conditions.is_open(event.process)
+        {
+            self.remarks.drop_late_condition()?;
+        }
+        self.conditions.pass(&event, None, &self.remarks, sink);
+        if !self.remarks.is_empty() {
+            self.remarks = Remarks::default();
+        }
         Ok(())
     }
 

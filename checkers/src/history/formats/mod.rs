@@ -4,6 +4,7 @@ pub mod binary;
 mod bincode;
 mod call_lines;
 pub mod cobra;
+mod conditions;
 pub(super) mod deprecated;
 mod edn;
 mod fields;

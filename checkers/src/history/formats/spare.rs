@@ -26,6 +26,9 @@ struct Column {
     /// Its first values, each with the first function that had it.
     values: BTreeMap<String, String>,
     repeats: bool,
+    is_token: bool,
+    /// The function that was granted a number in it, if it may hold a fencing token.
+    grant: Option<String>,
     /// Whether different functions have a value in common, as reads and writes of a key do.
     is_shared: bool,
     /// By value and function: what it says, and whether its name leaves no doubt about that.
@@ -113,6 +116,7 @@ impl Spare {
                 || names::is_refusal(name);
             let column = Column {
                 is_circumstance: names::is_circumstance(name),
+                is_token: names::is_token(name),
                 is_telling,
                 ..Column::default()
             };
@@ -148,6 +152,13 @@ impl Spare {
         is_given: bool,
     ) -> Option<Denial> {
         let column = self.column(name)?;
+        if column.is_token
+            && column.grant.is_none()
+            && text.parse::<i64>().is_ok()
+            && operation(f) == "acquire"
+        {
+            column.grant = Some(f.to_owned());
+        }
         let is_word = || text.len() < 16 && !text.contains(|c: char| c.is_ascii_digit());
         if !(is_given || column.is_telling || !column.is_circumstance && is_word()) {
             return None;
@@ -175,7 +186,7 @@ impl Spare {
             .is_some_and(|column| column.denied(true).next().is_some())
     }
 
-    /// Offers the fields that may hold the outcome.
+    /// Offers the fields that may hold the outcome, or a fencing token.
     pub(super) fn offer_outcomes(&self, inferred: &mut Inferred) {
         for (name, column) in &self.0 {
             if self.is_used(name) {
@@ -183,11 +194,19 @@ impl Spare {
                     .said
                     .push((format!("{name} as success"), "--field"));
             }
+            let field = |field: &str| Choice::Field(name.clone(), field.to_owned());
+            if let Some(f) = &column.grant {
+                inferred.alternatives.push(Alternative::new(
+                    field("none"),
+                    field(&format!("result:{f}")),
+                    true,
+                ));
+            }
             let denied = Vec::from_iter(column.denied(false));
             if denied.is_empty() {
                 continue;
             }
-            let field = |field: &str| Choice::Field(name.clone(), field.to_owned());
+
             let varies = |f: &&str| {
                 column
                     .denials

@@ -565,6 +565,7 @@ impl Layout {
                 && !names::is_circumstance(&one.name)
                 && !names::is_scope(&one.name)
                 && !names::is_presence(&one.name)
+                && !names::is_header(&one.name)
                 && !names::is_success(&one.name, "cas")
         }) {
             return Err(format!(
@@ -702,7 +703,9 @@ impl Layout {
     fn infer_value(&mut self, sample: &Sample) -> Result<(), String> {
         let mut free = self.free(sample);
         free.retain(|(_, column)| {
-            !column.cells.is_empty() && !names::is_circumstance(&column.name)
+            !column.cells.is_empty()
+                && !names::is_circumstance(&column.name)
+                && !names::is_header(&column.name)
         });
         for (_, column) in &free {
             misspelled(&column.name, |field| self.wants(field))?;

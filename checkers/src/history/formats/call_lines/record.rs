@@ -16,6 +16,7 @@ use crate::hash::Table;
 use crate::history::columns::Names;
 use crate::history::dictionary::{Dictionary, FALSE, NIL};
 
+use crate::history::formats::conditions::{Conditions, Remarks, spelled};
 use crate::history::formats::hints::{Hints, Inferred, Unit};
 use crate::history::formats::spare::{Denial, Spare, is_no_error};
 use crate::history::{COUNTED, Kind, ReadError, ValueRef, Warning};
@@ -32,6 +33,8 @@ struct Row {
     result: u32,
     node: u32,
     error: u32,
+    /// The place of its remarks; those at 0 are empty.
+    remarks: u32,
     f: u16,
     kind: Kind,
 }
@@ -58,6 +61,8 @@ pub(super) struct Records {
     /// Unknown fields, each with the first line that has it.
     ignored: BTreeMap<String, usize>,
     spare: Spare,
+    conditions: Conditions,
+    remarks: Vec<Remarks>,
     hints: Hints,
     /// The fields of the key, if there are several.
     key: Vec<String>,
@@ -117,6 +122,8 @@ impl Records {
             open: Table::default(),
             ignored: BTreeMap::new(),
             spare: Spare::default(),
+            conditions: Conditions::default(),
+            remarks: vec![Remarks::default()],
             hints: hints.clone(),
             nemesis: None,
         }
@@ -189,6 +196,7 @@ impl Records {
             node,
             error,
             kind: Kind::Info,
+            remarks: 0,
         };
         if self.forms[usize::from(row.f)].compares && self.layout.has(Field::Expected) && invokes {
             let new = [Field::New, Field::Value]
@@ -218,7 +226,7 @@ impl Records {
         if cells.0.iter().flatten().count() < all.len() || cells.get(Field::Success).is_some() {
             let is_ok = typed.map_or(error == NIL, |kind| kind == Kind::Ok)
                 && (!is_event || cells.kind(Field::Phase, &self.hints)? == Kind::Ok);
-            denial = self.note_unknown(all, &cells, &row, invokes, is_ok)?;
+            denial = self.note_unknown(all, &cells, &mut row, invokes, is_ok)?;
         }
         match denial {
             Some(Denial::Refused) => row.result = FALSE,
@@ -290,11 +298,12 @@ impl Records {
         &mut self,
         all: &[Cell<'_>],
         known: &Cells<'_>,
-        row: &Row,
+        row: &mut Row,
         invokes: bool,
         is_ok: bool,
     ) -> Result<Option<Denial>, String> {
         let f = &self.fs.list()[usize::from(row.f)];
+        let mut remarks = Remarks::default();
         let success = known.get(Field::Success).filter(|_| is_ok);
         let mut denial =
             success.and_then(|cell| self.spare.acknowledged(cell.name, cell.text()?, f, true));
@@ -302,6 +311,12 @@ impl Records {
             let (None, Some(text)) = (self.layout.field(position, cell.name), cell.text()) else {
                 continue;
             };
+            if self
+                .conditions
+                .note(&mut remarks, f, cell.name, text, cell.json)
+            {
+                continue;
+            }
             if !self.ignored.contains_key(cell.name) && self.ignored.len() < 10 {
                 misspelled(cell.name, |field| known.0[field as usize].is_none())?;
                 self.ignored.insert(cell.name.to_owned(), row.line as usize);
@@ -319,14 +334,13 @@ impl Records {
                 continue;
             };
             for (name, value) in inner {
-                let text = match value {
-                    ValueRef::Str(text) => text.to_owned(),
-                    ValueRef::Int(number) => number.to_string(),
-                    ValueRef::Bool(flag) => flag.to_string(),
-                    _ => continue,
-                };
+                let Some(text) = spelled(value) else { continue };
                 note(&format!("{}.{name}", cell.name), &text, true);
             }
+        }
+        if !remarks.is_empty() {
+            row.remarks = crate::by_key::narrow(self.remarks.len());
+            self.remarks.push(remarks);
         }
         Ok(denial)
     }
@@ -452,6 +466,14 @@ impl Records {
         if begun.kind == Kind::Invoke {
             return Err("its type is that of an invocation, but it completes one".to_owned());
         }
+        match (begun.remarks, row.remarks) {
+            (_, 0) => {}
+            (0, later) => begun.remarks = later,
+            (own, later) => {
+                let later = std::mem::take(&mut self.remarks[later as usize]);
+                self.remarks[own as usize].join(later);
+            }
+        }
         let has_own = row.result != NIL || self.layout.reads_have_results;
         begun.result = if has_own { row.result } else { row.argument };
         (begun.end, begun.error) = (row.start, row.error);
@@ -555,7 +577,8 @@ impl Records {
 
     /// What the events cannot carry.
     pub(super) fn warnings(&mut self) -> Result<Vec<Warning>, ReadError> {
-        self.ignored.retain(|name, _| !self.spare.is_used(name));
+        self.ignored
+            .retain(|name, _| !self.spare.is_used(name) && !self.conditions.is_used(name));
         let faults = self
             .nemesis
             .map(|line| Warning::new(line, "the records of the nemesis are left out"));

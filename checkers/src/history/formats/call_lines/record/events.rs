@@ -10,6 +10,7 @@ use super::{Records, Row};
 use crate::hash::Table;
 use crate::history::dictionary::{Interned, NIL};
 use crate::history::event::Tape;
+use crate::history::formats::conditions::Conditions;
 use crate::history::{Event, Inferred, Kind, Nanos, Process, ReadError, Sink, Unit};
 
 impl Records {
@@ -56,6 +57,8 @@ impl Records {
             self.spare.offer_keys(self.hints.is_part, &mut inferred);
         }
         self.offer_counts(&mut inferred);
+        inferred.said.extend(self.conditions.said());
+        let mut conditions = std::mem::take(&mut self.conditions);
         self.values.forget_index();
         // The last is the first, so that memory is given back while the sink fills.
         self.rows
@@ -83,7 +86,14 @@ impl Records {
             // At equal times the operations of one client keep their order.
             while let Some(end) = ends.first_entry().filter(|end| end.key().0 <= start) {
                 let ((time, _), (row, process)) = end.remove_entry();
-                self.emit(&row, row.kind, time, process, &mut tape, sink);
+                self.emit(
+                    &row,
+                    row.kind,
+                    time,
+                    process,
+                    (&mut tape, &mut conditions),
+                    sink,
+                );
             }
             let (process, before) = clients.get_mut(&row.client).expect("all are numbered");
             match before.replace(row) {
@@ -93,7 +103,14 @@ impl Records {
                 Some(before) if before.end > row.start => return Err(self.overlap(&before, &row)),
                 _ => {}
             }
-            self.emit(&row, Kind::Invoke, start, *process, &mut tape, sink);
+            self.emit(
+                &row,
+                Kind::Invoke,
+                start,
+                *process,
+                (&mut tape, &mut conditions),
+                sink,
+            );
             match row.end.since(first, unit) {
                 Some(end) => _ = ends.insert((end, place), (row, *process)),
                 None if row.kind == Kind::Info => {}
@@ -101,7 +118,14 @@ impl Records {
             }
         }
         for ((time, _), (row, process)) in ends {
-            self.emit(&row, row.kind, time, process, &mut tape, sink);
+            self.emit(
+                &row,
+                row.kind,
+                time,
+                process,
+                (&mut tape, &mut conditions),
+                sink,
+            );
         }
         Ok(inferred)
     }
@@ -119,7 +143,7 @@ impl Records {
         kind: Kind,
         time: Nanos,
         process: u32,
-        tape: &mut Tape<'r>,
+        (tape, conditions): (&mut Tape<'r>, &mut Conditions),
         sink: &mut impl Sink,
     ) {
         tape.clear();
@@ -132,7 +156,9 @@ impl Records {
             },
             tape,
         );
-        sink.event(&Event {
+        let argument = (kind == Kind::Ok && !conditions.is_idle())
+            .then(|| self.values.unfold(row.argument, tape));
+        let event = Event {
             line: row.line as usize,
             index: None,
             time: self.is_timed().then_some(time),
@@ -143,7 +169,13 @@ impl Records {
             value: tape.view(value),
             node: self.text(row.node),
             error: self.text(row.error).filter(|_| kind != Kind::Invoke),
-        });
+        };
+        conditions.pass(
+            &event,
+            argument.map(|one| tape.view(one)),
+            &self.remarks[row.remarks as usize],
+            sink,
+        );
     }
 
     fn overlap(&self, before: &Row, row: &Row) -> ReadError {
