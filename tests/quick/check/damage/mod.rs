@@ -1,6 +1,7 @@
 //! `schism check` never gives the opposite of a claim's definition, on histories that no checker's author chose:
 //! correct ones with random damage, and all tiny ones. `SCHISM_DAMAGE` multiplies the former, and lengthens the latter.
 
+mod accounting;
 mod definitions;
 mod history;
 mod mutator;
@@ -69,7 +70,7 @@ impl Comparison {
         }
     }
 
-    fn add(&mut self, histories: &[Vec<Call>], claims: &str, way: Way) {
+    fn check(&self, histories: &[Vec<Call>], claims: &str, way: Way) -> Vec<RunVerdict> {
         let (flags, claims): (Vec<&str>, Vec<&str>) = words(claims)
             .into_iter()
             .partition(|word| word.starts_with("--"));
@@ -96,6 +97,11 @@ impl Comparison {
             String::from_utf8_lossy(&output.stderr),
             written(&histories[verdicts.len()], false)
         );
+        verdicts
+    }
+
+    fn add(&mut self, histories: &[Vec<Call>], claims: &str, way: Way) {
+        let (verdicts, claims) = (self.check(histories, claims, way), words(claims));
         for (calls, verdict) in histories.iter().zip(verdicts) {
             for one in verdict
                 .claims

@@ -43,7 +43,7 @@ fn rearrange<T: Clone>(list: &mut Vec<T>, rng: &mut ChaCha8Rng) {
 }
 
 /// All parts of a value, each with its JSON pointer.
-fn parts(value: &Value, path: String) -> Vec<(String, &Value)> {
+pub(super) fn parts(value: &Value, path: String) -> Vec<(String, &Value)> {
     let mut all: Vec<_> = match value {
         Value::Array(items) => (0..)
             .zip(items)
