@@ -105,6 +105,11 @@ fn garbage_changes_the_verdict_or_the_count_of_unexplained_operations() {
                     &mut ChaCha8Rng::seed_from_u64(seed),
                 ))
             })
+            .filter(|calls| {
+                calls
+                    .iter()
+                    .any(|call| call.is_ok() && !garbage(call).is_empty())
+            })
             .peekable();
         // Few small histories could have violated some of the claims, and only those are held.
         while all.peek().is_some()
