@@ -4,6 +4,9 @@
 //! Only clients and steps get the value back: from this process, or from the variable of that name.
 //! Text that comes from outside, such as errors and logs, is scrubbed.
 
+mod forms;
+pub(crate) mod literals;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
@@ -51,6 +54,8 @@ static REFERENCE: LazyLock<Regex> =
 pub(crate) struct Vault {
     by_name: BTreeMap<String, String>,
     all: BTreeSet<String>,
+    /// What is scrubbed: the forms of those, and of the secrets that were only in the environment.
+    forms: BTreeSet<String>,
 }
 
 fn vault() -> MutexGuard<'static, Vault> {
@@ -78,7 +83,40 @@ pub(crate) fn remember(value: &str) {
             .captures_iter(value)
             .filter_map(|found| found.iter().flatten().last());
         let parts = inner.map(|part| part.as_str()).chain([value]);
-        vault().all.extend(parts.map(str::to_owned));
+        let mut vault = vault();
+        for part in parts {
+            vault.forms.extend(forms::of(part));
+            vault.all.insert(part.to_owned());
+        }
+    }
+}
+
+/// The variables of this process whose name or form says that they have a secret, each with that secret.
+pub(crate) fn of_environment() -> &'static [(String, String)] {
+    static ALL: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
+        let all = std::env::vars_os().filter_map(|(name, value)| {
+            let (name, value) = (name.into_string().ok()?, value.into_string().ok()?);
+            let is_named = KEY.is_match(&name)
+                || name.ends_with("_AUTH")
+                || literals::is_setting(&name, &value);
+            let is_setting = name == "PWD" || ["", "0", "1", "true", "false"].contains(&&*value);
+            let secret = match is_named {
+                true => Some(&*value).filter(|_| !is_setting),
+                false => may_have_secret(&value)
+                    .then(|| inline(&value).next())
+                    .flatten(),
+            };
+            Some((name, secret?.to_owned()))
+        });
+        all.collect()
+    });
+    &ALL
+}
+
+/// Scrubs a secret that a client inherits, and may or may not use. A plain word would garble logs, so it stays.
+pub(crate) fn remember_inherited(value: &str) {
+    if literals::looks_secret(value) {
+        vault().forms.extend(forms::of(value));
     }
 }
 
@@ -140,9 +178,29 @@ pub(crate) fn of_container(node: &str, variable: &str) -> Option<String> {
 /// Replaces the secrets in the settings of a system by markers.
 pub(crate) fn hide(system: &str, data: &mut Data) {
     hide_named(system, "", data);
+    // These are numbered apart, so the markers of stored trials keep their meaning.
+    hide_literals(&format!("{system}-text"), "", data);
     let known = vault().by_name.clone();
     for (name, value) in known.iter().filter(|(_, value)| value.len() >= DISTINCTIVE) {
         map_texts(data, &|text| text.replace(value, &format!("<{name}>")));
+    }
+}
+
+fn hide_literals(system: &str, key: &str, data: &mut Data) {
+    match data {
+        Data::String(text) if literals::is_setting(key, text) => *text = marker(system, text),
+        Data::String(text) => {
+            for secret in literals::all(&text.clone(), false) {
+                *text = text.replace(secret, &marker(system, secret));
+            }
+        }
+        Data::Array(items) => items
+            .iter_mut()
+            .for_each(|item| hide_literals(system, key, item)),
+        Data::Object(fields) => fields
+            .iter_mut()
+            .for_each(|(key, value)| hide_literals(system, key, value)),
+        _ => {}
     }
 }
 
@@ -261,13 +319,18 @@ pub(crate) fn missing(text: &str) -> Option<String> {
 /// Whether settings seem to have a secret.
 pub(crate) fn are_in(data: &Data) -> bool {
     match data {
-        Data::String(text) => may_have_secret(text) && inline(text).next().is_some(),
+        Data::String(text) => {
+            may_have_secret(text) && inline(text).next().is_some()
+                || !literals::all(text, false).is_empty()
+        }
         Data::Array(items) => items
             .iter()
             .any(|item| item == "AUTH" || item == "--password" || are_in(item)),
-        Data::Object(fields) => fields
-            .iter()
-            .any(|(key, value)| KEY.is_match(key) || are_in(value)),
+        Data::Object(fields) => fields.iter().any(|(key, value)| {
+            KEY.is_match(key)
+                || literals::is_setting(key, value.as_str().unwrap_or_default())
+                || are_in(value)
+        }),
         _ => false,
     }
 }
@@ -287,16 +350,46 @@ pub(crate) fn are_known() -> bool {
 
 /// The text without any secret that this process knows.
 pub(crate) fn scrub(text: &str) -> String {
+    without(text, SHORTEST)
+}
+
+/// The same for a file that must still work. A short secret may be a word of its code, so that goes only from lines about a login.
+pub(crate) fn scrub_file(text: &str) -> String {
+    let text = without(text, DISTINCTIVE);
+    String::from_iter(
+        text.split_inclusive('\n')
+            .map(|line| match literals::is_about_login(line) {
+                true => scrub(line),
+                false => line.to_owned(),
+            }),
+    )
+}
+
+fn without(text: &str, shortest: usize) -> String {
     let vault = vault();
-    let mut found: Vec<&String> = vault
-        .all
+    let mut found = BTreeSet::new();
+    for form in vault
+        .forms
         .iter()
-        .filter(|value| value.len() >= SHORTEST && text.contains(*value))
-        .collect();
-    found.sort_by_key(|value| std::cmp::Reverse(value.len()));
+        .filter(|form| form.len() >= shortest || literals::looks_secret(form))
+    {
+        found.extend(text.contains(form).then_some(form.as_str()));
+        found.extend(forms::cut_off(form, text));
+    }
+    let mut found = Vec::from_iter(found);
+    found.sort_by_key(|form| std::cmp::Reverse(form.len()));
     found
         .into_iter()
-        .fold(text.to_owned(), |text, value| text.replace(value, "***"))
+        .fold(text.to_owned(), |text, form| text.replace(form, "***"))
+}
+
+/// Whether data that cannot be scrubbed has a secret. A short one may be there by chance, and does not count.
+pub(crate) fn are_in_bytes(bytes: &[u8]) -> bool {
+    let mut forms = vault().forms.clone();
+    forms.retain(|form| form.len() >= DISTINCTIVE || literals::looks_secret(form));
+    forms
+        .iter()
+        .any(|form| memchr::memmem::find(bytes, form.as_bytes()).is_some())
 }
 
 /// Changes every string of the data.
@@ -338,6 +431,19 @@ mod tests {
         map_texts(&mut data, &reveal);
         assert_eq!(data, original);
         assert_eq!(scrub("denied for canary6"), "denied for ***");
+    }
+
+    #[test]
+    fn a_secret_is_scrubbed_when_encoded_or_cut_off() {
+        remember("a \"long\" canary/17");
+        for (text, scrubbed) in [
+            ("?p=a+%22long%22+canary%2F17&", "?p=***&"),
+            (r#"{"p":"a \"long\" canary/17"}"#, r#"{"p":"***"}"#),
+            ("Basic bWU6YSAibG9uZyIgY2FuYXJ5LzE3", "Basic bWU6***"),
+            ("got a \"long\" canar\nnext", "got ***\nnext"),
+        ] {
+            assert_eq!(scrub(text), scrubbed);
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::hosts::doctor::memory_available_kb;
 use crate::hosts::image::{self, ImageError, Images, Layer, Recipe};
 use crate::hosts::lab;
 use crate::systems::description::SystemFile;
-use crate::trial::{PlanError, Scenario, catalog};
+use crate::trial::{PlanError, Scenario, catalog, credentials};
 
 /// Where images are kept.
 #[derive(Debug, Args)]
@@ -120,10 +120,18 @@ pub(crate) fn equip_clients(
     images: &ImagesArgs,
     mut progress: impl FnMut(&str),
 ) -> Result<(), Refused> {
+    // The runs of a campaign mostly have the same system.
+    let mut last: Option<(SystemFile, &SystemFile)> = None;
     for plan in plans {
         enough_memory(plan)?;
-        if let Some(system) = plan.system.described_mut() {
-            equip_client(system, images, &mut progress)?;
+        match (plan.system.described_mut(), &last) {
+            (Some(system), Some((bare, equipped))) if system == bare => system.clone_from(equipped),
+            (Some(system), _) => {
+                let bare = system.clone();
+                equip_client(system, images, &mut progress)?;
+                last = Some((bare, system));
+            }
+            (None, _) => {}
         }
     }
     Ok(())
@@ -134,6 +142,7 @@ pub(super) fn equip_client(
     images: &ImagesArgs,
     mut progress: impl FnMut(&str),
 ) -> Result<(), Refused> {
+    credentials::learn(system);
     if system.is_equipped() {
         return Ok(());
     }

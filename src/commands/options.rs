@@ -30,7 +30,7 @@ impl UpgradeArgs {
         {
             system.explore.upgrade_from = self.upgrade_from.iter().cloned().collect();
         }
-        Ok(())
+        hide(&self.upgrade_from, base)
     }
 }
 
@@ -72,5 +72,15 @@ pub(super) fn choose(options: &[(String, Word)], plan: &mut Scenario) -> Result<
         )));
     }
     plan.choose(options.iter().cloned().collect())
-        .map_err(Refused::usage)
+        .map_err(Refused::usage)?;
+    hide(options, plan)
+}
+
+/// An option may be a password.
+fn hide(options: &[(String, Word)], plan: &mut Scenario) -> Result<(), Refused> {
+    if !options.is_empty() {
+        let hidden = plan.clone().without_secrets("".as_ref());
+        *plan = hidden.map_err(|error| Refused::usage(error.to_string()))?;
+    }
+    Ok(())
 }

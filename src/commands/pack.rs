@@ -4,7 +4,7 @@ mod issue;
 mod portable;
 
 use std::fs;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -13,12 +13,14 @@ use flate2::{Compression, write::GzEncoder};
 
 use self::portable::{Portable, SYSTEM};
 use super::{Console, Refused, one_run, shrink, verdict_in};
+use crate::hosts::disks::DISKS;
 use crate::judge::CheckRequest;
 use crate::report::describe;
 use crate::report::html::{self, REPORT};
 use crate::report::ledger::LEDGER;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::{RunVerdict, Status};
+use crate::secrets;
 use crate::store::{self, HISTORY, PLAN, VERDICT};
 use crate::trial::Scenario;
 
@@ -49,6 +51,9 @@ pub(crate) struct PackArgs {
     /// The archive to write; if left out, one with the run's name, here.
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
+    /// Include the kept disks, and the system's files as they are, although they may hold secrets.
+    #[arg(long)]
+    pub with_secrets: bool,
     /// Where runs are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     pub runs: PathBuf,
@@ -82,7 +87,21 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
     let mut private = vec![(run.clone(), ".".into())];
     private.extend(std::env::home_dir().map(|home| (home, "~".into())));
     let portable = Portable::of(&plan, private);
-    let filled = fill(&run, &portable, &staging.join(&*name));
+    let has_secrets = plan.secret_source().is_some() || plan.system.is(|system| system.keep_disks);
+    // A server's data cannot be scrubbed.
+    let with_disks = args.with_secrets || !has_secrets;
+    if !with_disks && run.join(DISKS).exists() {
+        console.warn(
+            "the disks are left out, since they may hold secrets; --with-secrets includes them",
+        );
+    }
+    let to = staging.join(&*name);
+    let filled = fill(&run, &portable, with_disks, &to).and_then(|()| match args.with_secrets {
+        true => Ok(()),
+        false => scrub_system(&to, console).map_err(|error| {
+            Refused::failed(format!("remove the secrets from the archive: {error}"))
+        }),
+    });
     let own = portable
         .files
         .iter()
@@ -106,7 +125,7 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
 }
 
 /// Copies the files of the run, and writes those that must not name the sender's directories.
-fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
+fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<(), Refused> {
     let mut recorded = Recorded::read(run);
     let result = CheckRequest {
         time: Some(Duration::from_secs(60)),
@@ -116,15 +135,9 @@ fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
     let certificate = result.run(run)?.certificate.and_then(Result::ok);
     ".".clone_into(&mut recorded.place);
     recorded.verdict.reproduce = vec!["schism check .".into(), format!("schism run {PLAN}")];
-    // A server's data cannot be scrubbed.
-    let has_secrets = !crate::secrets::variables(&portable.plan.to_toml()).is_empty()
-        || portable.plan.system.is(|system| !system.env.is_empty());
-    recorded.files.retain(|(file, _)| {
-        !has_secrets
-            || Path::new(file)
-                .iter()
-                .all(|part| part != crate::hosts::disks::DISKS)
-    });
+    recorded
+        .files
+        .retain(|(file, _)| with_disks || Path::new(file).iter().all(|part| part != DISKS));
     let copied = recorded.files.iter().map(|(file, _)| file);
     for file in copied.filter(|file| !REWRITTEN.contains(&file.as_str())) {
         let target = to.join(file);
@@ -184,6 +197,35 @@ fn fill(run: &Path, portable: &Portable, to: &Path) -> Result<(), Refused> {
     texts.extend(certificate.map(|text| (CERTIFICATE, text)));
     for (file, text) in texts {
         store::write_file(&to.join(file), text.as_bytes()).map_err(Refused::failed)?;
+    }
+    Ok(())
+}
+
+/// Removes the secrets from the copies of the client and the uploads. A binary file that has one is left out.
+fn scrub_system(archive: &Path, console: &Console) -> io::Result<()> {
+    if !archive.join(SYSTEM).exists() {
+        return Ok(());
+    }
+    for (file, name) in store::files_below(&archive.join(SYSTEM), SYSTEM.as_ref())? {
+        let (bytes, mode) = (fs::read(&file)?, fs::metadata(&file)?.permissions());
+        let change = match str::from_utf8(&bytes).map(secrets::scrub_file) {
+            Ok(text) if text.as_bytes() != bytes => {
+                store::write_file(&file, text.as_bytes()).map_err(io::Error::other)?;
+                fs::set_permissions(&file, mode)?;
+                "has *** in place of a secret"
+            }
+            Err(_) if secrets::are_in_bytes(&bytes) => {
+                fs::remove_file(&file)?;
+                "is left out, since it has a secret"
+            }
+            _ => continue,
+        };
+        let sentence = format!("{} {change}", name.display());
+        console.warn(&format!("{sentence}; --with-secrets includes it as it is"));
+        let mut readme = fs::File::options()
+            .append(true)
+            .open(archive.join(README))?;
+        writeln!(readme, "\n{sentence}.")?;
     }
     Ok(())
 }

@@ -108,6 +108,9 @@ pub(crate) struct RunArgs {
     /// Given a run with a finding: start a lab on the disks that its crash left. A terminal gets a shell there.
     #[arg(long, conflicts_with_all = ["options", "plan"])]
     from_disks: bool,
+    /// Keep the disks of a finding although the system has secrets, which they may hold.
+    #[arg(long, conflicts_with_all = ["against", "from_disks"])]
+    keep_disks: bool,
     #[command(flatten)]
     jobs: JobsArgs,
     /// Do it without asking.
@@ -227,6 +230,9 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     }
     for plan in &mut plans {
         plan.seed = args.seed.unwrap_or(plan.seed);
+        if let Some(system) = plan.system.described_mut() {
+            system.keep_disks |= args.keep_disks;
+        }
     }
     let attached: Vec<String> = plans.iter().filter_map(Scenario::intent).collect();
     let mut projects = Vec::from_iter(plans.iter().filter_map(Scenario::project));

@@ -11,11 +11,13 @@ use tempfile::NamedTempFile;
 
 use super::remote::Command;
 use super::{DbError, Node};
+use crate::secrets;
 
 /// The directory of a run.
 pub(crate) const DISKS: &str = "disks";
 /// The name of the copy that is made after the final reads.
 pub(crate) const END: &str = "end";
+pub(crate) const ON_REQUEST: &str = "`run --keep-disks` keeps them all the same";
 const PLACE: &str = "/var/tmp/schism-disks";
 /// A host with more data than this keeps no copy.
 const MOST_MB: u32 = 256;
@@ -74,7 +76,12 @@ fn unusable(path: &Path) -> impl Fn(io::Error) -> DbError {
     }
 }
 
-pub(crate) async fn fetch(node: &Node, directory: &Path) -> Result<(), DbError> {
+/// A copy in which a secret shows is refused, unless `with_secrets` allows it.
+pub(crate) async fn fetch(
+    node: &Node,
+    directory: &Path,
+    with_secrets: bool,
+) -> Result<(), DbError> {
     for name in run(node, format!("ls {PLACE} 2>/dev/null || :"))
         .await?
         .lines()
@@ -84,6 +91,11 @@ pub(crate) async fn fetch(node: &Node, directory: &Path) -> Result<(), DbError> 
         node.remote
             .download(&format!("{PLACE}/{name}"), plain.path())
             .await?;
+        if !with_secrets && secrets::are_in_bytes(&fs::read(&plain).map_err(unusable(&to))?) {
+            return Err(unusable(&to)(io::Error::other(format!(
+                "the disks have a secret from the environment; {ON_REQUEST}"
+            ))));
+        }
         let made = fs::create_dir_all(directory.join(DISKS).join(&*node.name));
         made.and_then(|()| zstd::stream::copy_encode(File::open(&plain)?, File::create(&to)?, 1))
             .map_err(unusable(&to))?;

@@ -13,7 +13,7 @@ use super::runner::RunnerError;
 use super::{Context, record};
 use crate::hosts::footprint::Run;
 use crate::hosts::inventory::Host;
-use crate::hosts::remote::on_all;
+use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::{DbError, Node, connect, disks, docker};
 use crate::nemesis::fault::Fault;
 use crate::report::html;
@@ -46,6 +46,35 @@ pub(super) fn can_share_cluster(plan: &Scenario) -> bool {
         && !plan.load.objects().need_new_cluster()
         && plan.faults.iter().all(is_plain)
         && plan.operations().is_none()
+}
+
+/// Fetches the disks of a finding. Data cannot be scrubbed, so with a secret that needs the user's request.
+async fn keep_disks(plan: &Scenario, verdict: &RunVerdict, nodes: &[Node], directory: &Path) {
+    let with_secrets = plan.system.is(|system| system.keep_disks);
+    let mut is_wanted = verdict.has_symptoms();
+    if is_wanted
+        && !with_secrets
+        && let Some(source) = plan.secret_source()
+    {
+        tracing::warn!(
+            "the disks were not kept, since {} has a secret in {source}; {}",
+            plan.system.name(),
+            disks::ON_REQUEST
+        );
+        is_wanted = false;
+    }
+    let kept = ask_all(nodes, async |node| {
+        let fetched = match is_wanted {
+            true => disks::fetch(node, directory, with_secrets).await,
+            false => Ok(()),
+        };
+        disks::forget(node).await.and(fetched)
+    });
+    if let Some(error) = kept.await.into_iter().find_map(Result::err) {
+        // A lab cannot start from a part of them.
+        drop(store::remove(&directory.join(disks::DISKS)));
+        tracing::warn!("the disks were not kept: failed to {error}");
+    }
 }
 
 /// The runs of one station. Its methods block. The cluster is wiped when it is dropped.
@@ -167,18 +196,9 @@ impl Episodes {
                 self.keys.push(earlier::left_by(plan, calls, &prefix));
             }
         })?;
-        let kept = self
-            .runtime
-            .block_on(on_all(&with_disks.unwrap_or_default(), async |node| {
-                let fetched = if verdict.has_symptoms() {
-                    disks::fetch(node, directory).await
-                } else {
-                    Ok(())
-                };
-                disks::forget(node).await.and(fetched)
-            }));
-        if let Err(error) = kept {
-            tracing::warn!("the disks were not kept: failed to {error}");
+        if let Some(nodes) = with_disks {
+            self.runtime
+                .block_on(keep_disks(plan, &verdict, &nodes, directory));
         }
         let has_survived = Claim::OF_EVERY_RUN.into_iter().all(|claim| {
             verdict

@@ -8,6 +8,7 @@ pub(crate) mod checklist;
 pub mod claim;
 mod consent;
 pub(crate) mod containers;
+pub(crate) mod credentials;
 pub(crate) mod digest;
 pub(crate) mod evidence;
 pub(crate) mod expect;

@@ -188,7 +188,7 @@ impl Scenario {
         settings::write(&file)
     }
 
-    fn without_secrets(self, path: &Path) -> Result<Self, PlanError> {
+    pub(crate) fn without_secrets(self, path: &Path) -> Result<Self, PlanError> {
         let Some(system) = self.system.described() else {
             return Ok(self);
         };

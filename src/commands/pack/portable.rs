@@ -81,6 +81,8 @@ impl Portable {
             }
         }
         own.secrets_from = None;
+        // The recipient decides about their own secrets.
+        own.keep_disks = false;
         for image in plan
             .lab_image
             .iter_mut()

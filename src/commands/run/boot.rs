@@ -77,7 +77,7 @@ pub(super) fn run(directory: &Path, common: &Common, console: &Console) -> Resul
     let Some((fault, sign)) = choose(&plans[0], &recorded).filter(|_| plans[0].keeps_disks())
     else {
         return Err(Refused::usage(format!(
-            "{} has no disks, which only a finding after a crash in a lab keeps; run it again without --from-disks",
+            "{} has no disks, which only a finding after a crash in a lab keeps; run its plan.toml, with --keep-disks if it has secrets",
             directory.display()
         )));
     };

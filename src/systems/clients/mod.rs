@@ -453,7 +453,7 @@ fn excerpt(value: &Value) -> String {
     let long = value.as_list().filter(|items| items.len() > 10);
     let mixed = long.filter(|items| items.iter().any(|item| item.as_int().is_some()));
     match mixed.and_then(|items| items.iter().find(|item| item.as_int().is_none())) {
-        Some(odd) => format!("[… {odd} …]"),
+        Some(odd) => scrub(&format!("[… {odd} …]")),
         None => scrub(&value.to_string()).chars().take(200).collect(),
     }
 }

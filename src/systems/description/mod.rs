@@ -71,6 +71,9 @@ pub(crate) struct SystemFile {
     /// neither sent nor recorded.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub env: Vec<String>,
+    /// Whether a finding keeps the nodes' disks although the system has secrets, which they may hold.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keep_disks: bool,
     /// Whether schism starts and wipes it. Otherwise it is attached: it was there before, and
     /// nothing happens to it that is not allowed by name.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

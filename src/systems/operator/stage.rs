@@ -508,7 +508,7 @@ impl Stage {
             };
         }
         match self.run(step, node, None, STEP_LIMIT).await {
-            Ok(said) => Said::Yes(said),
+            Ok(said) => Said::Yes(scrub(&said)),
             Err(RemoteError::Failed {
                 exit: Exit::Status(1),
                 ..
