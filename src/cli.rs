@@ -1,6 +1,7 @@
 //! The command line: reads the flags, runs the command, prints its result.
 
 mod help;
+mod received;
 #[cfg(test)]
 mod reference;
 
@@ -125,7 +126,7 @@ enum Command {
 
 /// The command line with its help.
 fn command() -> clap::Command {
-    help::extend(Cli::command())
+    help::extend(received::with_flag(Cli::command()))
 }
 
 /// The whole command. Must be called while the process has one thread: the lab forks.
@@ -149,17 +150,18 @@ pub fn main() -> u8 {
         return 0;
     }
     let matches = command().try_get_matches();
-    let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => cli,
-        Err(error) => {
-            let code = if error.use_stderr() {
-                crate::exit::USAGE
-            } else {
-                0
-            };
-            return error.print().map_or(code, |()| code);
-        }
-    };
+    let (cli, matches) =
+        match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                let code = if error.use_stderr() {
+                    crate::exit::USAGE
+                } else {
+                    0
+                };
+                return error.print().map_or(code, |()| code);
+            }
+        };
     let held = cli.command.is_watched().then(HeldLog::default);
     log_to_stderr(cli.verbose, held.as_ref());
     let charset = if cli.ascii || !speaks_utf8() {
@@ -179,6 +181,10 @@ pub fn main() -> u8 {
         stderr,
         held_log: held,
     };
+    if let Err(refused) = received::confirm(&matches, &console) {
+        stderr(&refused.sentence);
+        return refused.code;
+    }
     let width = console.width;
     let done = match cli.command {
         Command::Run(args) => commands::run::run(&args, &console),
@@ -226,7 +232,12 @@ pub fn main() -> u8 {
         Command::Explain(args) => printed(commands::explain::run(&args, &console)),
         Command::Schema(args) => printed(Ok(commands::schema::run(&args))),
         Command::Completions { shell } => {
-            clap_complete::generate(shell, &mut Cli::command(), "schism", &mut Out);
+            clap_complete::generate(
+                shell,
+                &mut received::with_flag(Cli::command()),
+                "schism",
+                &mut Out,
+            );
             Ok(0)
         }
     };

@@ -23,6 +23,7 @@ use crate::report::verdict::{RunVerdict, Status};
 use crate::secrets;
 use crate::store::{self, HISTORY, PLAN, VERDICT};
 use crate::trial::Scenario;
+use crate::trial::received::README;
 
 /// The proof of the verdict, as `schism verify` reads it.
 const CERTIFICATE: &str = "certificate";
@@ -30,8 +31,8 @@ const CERTIFICATE: &str = "certificate";
 pub(super) const FINDING: &str = "finding.txt";
 /// The bug report.
 const ISSUE: &str = "REPORT.md";
-/// What to read first.
-const README: &str = "README.txt";
+/// What a recipient must know before repeating the run.
+const WARNING: &str = "`schism run` executes the sender's commands and programs on your machine. It lists them and asks first.\n";
 /// Files that name the sender's directories: they are written anew or left out.
 const REWRITTEN: [&str; 6] = [
     REPORT,
@@ -277,6 +278,17 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
         false => "runs it again, once you have put your hosts in it",
     };
     commands.push((format!("schism run {PLAN}"), again));
+    if verdict.causes().disks_show_it
+        && recorded
+            .files
+            .iter()
+            .any(|(file, _)| Path::new(file).starts_with(DISKS))
+    {
+        commands.push((
+            "schism run . --from-disks".to_owned(),
+            "shows it from the kept data",
+        ));
+    }
     if let Ok(smallest) = Scenario::load(&recorded.directory.join(shrink::SMALLEST)) {
         files.push(match smallest.name.ends_with(shrink::SHRUNK) {
             true => (shrink::SMALLEST, "the smallest trial that still shows it"),
@@ -303,6 +315,13 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
     for (command, what) in commands {
         text += &format!("  {command:<32} {what}\n");
     }
+    text.extend(
+        portable
+            .plan
+            .system
+            .described()
+            .map(|_| format!("\n{WARNING}")),
+    );
     text
 }
 

@@ -353,8 +353,8 @@ fn seeds(range: Option<&SeedRange>, seed: Option<u64>) -> String {
     range.or(one).unwrap_or_default()
 }
 
-/// Asks whether attached systems may be tested.
-pub(super) fn ask(intents: &[String], console: &Console) -> Result<(), Refused> {
+/// Shows what would happen, and asks whether it may.
+pub(crate) fn ask(intents: &[String], console: &Console) -> Result<(), Refused> {
     use std::io::IsTerminal;
     intents.iter().for_each(|intent| console.warn(intent));
     if !std::io::stdin().is_terminal() {

@@ -49,7 +49,7 @@ pub(crate) struct ShrinkArgs {
     /// On hosts: no run starts after so long.
     #[arg(long, default_value = "5m", value_parser = humantime_serde::re::humantime::parse_duration)]
     time: Duration,
-    /// Do not ask for confirmation before testing an attached system.
+    /// Do not ask for confirmation before testing an attached system or a received run.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]

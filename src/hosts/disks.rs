@@ -4,14 +4,14 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
 use super::remote::Command;
 use super::{DbError, Node};
-use crate::secrets;
+use crate::{secrets, store};
 
 /// The directory of a run.
 pub(crate) const DISKS: &str = "disks";
@@ -21,6 +21,8 @@ pub(crate) const ON_REQUEST: &str = "`run --keep-disks` keeps them all the same"
 const PLACE: &str = "/var/tmp/schism-disks";
 /// A host with more data than this keeps no copy.
 const MOST_MB: u32 = 256;
+/// No more is unpacked from a copy. The headers of `tar` add to the data.
+const MOST_UNPACKED_MB: u64 = 2 * MOST_MB as u64;
 const MOST_COPIES: u32 = 4;
 
 async fn run(node: &Node, script: String) -> Result<String, DbError> {
@@ -103,12 +105,21 @@ pub(crate) async fn fetch(
     Ok(())
 }
 
+fn unpack(from: &Path, to: &mut impl io::Write) -> io::Result<()> {
+    let mut data = zstd::Decoder::new(store::open_file(from)?)?.take(MOST_UNPACKED_MB << 20);
+    io::copy(&mut data, to)?;
+    match data.limit() {
+        0 => Err(io::Error::other(format!(
+            "it unpacks to more than the limit of {MOST_UNPACKED_MB} MB, so schism did not make it; run the trial without --from-disks"
+        ))),
+        _ => Ok(()),
+    }
+}
+
 /// Replaces the data of a lab's host by a copy.
 pub(crate) async fn put(node: &Node, from: &Path) -> Result<(), DbError> {
     let plain = NamedTempFile::new().map_err(unusable(from))?;
-    File::open(from)
-        .and_then(|file| zstd::stream::copy_decode(file, &plain))
-        .map_err(unusable(from))?;
+    unpack(from, &mut &plain).map_err(unusable(from))?;
     node.remote
         .upload(plain.path(), &format!("{PLACE}.tar"), 0o600)
         .await?;
@@ -117,4 +128,19 @@ pub(crate) async fn put(node: &Node, from: &Path) -> Result<(), DbError> {
          tar xpf {PLACE}.tar --numeric-owner"
     );
     run(node, script).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_more_than_the_limit_is_unpacked() {
+        let megabyte = zstd::bulk::compress(&vec![0; 1 << 20], 1).unwrap();
+        let file = NamedTempFile::new().unwrap();
+        for (count, is_taken) in [(300, true), (600, false)] {
+            fs::write(&file, megabyte.repeat(count)).unwrap();
+            assert_eq!(unpack(file.path(), &mut io::sink()).is_ok(), is_taken);
+        }
+    }
 }

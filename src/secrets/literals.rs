@@ -58,6 +58,19 @@ pub(crate) fn is_setting(name: &str, value: &str) -> bool {
     is_about_login(name) && looks_secret(value) && SECRET_NAME.is_match(name)
 }
 
+/// Whether a word without quotes is a value, unlike those of "password authentication failed" and "set token = new.token".
+fn is_value(word: &str, assignment: &str, line: &str) -> bool {
+    let is_prose = !assignment.contains(['=', ':'])
+        && !line.ends_with(word)
+        && word.chars().all(char::is_alphabetic);
+    let column = word.split(['+', ')']).next().unwrap_or(word);
+    let is_column = assignment.starts_with("token")
+        && column
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || "._".contains(c));
+    !is_prose && !is_column
+}
+
 /// In code a word without quotes is an expression.
 pub(crate) fn all(text: &str, is_code: bool) -> Vec<&str> {
     let (mut found, mut is_in_key) = (Vec::new(), false);
@@ -78,15 +91,9 @@ pub(crate) fn all(text: &str, is_code: bool) -> Vec<&str> {
         if is_about_login(line) && !line.starts_with(['#', '*']) && !line.starts_with("//") {
             let values = (ASSIGNED.captures_iter(line))
                 .filter(|groups| {
-                    // "password authentication failed" is a sentence.
-                    let is_word = |bare: &str| {
-                        !groups[0].contains(['=', ':'])
-                            && !line.ends_with(bare)
-                            && bare.chars().all(char::is_alphabetic)
-                    };
                     groups
                         .name("bare")
-                        .is_none_or(|bare| !is_code && !is_word(bare.as_str()))
+                        .is_none_or(|bare| !is_code && is_value(bare.as_str(), &groups[0], line))
                 })
                 .filter_map(|groups| Some(groups.iter().flatten().last()?.as_str()));
             found.extend(values.filter(|value| looks_secret(value)));
@@ -120,6 +127,7 @@ mod tests {
     fn other_uses_of_those_words_give_none() {
         for text in [
             "password: none",
+            "set token = excluded.token, token = token+1",
             "token = 1234567890123",
             "secret: /run/secrets/database1",
             "password=${DATABASE_PASSWORD_1}",

@@ -20,6 +20,7 @@ pub(crate) mod operations;
 mod own;
 pub(crate) mod policy;
 pub(crate) mod read;
+pub(crate) mod received;
 mod resolve;
 mod roles;
 pub(crate) mod scenario;

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 
 use super::file::{SystemWord, TrialFile};
 
-use super::{PlanError, Scenario};
+use super::{PlanError, Scenario, received};
 use crate::compat::older;
 use crate::hosts::docker::compose;
 use crate::settings::{self, Wrong};
@@ -30,6 +30,20 @@ impl Scenario {
         let mut file: TrialFile = typed(migrated.as_deref().unwrap_or(text), path)?;
         if let Some((own, written)) = file.own.as_mut().zip(document(text).get("own")) {
             own.order_as_in(written);
+        }
+        // Reading a system file can start its containers, and commands such as `check` do not ask.
+        let secrets_from = file.own.as_mut().map(|own| &mut own.secrets_from);
+        if let Some(name) = secrets_from {
+            name.take_if(|_| received::run_of(path).is_some());
+        }
+        if matches!(file.system, SystemWord::File(_))
+            && path.is_file()
+            && received::run_of(path).is_some()
+        {
+            return Err(PlanError::meaning(
+                path,
+                "a trial in a received run must stand alone, and this one names a system file; if you trust both, move them out of the run",
+            ));
         }
         let purpose = file.purpose.take();
         let mut scenario = Self::resolve(file, path)?;

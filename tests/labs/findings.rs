@@ -53,7 +53,7 @@ fn a_loss_is_measured_packed_booted_and_shown_to_be_fixed() {
             &output(
                 code,
                 place
-                    .command(&format!("run away {flags}"))
+                    .command(&format!("run away --yes {flags}"))
                     .envs(std::env::vars()),
             ),
             &[part],

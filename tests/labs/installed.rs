@@ -81,7 +81,7 @@ const SEND: &str = r#"
 schism pack --out ../run.tar.gz; cd ..; rm -r sender
 mkdir receiver; tar -xf run.tar.gz -C receiver --strip-components 1
 if grep -rlE "$PWD|/systems/" receiver; then exit 1; fi
-schism check receiver; schism run receiver/plan.toml --progress none"#;
+schism check receiver; schism run receiver/plan.toml --yes --progress none"#;
 
 #[test]
 fn an_archive_of_an_own_system_runs_without_the_senders_files() {

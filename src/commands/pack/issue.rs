@@ -220,6 +220,7 @@ fn commands(run: &Recorded, plan: &Scenario) -> String {
         env!("CARGO_PKG_VERSION"),
         block(&all.join("\n"))
     );
+    text.extend(plan.system.described().map(|_| super::WARNING));
     text.extend((plan.uses_lab() && plan.system.described().is_some()).then_some("To test a fix, give `schism run .` the flag `--against` with the option for its version or binary.\n"));
     text.extend(
         has(DISKS).then_some("`disks` has the data of each node, as its last crashes left it.\n"),

@@ -66,7 +66,13 @@ impl Operator {
             .stage()
             .step("settings", Some(step), node, None)
             .await?;
-        let refused = |cause: String| Err(wrong("prove the settings", &node.name, cause));
+        let refused = |cause: String| {
+            Err(wrong(
+                "prove the settings",
+                &node.name,
+                crate::secrets::scrub(&cause),
+            ))
+        };
         if !said.contains('=') {
             return refused("the step settings printed no name=value; correct it".to_owned());
         }
