@@ -14,6 +14,7 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
+use crate::commands::run::against;
 use crate::commands::{self, Console, Refused, doctor};
 use crate::hosts::lab;
 use crate::report::escape::output;
@@ -136,6 +137,15 @@ fn command() -> clap::Command {
 /// A panic is a fault of ours; the caller turns it into [`INTERNAL`](crate::exit::INTERNAL).
 #[must_use]
 pub fn main() -> u8 {
+    match against::is_meant(std::env::args_os().skip(1)) {
+        true => against::for_bisection(
+            std::panic::catch_unwind(execute).unwrap_or(crate::exit::INTERNAL),
+        ),
+        false => execute(),
+    }
+}
+
+fn execute() -> u8 {
     if let Some(code) = crate::hosts::agent::main() {
         return code;
     }

@@ -1,7 +1,7 @@
 //! `schism run` and `schism demo`: trials on hosts, over SSH; and the trials of the self-test and
 //! the matrix on the hosts of a lab.
 
-mod against;
+pub(crate) mod against;
 mod boot;
 mod campaign;
 mod follow;
@@ -102,7 +102,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "TIME", env = "SCHISM_FOLLOW_UP", value_parser = humantime_serde::re::humantime::parse_duration)]
     follow_up: Option<std::time::Duration>,
     /// Given a run with a finding: repeat it with and without this option, such as version=1.2.1. The exit code is 0 if that
-    /// fixes it, 1 if not, and 125 if there is no telling.
+    /// fixes it, 1 if not, 125 if there is no telling, and 128 if the command is wrong.
     #[arg(long, value_name = "NAME=VALUE", value_parser = super::options::option, conflicts_with_all = ["from_disks", "plan"])]
     against: Vec<(String, crate::systems::description::Word)>,
     /// Given a run with a finding: start a lab on the disks that its crash left. A terminal gets a shell there.

@@ -1,6 +1,8 @@
 //! `run --against`: whether another version or binary has the finding of a run.
 
-use std::path::Path;
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::RunArgs;
@@ -9,11 +11,15 @@ use crate::commands::repeat::{self, SIGNIFICANT};
 use crate::commands::{Console, Refused, image, options, verdict_in};
 use crate::report::terminal::{fold, line};
 use crate::report::words::many;
-use crate::store;
 use crate::suites::explore::finding::{Rate, Signature};
+use crate::systems::description::SystemFile;
+use crate::trial::Scenario;
+use crate::{exit, store};
 
 /// The exit code with which `git bisect run` skips a commit.
 const CANNOT_TELL: u8 = 125;
+/// The lowest one with which it gives up. It takes all others for "bad".
+const ABORT: u8 = 128;
 const TIME: Duration = Duration::from_secs(1200);
 /// A build that decides nothing in this many runs is given up.
 const MOST_IN_VAIN: u32 = 4;
@@ -53,6 +59,82 @@ fn conclusion([here, there]: &[Side; 2]) -> Option<(u8, String)> {
     }
 }
 
+/// Whether the arguments ask for this comparison, even if they are wrong otherwise.
+pub(crate) fn is_meant(arguments: impl Iterator<Item = OsString>) -> bool {
+    let words = Vec::from_iter(arguments.map(|word| word.to_string_lossy().into_owned()));
+    let mut flags = words
+        .iter()
+        .filter_map(|word| word.strip_prefix("--")?.split('=').next());
+    words
+        .iter()
+        .find(|word| !word.starts_with('-'))
+        .is_some_and(|command| command == "run")
+        && flags.any(|flag| strsim::damerau_levenshtein(flag, "against") <= 2)
+}
+
+/// Only a comparison may mark a commit. Any other failure would recur at each one.
+pub(crate) fn for_bisection(code: u8) -> u8 {
+    match code {
+        0 | 1 | CANNOT_TELL | ABORT.. => code,
+        _ => ABORT,
+    }
+}
+
+/// The files of its images, such as the server's binary.
+fn builds(plan: &Scenario) -> Vec<PathBuf> {
+    let images = plan.images().into_iter();
+    images
+        .flat_map(|image| image.program.into_iter().chain(image.directory))
+        .collect()
+}
+
+/// A build that is compared with itself would never be fixed.
+fn check_sides(plans: &[Scenario; 2], console: &Console) -> Result<(), Refused> {
+    let [found, other] = plans.each_ref().map(builds);
+    if let Some(gone) = found.iter().find(|file| !file.exists()) {
+        return Err(Refused::usage(format!(
+            "{}, with which the run was made, is gone; name a copy of it with --options",
+            gone.display()
+        )));
+    }
+    let [was, is] = plans.each_ref().map(|plan| {
+        plan.system
+            .described()
+            .map(SystemFile::chosen)
+            .unwrap_or_default()
+    });
+    let changed = was
+        .values()
+        .zip(is.values())
+        .filter(|(was, is)| was != is)
+        .count();
+    let renamed = Vec::from_iter(
+        found
+            .iter()
+            .zip(&other)
+            .filter(|(found, other)| found.as_os_str() != other.as_os_str()),
+    );
+    let is_same_file = |(found, other): &&(&PathBuf, &PathBuf)| {
+        found.canonicalize().ok() == other.canonicalize().ok()
+    };
+    if changed <= renamed.iter().filter(is_same_file).count() {
+        return Err(Refused::usage(
+            "--against names what the run had already; give the other version, or build the other binary at a path of its own",
+        ));
+    }
+    // A commit that leaves the binary as it was is truly bad.
+    for (found, other) in renamed {
+        if fs::read(found).is_ok_and(|bytes| fs::read(other).is_ok_and(|others| bytes == others)) {
+            console.warn(&format!(
+                "{} has the same contents as {}",
+                other.display(),
+                found.display()
+            ));
+        }
+    }
+    Ok(())
+}
+
 pub(super) fn run(run: &Path, args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     let (verdict, mut plan, common) = (verdict_in(run)?, trial_of(run)?, &args.common);
     let Some(signature) = Signature::of_run(&verdict).filter(|_| plan.uses_lab()) else {
@@ -64,11 +146,7 @@ pub(super) fn run(run: &Path, args: &RunArgs, console: &Console) -> Result<u8, R
     args.trials.options.apply(&mut plan)?;
     let mut plans = [plan.clone(), plan];
     options::choose(&args.against, &mut plans[1])?;
-    if plans[0] == plans[1] {
-        return Err(Refused::usage(
-            "--against names what the run had already; give the other version or binary",
-        ));
-    }
+    check_sides(&plans, console)?;
     let point = verdict
         .exposure()
         .crash
@@ -129,7 +207,7 @@ pub(super) fn run(run: &Path, args: &RunArgs, console: &Console) -> Result<u8, R
             let (code, word) = conclusion(&sides).unwrap_or_else(|| {
                 (
                     if repeater.is_stopped() {
-                        crate::exit::INTERRUPTED
+                        exit::INTERRUPTED
                     } else {
                         CANNOT_TELL
                     },
@@ -161,7 +239,10 @@ pub(super) fn run(run: &Path, args: &RunArgs, console: &Console) -> Result<u8, R
     );
     // A commit that cannot be built or started is neither good nor bad.
     compared.map_err(|refused| Refused {
-        code: CANNOT_TELL,
+        code: match refused.code {
+            exit::USAGE | exit::NO_LAB | exit::INTERRUPTED => refused.code,
+            _ => CANNOT_TELL,
+        },
         ..refused
     })
 }
