@@ -14,7 +14,7 @@ use crate::report::campaign::{missing_runs, worse};
 use crate::report::escape::{lines, output};
 use crate::report::html::verdict_of_ci;
 use crate::report::junit::{self, Suite, Undecided};
-use crate::report::known::{IssueStatus, KnownFile};
+use crate::report::known::KnownFile;
 use crate::report::markdown::{self, Context};
 use crate::report::recorded::Recorded;
 use crate::report::table::{Charset, plain};
@@ -143,7 +143,7 @@ pub(crate) fn run(
             text += &format!("  {title}: {sentence}\n");
         }
         failing.extend(sentences);
-        if let Some(warning) = warning {
+        for warning in warning.into_iter().chain(context.too_broad(verdict)) {
             text += &format!("  warning: {warning}\n");
             warnings.push((verdict.name.clone(), warning));
         }
@@ -292,19 +292,8 @@ fn context(args: &CiArgs) -> Result<Context, Refused> {
 }
 
 fn terms(args: &CiArgs, verdict: &RunVerdict, context: &Context) -> Terms {
-    let mut kinds = fingerprint::kinds(verdict, &context.workload);
-    kinds.retain(|print, _| {
-        matches!(
-            context.known.status(print, &context.today),
-            IssueStatus::Known(_)
-        )
-    });
-    let known: Vec<_> = kinds
-        .into_values()
-        .map(|kind| (kind.claim, kind.anomaly))
-        .collect();
     Terms {
-        known,
+        known: context.known_bugs(verdict),
         passes_undecided: args.undecided == OnUndecided::Pass,
         ..Terms::expecting(&args.expect)
     }
@@ -325,16 +314,16 @@ fn reasons(
         for (print, kind) in &kinds {
             let mut findings = test.findings.iter();
             if let Some(first) =
-                findings.find(|one| one.claim == kind.claim && one.anomaly == kind.anomaly)
+                findings.find(|one| one.claim == kind.claim && one.bug() == kind.bug)
             {
                 let (last, state) = (
                     first
                         .argument
                         .last()
                         .map_or("", |last| last.trim_end_matches('.')),
-                    context.state(print),
+                    context.state(print, kind),
                 );
-                let title = format!("{}: {}", test.name, kind.anomaly);
+                let title = format!("{}: {}", test.name, kind.bug);
                 reasons.push((title, format!("{last}, fingerprint {print}{state}")));
             }
         }

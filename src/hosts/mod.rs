@@ -12,6 +12,7 @@ pub(crate) mod docker;
 pub mod doctor;
 pub(crate) mod durability;
 pub(crate) mod facts;
+pub(crate) mod fatal;
 pub mod footprint;
 pub mod heal;
 pub(crate) mod health;

@@ -28,8 +28,8 @@ use crate::hosts::agent::files;
 use crate::hosts::durability::Durability;
 use crate::hosts::remote::{Command, ask_all, quote};
 use crate::hosts::scripts::{Library, PROCESS};
-use crate::hosts::uncaught::{DEEPEST, last_messages, sanitizer};
-use crate::hosts::{Cluster, Node, Processes};
+use crate::hosts::uncaught::{DEEPEST, sanitizer};
+use crate::hosts::{Cluster, Node, Processes, fatal};
 use crate::settings::Pattern;
 
 /// The shortest and the longest wait for a node to react on its port.
@@ -247,8 +247,9 @@ impl Witness {
             let healthy = self.knock(*part, SILENCE.1).await;
             held(&self.parts[*part]).healthy = Some(healthy);
             // A race is reported only once, often at the start. The output of process.run is all of this cluster.
-            let is_earlier =
-                |line: &&String| self.service(*part).is_foreign || sanitizer(line).is_none();
+            let is_earlier = |line: &&String| {
+                self.service(*part).is_foreign || sanitizer(fatal::logged(line)).is_none()
+            };
             let fatal = self
                 .fatal_lines(*part)
                 .await
@@ -537,14 +538,16 @@ impl Witness {
         }
         let logs = Vec::from_iter(self.logs_of(part).iter().map(|log| quote(log))).join(" ");
         let script = format!(
-            "grep -ahE -e {} /dev/null {logs} | cut -c 1-300",
+            "grep -ahnE -B {} -A {} -e {} /dev/null {logs} | cut -c 1-320",
+            fatal::CONTEXT.0,
+            fatal::CONTEXT.1,
             quote(&self.services.fatal.join("|"))
         );
         let lines = self.run(part, script).await.unwrap_or_else(|why| {
             held(&self.seen).unobserved = Some(why);
             String::new()
         });
-        lines.lines().map(crate::secrets::scrub).collect()
+        fatal::of_grep(&crate::secrets::scrub(&lines))
     }
 
     async fn fatal_output(&self, part: usize) -> Result<Vec<String>, String> {
@@ -556,8 +559,14 @@ impl Witness {
                 .cloned()
                 .flat_map(Pattern::try_from),
         );
-        let is_fatal = |line: &&str| patterns.iter().any(|pattern| pattern.0.is_match(line));
-        Ok(output.lines().filter(is_fatal).map(shortened).collect())
+        let lines = Vec::from_iter(output.lines());
+        let is_fatal = |at: &usize| {
+            patterns
+                .iter()
+                .any(|pattern| pattern.0.is_match(lines[*at]))
+        };
+        let matches = (0..lines.len()).filter(is_fatal);
+        Ok(matches.map(|at| fatal::with_detail(&lines, at)).collect())
     }
 
     /// It says more than the end of a stack trace, and shows a crash that a kill has covered.
@@ -567,27 +576,23 @@ impl Witness {
             is_harmed,
             ..
         } = held(&self.parts[part]).clone();
-        let Some(line) = self
-            .fatal_lines(part)
-            .await
-            .into_iter()
-            .nth(earlier_fatal)
-            .filter(|_| !is_harmed)
-        else {
+        let lines = self.fatal_lines(part).await.into_iter().skip(earlier_fatal);
+        let lines = fatal::distinct(lines, self.name(part));
+        if lines.is_empty() || is_harmed {
             return;
-        };
+        }
         let (mut seen, node) = (held(&self.seen), self.name(part).to_owned());
         let earlier = seen.crashes.extract_if(.., |crash| crash.node == node);
         let seen_ms = earlier
             .filter_map(|crash| crash.seen_ms)
             .min()
             .or(self.now_ms());
-        seen.crashes.push(Crash {
+        seen.crashes.extend(lines.into_iter().map(|line| Crash {
             seen_ms,
-            node,
+            node: node.clone(),
             how: "its log has a fatal line".to_owned(),
             log: vec![line],
-        });
+        }));
     }
 
     pub(super) fn note_crashes(&self, tally: Tally) {
@@ -616,9 +621,9 @@ impl Witness {
             seen_ms: self.now_ms(),
             node: self.name(part).to_owned(),
             how,
-            log: last_messages(&log, LOG_LINES)
+            log: fatal::last_words(&crate::secrets::scrub(&log), LOG_LINES)
                 .into_iter()
-                .map(|line| crate::secrets::scrub(&line.replace('\t', " ")))
+                .map(|line| line.replace('\t', " "))
                 .collect(),
         });
     }

@@ -1,5 +1,7 @@
-//! Fingerprints, by which findings of different runs are compared: of the claim, the anomaly, the
-//! workload, the mode and the kinds of faults, but not of values, times or keys.
+//! Fingerprints, by which findings of different runs are compared.
+//!
+//! A crash, an assertion and an invariant name their bug. An anomaly in the data does not, so its workload, mode and kinds of
+//! faults stand in for that.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,23 +9,60 @@ use sha2::{Digest, Sha256};
 
 use super::html::is_fault;
 use super::verdict::{Finding, RunVerdict};
+use crate::hosts::fatal;
+use crate::trial::claim::Claim;
+
+impl Finding {
+    /// The fatal line of a crash, the message of an assertion, or the name of an invariant.
+    pub(crate) fn cause(&self) -> Option<String> {
+        let key = self.key.as_deref()?.trim_matches('"');
+        if self.claim == Claim::NO_CRASH {
+            // Each step but the last quotes a line of the node's log.
+            let quoted = self.argument.split_last()?.1.iter();
+            let lines = Vec::from_iter(quoted.filter_map(|step| Some(step.split_once(": ")?.1)));
+            return Some(fatal::cause(&lines, key));
+        }
+        (self.claim == Claim::ASSERTIONS || self.claim == Claim::INVARIANTS).then(|| key.to_owned())
+    }
+
+    /// Its anomaly, with the cause if it has one.
+    pub(crate) fn bug(&self) -> String {
+        match self.cause() {
+            Some(cause) => format!("{}: {cause}", self.anomaly),
+            None => self.anomaly.clone(),
+        }
+    }
+}
 
 /// The fingerprint of a finding: twelve hexadecimal digits.
-pub(crate) fn of(verdict: &RunVerdict, finding: &Finding, workload: &str) -> String {
+fn of(verdict: &RunVerdict, finding: &Finding, workload: &str) -> String {
+    match finding.cause().as_deref() {
+        None => broad(verdict, finding, workload),
+        Some("") => hash(["silent", &broad(verdict, finding, workload)]),
+        Some(cause) => hash([&finding.claim, &finding.anomaly, cause]),
+    }
+}
+
+/// That of its circumstances. Up to 0.4.0 every finding had this one.
+fn broad(verdict: &RunVerdict, finding: &Finding, workload: &str) -> String {
     let faults: BTreeSet<&str> = (verdict.faults.iter())
         .map(|fault| fault.fault.as_str())
         .filter(|fault| is_fault(fault))
         .collect();
     let mode = verdict.label.as_ref().map_or("", |label| &label.mode);
+    hash(
+        [&finding.claim, &finding.anomaly, workload, mode]
+            .into_iter()
+            .chain(faults),
+    )
+}
+
+fn hash<'p>(parts: impl IntoIterator<Item = &'p str>) -> String {
     let mut hash = Sha256::new();
-    for part in [&finding.claim, &finding.anomaly, workload, mode] {
+    for part in parts {
         // Lengths keep parts apart.
         hash.update((part.len() as u64).to_le_bytes());
         hash.update(part);
-    }
-    for fault in faults {
-        hash.update((fault.len() as u64).to_le_bytes());
-        hash.update(fault);
     }
     let digest = hash.finalize();
     digest
@@ -42,6 +81,10 @@ pub(crate) struct Kind {
     pub claim: String,
     /// Their anomaly.
     pub anomaly: String,
+    /// See [`Finding::bug`].
+    pub bug: String,
+    /// The fingerprint that they share with other causes.
+    pub broad: String,
     /// How many there are.
     pub count: usize,
 }
@@ -49,9 +92,9 @@ pub(crate) struct Kind {
 /// The findings of a run by fingerprint.
 pub(crate) fn kinds(verdict: &RunVerdict, workload: &str) -> BTreeMap<String, Kind> {
     let mut kinds: BTreeMap<String, Kind> = BTreeMap::new();
-    let mut of_names: BTreeMap<(&str, &str), String> = BTreeMap::new();
+    let mut of_names: BTreeMap<(&str, String), String> = BTreeMap::new();
     for finding in &verdict.findings {
-        let names = (finding.claim.as_str(), finding.anomaly.as_str());
+        let names = (finding.claim.as_str(), finding.bug());
         let print = of_names
             .entry(names)
             .or_insert_with(|| of(verdict, finding, workload));
@@ -59,6 +102,8 @@ pub(crate) fn kinds(verdict: &RunVerdict, workload: &str) -> BTreeMap<String, Ki
             first: finding.id.clone(),
             claim: finding.claim.clone(),
             anomaly: finding.anomaly.clone(),
+            bug: finding.bug(),
+            broad: broad(verdict, finding, workload),
             count: 0,
         });
         kind.count += 1;

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use super::fingerprint::Kind;
 use crate::settings;
 use serde::Deserialize;
 
@@ -66,8 +67,16 @@ impl KnownFile {
         Ok(file)
     }
 
+    /// The status of a kind of finding. Its own entry comes before a broad one.
+    pub(crate) fn status_of(&self, fingerprint: &str, kind: &Kind, today: &str) -> IssueStatus<'_> {
+        match self.status(fingerprint, today) {
+            IssueStatus::Unknown => self.status(&kind.broad, today),
+            own => own,
+        }
+    }
+
     /// The status of a fingerprint on a day, given as 2026-12-31.
-    pub(crate) fn status(&self, fingerprint: &str, today: &str) -> IssueStatus<'_> {
+    fn status(&self, fingerprint: &str, today: &str) -> IssueStatus<'_> {
         let entries = self
             .known
             .iter()

@@ -1,7 +1,7 @@
 //! A verdict in Markdown, for the summaries of build servers.
 
 use super::describe::{CLAIMS, claim_rows, headline};
-use super::fingerprint;
+use super::fingerprint::{self, Kind};
 use super::known::{IssueStatus, KnownFile};
 use super::verdict::{Finding, RunVerdict};
 use crate::trial::checklist::Checklist;
@@ -25,13 +25,51 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// The known findings of a run and its earlier attempts, each with its fingerprint and that of its entry.
+    fn entries(&self, verdict: &RunVerdict) -> Vec<(Kind, String, &str)> {
+        let attempts = verdict.outcome().attempts;
+        let kinds = attempts
+            .iter()
+            .chain([verdict])
+            .flat_map(|run| fingerprint::kinds(run, &self.workload));
+        Vec::from_iter(kinds.filter_map(|(print, kind)| {
+            match self.known.status_of(&print, &kind, &self.today) {
+                IssueStatus::Known(entry) => Some((kind, print, &*entry.fingerprint)),
+                IssueStatus::Unknown | IssueStatus::Expired(_) => None,
+            }
+        }))
+    }
+
+    /// The claim and the [bug](Finding::bug) of each known finding.
+    pub(crate) fn known_bugs(&self, verdict: &RunVerdict) -> Vec<(String, String)> {
+        let mut all = Vec::new();
+        for (kind, _, entry) in self.entries(verdict) {
+            // The attempts that 0.4.0 stored have no causes.
+            all.extend((kind.broad == entry).then(|| (kind.claim.clone(), kind.anomaly)));
+            all.push((kind.claim, kind.bug));
+        }
+        all
+    }
+
+    /// A warning for each finding that is known only by an entry which would excuse other bugs too.
+    pub(crate) fn too_broad(&self, verdict: &RunVerdict) -> std::collections::BTreeSet<String> {
+        let broad = self
+            .entries(verdict)
+            .into_iter()
+            .filter(|(_, print, entry)| print != entry);
+        let warnings = broad.map(|(kind, print, entry)| {
+            format!("the known fingerprint {entry} excuses every {} in such a trial; replace it with {print}, which is only \"{}\"", kind.anomaly, kind.bug)
+        });
+        warnings.collect()
+    }
+
     /// Whether a kind of finding is new, ongoing or known; with a blank before it.
-    pub(crate) fn state(&self, fingerprint: &str) -> String {
+    pub(crate) fn state(&self, fingerprint: &str, kind: &Kind) -> String {
         let age = self.previous.as_ref().map(|previous| {
             let is_ongoing = previous.iter().any(|other| other == fingerprint);
             if is_ongoing { "ongoing" } else { "new" }.to_owned()
         });
-        let known = match self.known.status(fingerprint, &self.today) {
+        let known = match self.known.status_of(fingerprint, kind, &self.today) {
             IssueStatus::Unknown => None,
             IssueStatus::Known(known) => {
                 Some(format!("known until {}, {}", known.expires, known.owner))
@@ -69,6 +107,12 @@ pub(crate) fn run(
             .iter()
             .map(|(what, result)| format!("{what}: {}\n\n", line(result))),
     );
+    text.extend(
+        context
+            .too_broad(verdict)
+            .iter()
+            .map(|warning| format!("Warning: {}\n\n", line(warning))),
+    );
     if !verdict.claims.is_empty() {
         text += &table(&CLAIMS, &claim_rows(verdict), line);
     }
@@ -85,7 +129,7 @@ pub(crate) fn run(
             line(&finding.id),
             line(&super::anomaly::label(finding)),
             kind.count,
-            context.state(fingerprint),
+            context.state(fingerprint, kind),
             fenced("text", &describe(finding))
         );
         if !finding.cycle.is_empty() {

@@ -575,10 +575,11 @@ impl RunVerdict {
         for finding in std::mem::take(&mut self.findings) {
             let last: Vec<usize> = finding.ops.iter().max().copied().into_iter().collect();
             let is_same = |other: &&mut Finding| {
-                (&other.claim, &other.anomaly) == (&finding.claim, &finding.anomaly)
+                (&other.claim, other.bug()) == (&finding.claim, finding.bug())
             };
             match findings.iter_mut().find(is_same) {
                 Some(first) if first.ops <= last => {}
+                None if finding.cause().is_some() => findings.push(finding),
                 Some(first) => (first.id, first.ops) = (finding.id, last),
                 None => findings.push(Finding {
                     ops: last,
@@ -590,7 +591,16 @@ impl RunVerdict {
             }
         }
         for claim in &mut self.claims {
-            claim.findings.truncate(1);
+            // A known bug must not stand for the others.
+            let first = claim.findings.first().cloned();
+            let is_named = |id: &String| {
+                findings
+                    .iter()
+                    .any(|one| one.id == *id && one.key.is_some())
+            };
+            claim
+                .findings
+                .retain(|id| Some(id) == first.as_ref() || is_named(id));
         }
         let (summary, situations) = (self.section::<Summary>(), self.situations());
         let exposure = self.section::<super::crashes::Exposure>();

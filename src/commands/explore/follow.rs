@@ -307,6 +307,7 @@ impl Search<'_, '_> {
             store::write_file(&found.run.join(file), text.as_bytes()).map_err(Refused::failed)?;
         }
         let args = PackArgs {
+            with_secrets: false,
             run: found.run.clone(),
             out: Some(found.archive()),
             runs: PathBuf::new(),

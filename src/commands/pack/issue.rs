@@ -97,7 +97,7 @@ fn counterexample(run: &Recorded) -> String {
     }
     // The stack after a fatal line names the function.
     let stack = seen.crashes.first().and_then(|crash| {
-        let fatal = crash.log.first()?;
+        let fatal = crate::hosts::fatal::logged(crash.log.first()?);
         crate::report::account::logs::kept(&run.directory)
             .filter(|log| log.node == crash.node)
             .find_map(|log| {

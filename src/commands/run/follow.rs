@@ -164,7 +164,7 @@ fn disks_show_it(run: &Path, deadline: Instant) -> bool {
         .filter(|_| run.join(DISKS).exists());
     let child = program.and_then(|program| {
         let mut command = Command::new(program);
-        command.arg("run").arg(run).arg("--from-disks");
+        command.arg("run").arg(run).args(["--from-disks", "--yes"]);
         command
             .stdin(Stdio::null())
             .stdout(Stdio::null())

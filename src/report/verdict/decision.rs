@@ -24,7 +24,7 @@ use crate::trial::undeclared::Unpromised;
 pub(crate) struct Terms {
     /// They replace the expectations of the trial.
     pub expect: Vec<Wanted>,
-    /// The claim and the anomaly of each kind of finding that is known, and fails nothing.
+    /// The claim and the bug of each kind of finding that is known, and fails nothing.
     pub known: Vec<(String, String)>,
     /// Whether an undecided claim passes, if another one is decided.
     pub passes_undecided: bool,
@@ -471,7 +471,7 @@ impl Terms {
     fn knows(&self, finding: &Finding) -> bool {
         self.known
             .iter()
-            .any(|(claim, anomaly)| *claim == finding.claim && *anomaly == finding.anomaly)
+            .any(|(claim, bug)| *claim == finding.claim && *bug == finding.bug())
     }
 
     fn wants(&self, finding: &Finding) -> bool {

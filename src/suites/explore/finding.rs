@@ -15,7 +15,7 @@ use crate::trial::claim::{Claim, Expected};
 pub(crate) struct Signature {
     pub claim: Claim,
     pub anomaly: String,
-    /// Of a crash, the template of its fatal line.
+    /// Of a crash, the template of its fatal line. Of an assertion or an invariant, its name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
     /// It is about recovery or convergence. Without a proof it is undecided until a repeat shows it too.
@@ -39,7 +39,8 @@ impl Signature {
             Self {
                 claim,
                 anomaly: finding.anomaly.clone(),
-                line: line.and_then(|line| template(line)).map(str::to_owned),
+                line: (line.and_then(|line| template(line)).map(str::to_owned))
+                    .or_else(|| finding.cause().filter(|_| claim != Claim::NO_CRASH)),
                 is_suspect: false,
             }
         }));
