@@ -14,6 +14,9 @@ pub(crate) struct Inspection {
     pub assertions: BTreeMap<String, Assertion>,
     /// Why assertions may be missing.
     pub unread: Option<String>,
+    /// The same, where a file shows that the system has assertions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost: Option<String>,
 }
 
 /// Those beside the operations of a client. Without a client, batches are in the history.

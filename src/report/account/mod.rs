@@ -232,6 +232,8 @@ impl Account {
             },
             hint: faults
                 .suspect(&shape, from, to)
+                // The SDKs do not record when an assertion failed.
+                .filter(|_| finding.claim != Claim::ASSERTIONS)
                 .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain),
             steps,
             moments,

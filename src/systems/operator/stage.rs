@@ -48,7 +48,7 @@ rm -f "$said"; exit $code
 "#;
 
 /// The variable for an option or a host's variable. Whatever the name is, it is never code.
-fn variable(name: &str) -> String {
+pub(super) fn variable(name: &str) -> String {
     let name = name
         .to_ascii_uppercase()
         .replace(|c: char| !c.is_ascii_alphanumeric(), "_");

@@ -204,7 +204,7 @@ pub(super) fn idle_generator(facts: &Facts<'_>) -> Option<String> {
 
 fn assertions(calls: &Calls, own: &Inspection) -> Option<Report> {
     let evaluated = Some(own.assertions.values().filter(|one| one.can_fail).count())
-        .filter(|count| *count > 0)?;
+        .filter(|count| *count > 0 || own.lost.is_some())?;
     let failed = own.assertions.iter().filter_map(|(message, one)| {
         let failure = one.failure.as_ref()?;
         let place = failure
@@ -229,7 +229,11 @@ fn assertions(calls: &Calls, own: &Inspection) -> Option<Report> {
             cycle: Vec::new(),
         })
     });
-    let mut report = report(Claim::ASSERTIONS, failed.collect(), own.unread.clone());
+    let mut report = report(
+        Claim::ASSERTIONS,
+        failed.collect(),
+        own.lost.clone().or(own.unread.clone()),
+    );
     report.figure("evaluated", evaluated);
     Some(report)
 }

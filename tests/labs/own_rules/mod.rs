@@ -31,6 +31,7 @@ fn pgbench_keeps_its_invariant_until_the_transfer_is_split() {
 /// A file server. Its file `starts` has a letter for each start.
 fn files(name: &str, more: &str, trial: &str) -> Place {
     let place = Place::new(name);
+    place.file("ask.sh", "curl -s $ADDRESS:$PORT || true");
     let load = if more.contains("load.run") {
         ""
     } else {
@@ -47,6 +48,7 @@ fn files(name: &str, more: &str, trial: &str) -> Place {
 #[test]
 fn a_broken_invariant_is_told_from_one_that_could_not_be_asked() {
     for (invariant, code, words) in [
+        ("run = 'test -e ask.sh'", 0, "invariants"),
         (
             "run = 'curl -fsS $ADDRESS:$PORT/starts | cut -c1', prints = 'x'",
             0,
@@ -97,6 +99,14 @@ fn commands_that_show_nothing_are_refused_before_any_fault() {
         ("invariant.a.run = 'no-such-program'", "could not be asked"),
         (
             "invariant.a.run = 'curl -s $ADDRESS:$PORT || true'",
+            "also holds without a server",
+        ),
+        (
+            "invariant.a = { run = 'curl -s ${ADDRESS}:${PORT}/starts | wc -w', prints = '1' }",
+            "reports a violation without a server",
+        ),
+        (
+            "invariant.a.run = 'sh ask.sh'",
             "also holds without a server",
         ),
         (
@@ -172,7 +182,7 @@ fn assertions_count(place: &Place, build: &str, source: &str) {
 fn assertions_of_the_rust_sdk_count() {
     let place = Place::new("own-rust-sdk");
     place.file("server.rs", include_str!("server.rs"));
-    place.file("Cargo.toml", "package = { name = 'server', edition = '2021' }\nbin = [{ name = 'server', path = 'server.rs' }]\ndependencies = { antithesis_sdk = '=0.2.8', serde_json = '1' }");
+    place.file("Cargo.toml", "package = { name = 'server', edition = '2021' }\nbin = [{ name = 'server', path = 'server.rs' }]\ndependencies = { antithesis_sdk = '=0.4.0', serde_json = '1' }");
     let target = concat!(env!("CARGO_TARGET_TMPDIR"), "/programs");
     assertions_count(
         &place,
@@ -187,7 +197,20 @@ fn assertions_of_the_go_sdk_count() {
     place.file("server.go", include_str!("server.go.txt"));
     assertions_count(
         &place,
-        "go mod init server; go get github.com/antithesishq/antithesis-sdk-go@v0.4.3; go build",
+        "go mod init server; go get github.com/antithesishq/antithesis-sdk-go@v0.9.0; CGO_ENABLED=0 go build",
         "server.go",
     );
+}
+
+#[test]
+fn assertions_of_the_python_sdk_count_in_a_load_generator() {
+    let load = "client.drivers.wheels = ['antithesis[]==0.4.0']\nload.copies = 1\nload.run = 'curl -fsS $ADDRESS:$PORT/starts; python3 load.py'";
+    let place = files("own-python-sdk", load, KILL);
+    place.file("load.py", "import os\nfrom antithesis.assertions import always\nalways(False, 'names match', {'name': os.fsdecode(b'\\xff')})");
+    let said = schism(&place, 1, "run t.toml");
+    has(
+        &said,
+        &["\"names match\" failed on the control node, in load.py:3"],
+    );
+    assert!(!said.contains("It showed after"), "{said}");
 }

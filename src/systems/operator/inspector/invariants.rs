@@ -93,12 +93,12 @@ impl Inspector {
                 format!("it fails without any fault ({what}), so the rule itself may be wrong"),
             ));
         }
-        if invariant.here == Some(false) || !invariant.run.contains("$ADDRESS") {
+        if invariant.here == Some(false) {
             return Ok(());
         }
         let reply = self.without_server(&invariant.run).await;
         let what = match reply.map(|reply| reply.meaning(invariant.prints.as_deref())) {
-            Some(Meaning::Holds) => "it also holds",
+            Some(Meaning::Holds) if self.asks_server(&invariant.run).await => "it also holds",
             Some(Meaning::Broken(_)) => "it reports a violation",
             _ => return Ok(()),
         };

@@ -41,7 +41,8 @@ impl Inspector {
             .ok_or("the system file has no load.run")?;
         let usual = self.first_batch.get().filter(|_| load.timeout.is_none());
         let limit = usual.map_or(limit, |usual| limit.min(SHORTEST_LIMIT.max(*usual * 10)));
-        let done = worked(load, &self.run(&load.run, at, true, limit).await?);
+        let command = self.export_here()? + &load.run;
+        let done = worked(load, &self.run(&command, at, true, limit).await?);
         if done.is_err() {
             // Failing at full speed would take the processor from a node that starts.
             tokio::time::sleep(PAUSE).await;

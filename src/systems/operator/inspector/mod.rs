@@ -1,23 +1,24 @@
 //! Runs a system's own load generator, asks its invariants, and collects its assertions.
 
+mod absent;
 mod assertions;
 mod invariants;
 mod load;
+mod records;
 mod reply;
 
-use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use tokio::net::TcpSocket;
+use tempfile::TempDir;
 use tokio::sync::RwLock;
 
 pub(super) use self::assertions::export;
 use self::reply::Reply;
 use super::stage::Stage;
 use super::{Operator, held};
-use crate::hosts::remote::{RemoteError, quote};
+use crate::hosts::remote::RemoteError;
 use crate::hosts::{DbError, Node};
 use crate::systems::description::Step;
 use crate::systems::description::own::{COMMAND, Holds};
@@ -35,6 +36,8 @@ pub(crate) struct Inspector {
     nodes: Vec<Node>,
     directory: Arc<Directory>,
     found: Mutex<Inspection>,
+    /// Where the load generator writes its assertions.
+    of_generator: OnceLock<std::io::Result<TempDir>>,
     /// How long the first batch took.
     first_batch: OnceLock<Duration>,
     is_over: AtomicBool,
@@ -50,6 +53,7 @@ impl Inspector {
             nodes: nodes.to_vec(),
             directory: Arc::clone(directory),
             found: Mutex::default(),
+            of_generator: OnceLock::new(),
             first_batch: OnceLock::new(),
             is_over: AtomicBool::new(false),
             busy: RwLock::new(()),
@@ -68,16 +72,6 @@ impl Inspector {
 
     fn goes_on(&self) -> bool {
         !self.is_over.load(Ordering::Relaxed)
-    }
-
-    /// All that was found so far.
-    pub(crate) async fn inspection(&self) -> Inspection {
-        let (assertions, unread) = self.assertions().await;
-        Inspection {
-            assertions,
-            unread,
-            ..held(&self.found).clone()
-        }
     }
 
     /// Runs a command for one of the clients' targets.
@@ -106,25 +100,6 @@ impl Inspector {
             Err(RemoteError::Timeout { .. }) => Err(format!("it did not end within {limit:.0?}")),
             Err(error) => Err(super::cause(&error)),
         }
-    }
-
-    /// Runs a command against a port that refuses connections. Whatever succeeds there shows nothing.
-    async fn without_server(&self, command: &str) -> Option<Reply> {
-        let closed = TcpSocket::new_v4().ok()?;
-        closed
-            .bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)))
-            .ok()?;
-        let port = closed.local_addr().ok()?.port();
-        // A command with a port of its own must not reach a server of this machine.
-        let host = match command.contains("$PORT") || command.contains("${PORT") {
-            true => "127.0.0.1",
-            false => "no..server",
-        };
-        let command = format!(
-            "export ADDRESS={host} ADDRESSES={host} PORT={port} ENDPOINTS=127.0.0.1:{port}; eval {}",
-            quote(command)
-        );
-        self.run(&command, 0, true, FIRST / 5).await.ok()
     }
 }
 
