@@ -59,7 +59,7 @@ public final class Schism {
 
     /** A connection of one client to one node. It does one operation at a time. */
     public interface Connection {
-        /** Returns the result, or a Future or CompletionStage of it. */
+        /** Returns the result, or a Future or CompletionStage of it. That of a cas or create is a Boolean. */
         Object act(Op op) throws Exception;
 
         default void close() throws Exception {}
@@ -117,7 +117,11 @@ public final class Schism {
                 Object result = links.computeIfAbsent(ask.get("node"), this::link).act(op);
                 result = result instanceof CompletionStage<?> stage ? stage.toCompletableFuture() : result;
                 result = result instanceof Future<?> future ? future.get() : result;
-                if (Boolean.FALSE.equals(result) && List.of("cas", "create").contains(op.f())) {
+                if (!Boolean.TRUE.equals(result) && List.of("cas", "create").contains(op.f())) {
+                    if (!Boolean.FALSE.equals(result)) {
+                        System.err.println(op.f() + " must return true or false, not " + result);
+                        Runtime.getRuntime().halt(1);
+                    }
                     throw new Fail("mismatch");
                 }
                 answer.put("value", result);

@@ -13,7 +13,7 @@ import (
 // ErrFail, wrapped or alone, says that the operation certainly did not happen, and never will.
 var ErrFail = errors.New("did not happen")
 
-// ErrMismatch is the answer to a cas or create that found another value.
+// ErrMismatch from a cas or create means the same as the result false.
 var ErrMismatch = fmt.Errorf("mismatch: it held another value (%w)", ErrFail)
 
 // NotLeader says the same, because this node does not lead; with the one that does, if known.
@@ -27,6 +27,16 @@ type Node struct {
 	Address string            `json:"address"`
 	Port    int               `json:"port"`
 	Vars    map[string]string `json:"vars"`
+	Run     *Greeting         `json:"-"`
+}
+
+// Greeting is what schism says of the run.
+type Greeting struct {
+	Workload string
+	Prefix   string
+	Nodes    []Node
+	Options  map[string]string
+	Accounts map[string]int64
 }
 
 // Op is an operation. Value holds its argument: a number, or [old, new] for a cas.
@@ -48,6 +58,7 @@ type Op struct {
 func (op Op) Attach(response string) { *op.raw = response }
 
 // Conn is a connection of one client to one node. It does one operation at a time.
+// A cas or create returns true, or false if it found another value.
 type Conn interface {
 	Do(op Op) (any, error)
 	Close() error
@@ -70,6 +81,16 @@ type refusal struct {
 	Raw    string  `json:"raw,omitempty"`
 }
 
+// schismGuard turns a panic into an error. Its name keeps clear of those of your client.
+func schismGuard(call func() error) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the client panicked: %v", cause)
+		}
+	}()
+	return call()
+}
+
 // Local names the reads that Do makes local if Op.Final is set. Nil means all of them.
 var Local []string
 
@@ -78,6 +99,7 @@ var Local []string
 // nobody knows. Never try an operation twice.
 func Serve(speaks []string, open func(Node) (Conn, error)) error {
 	out, lock := bufio.NewWriter(os.Stdout), sync.Mutex{}
+	os.Stdout = os.Stderr // drivers log there
 	say := func(message any) {
 		line, err := json.Marshal(message)
 		if err != nil {
@@ -91,7 +113,7 @@ func Serve(speaks []string, open func(Node) (Conn, error)) error {
 		out.Flush()
 	}
 	in := json.NewDecoder(bufio.NewReaderSize(os.Stdin, 1<<16))
-	var hello struct{ Nodes []Node }
+	var hello Greeting
 	if err := in.Decode(&hello); err != nil {
 		return err
 	}
@@ -103,17 +125,26 @@ func Serve(speaks []string, open func(Node) (Conn, error)) error {
 	work := func(ops chan Op) {
 		links := map[string]Conn{}
 		for op := range ops {
-			link, known := links[op.Node]
-			if !known {
-				opened, err := open(nodes[op.Node])
-				if err != nil {
-					say(answer{ID: op.ID, Type: "fail", Error: "could not connect: " + err.Error()})
-					continue
-				}
-				links[op.Node], link = opened, opened
+			node := nodes[op.Node]
+			node.Run, op.raw = &hello, new(string)
+			var value any
+			var err error
+			link, isOpen := links[op.Node]
+			if !isOpen {
+				err = schismGuard(func() (err error) { link, err = open(node); return })
+				isOpen = err == nil
 			}
-			op.raw = new(string)
-			value, err := link.Do(op)
+			if isOpen {
+				links[op.Node] = link
+				err = schismGuard(func() (err error) { value, err = link.Do(op); return })
+			}
+			if err == nil && (op.F == "cas" || op.F == "create") && value != true {
+				if value != false {
+					fmt.Fprintf(os.Stderr, "%s must return true or false, not %v\n", op.F, value)
+					os.Exit(1)
+				}
+				err = ErrMismatch
+			}
 			var refused NotLeader
 			switch {
 			case err == nil:
@@ -124,6 +155,8 @@ func Serve(speaks []string, open func(Node) (Conn, error)) error {
 					message.Leader = &refused.Leader
 				}
 				say(message)
+			case !isOpen:
+				say(answer{ID: op.ID, Type: "fail", Error: "could not connect: " + err.Error()})
 			case errors.Is(err, ErrFail):
 				say(answer{ID: op.ID, Type: "fail", Error: err.Error(), Raw: *op.raw})
 			default:

@@ -4,16 +4,17 @@
 //   serve({
 //     speaks: ["read", "write", "cas"],
 //     local: [],                                    // the reads that act() makes local if op.final
-//     open: async (node) => connection,             // an error: it did not happen
+//     open: async (node, run) => connection,        // run.options; an error: it did not happen
 //     act: async (connection, op) => result,        // op.f, op.key, op.value; op.attach(rawResponse)
 //     close: (connection) => {},
 //   });
 //
 // `Fail` means that the operation did not happen, and never will. After any other error nobody
-// knows. Never try an operation twice.
+// knows. A `cas` or `create` returns true, or false if it found another value. Never try an operation twice.
 import { createInterface } from "node:readline";
 
 /** @typedef {{ name: string, address: string, port: number, vars: Record<string, string> }} Node */
+/** @typedef {{ nodes: Node[], options: Record<string, string>, accounts?: Record<string, number> }} Run */
 /** @typedef {{ f: string, key: string | null, value: any, node: string, final?: boolean, must_lead?: boolean, timeout_ms: number, attach: (response: any) => void }} Op */
 
 /** The operation certainly did not happen, and never will. */
@@ -31,24 +32,39 @@ export class NotLeader extends Fail {
 /**
  * Answers until standard input ends. One process serves all clients.
  * @template C
- * @param {{ speaks: string[], local?: string[], open: (node: Node) => Promise<C> | C,
+ * @param {{ speaks: string[], local?: string[], open: (node: Node, run: Run) => Promise<C> | C,
  *           act: (connection: C, op: Op) => Promise<any> | any, close?: (connection: C) => any }} client
  */
 export function serve({ speaks, local, open, act, close = () => {} }) {
-  console.log = console.error; // standard output is for answers
+  console.log = console.info = console.debug = console.error; // standard output is for answers
   const say = (answer) => process.stdout.write(JSON.stringify(answer) + "\n");
   const nodes = new Map();
   const clients = new Map(); // the connections of each client, by node
+  let run;
+
+  const drop = async (link) => {
+    try {
+      await close(link);
+    } catch (error) {
+      console.error("a connection could not be closed:", error);
+    }
+  };
 
   const answer = async (links, op) => {
     if (!links.has(op.node)) {
       try {
-        links.set(op.node, await open(nodes.get(op.node)));
+        links.set(op.node, await open(nodes.get(op.node), run));
       } catch (error) {
-        throw new Fail("could not connect: " + error.message);
+        throw error instanceof NotLeader ? error : new Fail("could not connect: " + (error?.message ?? error));
       }
     }
-    return (await act(links.get(op.node), op)) ?? null;
+    const result = await act(links.get(op.node), op);
+    if (["cas", "create"].includes(op.f) && result !== true) {
+      if (result === false) throw new Fail("mismatch");
+      console.error(`${op.f} must return true or false, not`, result);
+      process.exit(1);
+    }
+    return result ?? null;
   };
 
   const invoke = async (op) => {
@@ -67,7 +83,7 @@ export function serve({ speaks, local, open, act, close = () => {} }) {
         say({ id: op.id, raw, type: "info", error: String(error?.message ?? error) });
         const link = links.get(op.node); // who knows in which state it is
         links.delete(op.node);
-        if (link !== undefined) close(link);
+        if (link !== undefined) drop(link);
       }
     }
   };
@@ -76,12 +92,13 @@ export function serve({ speaks, local, open, act, close = () => {} }) {
   lines.on("line", (line) => {
     const message = JSON.parse(line);
     if (message.type === "hello") {
+      run = message;
       for (const node of message.nodes) nodes.set(node.name, node);
       say({ type: "ready", protocol: 1, speaks, local, clients: 10000 });
     } else if (message.type === "invoke") {
       invoke(message);
     } else if (message.type === "close") {
-      for (const link of clients.get(message.client)?.values() ?? []) close(link);
+      for (const link of clients.get(message.client)?.values() ?? []) drop(link);
       clients.delete(message.client);
     }
   });

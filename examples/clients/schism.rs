@@ -61,6 +61,7 @@ impl Op<'_> {
 }
 
 /// Answers until standard input ends. `open` connects to one node, and `act` does one operation.
+/// A `cas` or `create` returns true, or false if it found another value.
 /// `speaks` names the operations; add "final-read" if `act` reads locally when `op.is_final`.
 pub fn serve<C>(
     speaks: &[&str],
@@ -111,6 +112,18 @@ fn node<'a>(run: &'a Value, name: &'a str) -> Node<'a> {
     }
 }
 
+/// A count or a status could mean either outcome of a comparison.
+fn compared(f: &str, result: Value) -> Result<Value, Error> {
+    match (f, result.as_bool()) {
+        ("cas" | "create", Some(false)) => Err(Error::Mismatch),
+        ("cas" | "create", None) => {
+            eprintln!("{f} must return true or false, not {result}");
+            std::process::exit(1)
+        }
+        _ => Ok(result),
+    }
+}
+
 fn work<C>(
     run: &Value,
     asks: Receiver<Value>,
@@ -138,7 +151,8 @@ fn work<C>(
                 link => act(place.insert(link?), &op),
             },
         }));
-        let mut answer = match done.unwrap_or_else(|_| Err("the client panicked".into())) {
+        let done = done.unwrap_or_else(|_| Err("the client panicked".into()));
+        let mut answer = match done.and_then(|result| compared(op.f, result)) {
             Ok(value) => json!({"type": "ok", "value": value}),
             Err(Error::Fail(why)) => json!({"type": "fail", "error": why}),
             Err(Error::Mismatch) => json!({"type": "fail", "error": "mismatch"}),

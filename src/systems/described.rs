@@ -162,6 +162,11 @@ impl SystemFile {
             let layer = images.of_clients().provide(&drivers, progress)?;
             self.client.environment = drivers.environment(&layer);
         }
+        if !drivers.npm.is_empty() {
+            self.client
+                .environment
+                .insert(program::NODE_OPTIONS.to_owned(), images.node_options()?);
+        }
         Ok(())
     }
 

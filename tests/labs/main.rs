@@ -14,6 +14,7 @@ mod fresh;
 mod http;
 mod installed;
 mod lab;
+mod libraries;
 mod newcomer;
 mod operations;
 mod oracle;

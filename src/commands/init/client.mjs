@@ -3,7 +3,7 @@ import { serve } from "./schism.mjs";
 
 serve({
   speaks: ["read", "write", "delete"],
-  open: async (node) => {
+  open: async (node, { options }) => {
     throw new Error(`connect to ${node.address}:${node.port} here`);
   },
   act: async (connection, op) => {

@@ -436,6 +436,15 @@ impl Images {
         Ok(place)
     }
 
+    /// The value of `NODE_OPTIONS` with which ES modules find packages of npm. They ignore `NODE_PATH`.
+    pub(crate) fn node_options(&self) -> Result<String, ImageError> {
+        const FILE: &str = "imports.cjs";
+        let place = self.keep(concat!("imports-", env!("CARGO_PKG_VERSION")), |place| {
+            fs::write(place.join(FILE), include_str!("imports.cjs"))
+        })?;
+        Ok(format!("--require {:?}", place.join(FILE)))
+    }
+
     fn place(&self, key: &str) -> PathBuf {
         self.directory.join(format!("layer-{key}"))
     }

@@ -199,8 +199,16 @@ impl Link {
         let mut answer = match (&mut self.way, &client.http, &client.sql, &client.redis) {
             (Way::Program(seat), ..) => {
                 let named = !client.chooses || request.is_final;
-                seat.ask(named.then_some(&*target.name), request, timeout)
+                match seat
+                    .ask(named.then_some(&*target.name), request, timeout)
                     .await
+                {
+                    // Copies of earlier libraries pass that result on.
+                    Answer::Ok(Value::Bool(false)) if matches!(request.f, "cas" | "create") => {
+                        Answer::Fail(OpError::parse(ErrorKind::Mismatch.to_string()))
+                    }
+                    answer => answer,
+                }
             }
             (Way::Http(http), Some(described), ..) => {
                 described.ask(http, target, request, timeout).await

@@ -417,6 +417,9 @@ pub(crate) struct Surroundings {
     pub(crate) environment: BTreeMap<String, String>,
 }
 
+/// The one variable of a client that is no list of paths.
+pub(crate) const NODE_OPTIONS: &str = "NODE_OPTIONS";
+
 impl Surroundings {
     pub(crate) fn around(&self, command: &mut Command) {
         // A stored trial of a shipped database names none.
@@ -425,7 +428,8 @@ impl Surroundings {
         }
         for (name, value) in &self.environment {
             let own = std::env::var(name).ok().filter(|own| !own.is_empty());
-            let all = own.map_or(value.clone(), |own| format!("{value}:{own}"));
+            let separator = if name == NODE_OPTIONS { ' ' } else { ':' };
+            let all = own.map_or(value.clone(), |own| format!("{value}{separator}{own}"));
             command.env(name, all);
         }
     }

@@ -187,9 +187,13 @@ impl Probe<'_> {
             writer: is_alone.then(|| (good.node, write.to_owned())),
             followers_refuse_reads: only_leader_reads
                 || is_alone && others.iter().all(|at| finals[*at].is_refused()),
-            mismatch: self
+            mismatch: match self
                 .first_mismatch(&round, read, [good, shown, &absent])
-                .await,
+                .await
+            {
+                None => self.false_conditions(good.node).await.err(),
+                first => first,
+            },
         }
     }
 

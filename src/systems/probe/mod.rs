@@ -3,6 +3,7 @@
 
 mod bystanders;
 mod cases;
+mod conditions;
 mod contact;
 mod exchanges;
 mod long_reads;
@@ -380,6 +381,7 @@ impl Probe<'_> {
             if !self.values().await {
                 return Ok(());
             }
+            self.conditions().await;
             are_served = self.who_is_asked().await;
             if !self.shared.options.client.chooses {
                 self.follower().await;

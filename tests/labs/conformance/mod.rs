@@ -41,6 +41,7 @@ fn a_right_client_passes_every_check() {
     has(
         &said,
         &[
+            "a cas that must fail: fail",
             "cas: the right outcome after 3",
             "all 6000 elements",
             "none misclassified",
@@ -158,5 +159,23 @@ fn only_the_step_state_compares_replicas_that_forward_reads() {
             load = { workload = 'set', rate = 100, time = '2s', recovery = '3s' }",
         );
         has(&schism(&place, code, "run t.toml"), &[verdict]);
+    }
+}
+
+#[test]
+fn a_refused_cas_that_the_client_acknowledges_accuses_no_server() {
+    let place = store("conform-cas", SYSTEM);
+    place.file(
+        "client.py",
+        &include_str!("client.py").replace("[old, new])", "[old, new]) is not None"),
+    );
+    for (code, command) in [
+        (1, "probe system.toml --quick"),
+        (3, "run system.toml --only all-killed"),
+    ] {
+        has(
+            &schism(&place, code, command),
+            &["holds 7. It changed nothing."],
+        );
     }
 }
