@@ -6,11 +6,13 @@
 #     variables: { SCHISM_SOURCE: GIT_URL, SCHISM_TRIALS: trials/*.toml }
 .schism:
   stage: test
+  timeout: 90m
   image: rust:1-bookworm
   variables:
     SCHISM_SOURCE: "" # the git URL of schism; not needed if your image has it
     SCHISM_REVISION: HEAD # a branch, tag or commit
     SCHISM_TRIALS: trials/*.toml
+    SCHISM_TIME: 40m # well below the timeout, after which GitLab uploads no artifacts
     SCHISM_KNOWN: ""
     SCHISM_ATTACHED: "false" # true agrees that trials test attached clusters
     SCHISM_IMAGES: $CI_PROJECT_DIR/.schism/images
@@ -42,9 +44,10 @@
       fi
   script:
     - rm -rf runs/latest schism-run
-    - code=0 agrees=
+    - code=0 agrees= share="${SCHISM_TIME:+--time $SCHISM_TIME}"
+    - if [ "${CI_NODE_TOTAL:-1}" != 1 ]; then share="--part $CI_NODE_INDEX/$CI_NODE_TOTAL"; fi
     - if [ "$SCHISM_ATTACHED" = true ]; then agrees=--yes; fi
-    - schism run --progress plain --part "${CI_NODE_INDEX:-1}/${CI_NODE_TOTAL:-1}" $agrees $SCHISM_TRIALS || code=$?
+    - schism run --progress plain $share $agrees $SCHISM_TRIALS || code=$?
     - case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit $code ;; esac
     - cp -rL runs/latest schism-run
     - schism ci schism-run ${SCHISM_KNOWN:+--known "$SCHISM_KNOWN"}

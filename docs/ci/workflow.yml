@@ -5,7 +5,7 @@ jobs:
   schism:
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - id: schism
         uses: ./.github/actions/schism
         with:

@@ -90,6 +90,17 @@ fn the_composite_action_does_what_it_says() {
     assert!(run.status.success(), "the next step reports a violation");
     let ran = fs::read_to_string(place.0.join("ran")).expect("it was called");
     assert_eq!(ran.trim(), "run --progress plain --part 1/2 a.toml b.toml");
+    bash(
+        &place,
+        &scripts[0],
+        &[
+            ("TRIALS", "a.toml"),
+            ("PARTITION", "1/1"),
+            ("BUDGET", "40m"),
+        ],
+    );
+    let ran = fs::read_to_string(place.0.join("ran")).expect("it was called");
+    assert!(ran.ends_with("plain --time 40m a.toml\n"), "{ran}");
     let report = bash(&place, &scripts[1], &[("KNOWN", ""), ("EXPECT", "")]);
     assert_reported(&place, "runs/latest", &report);
     let report = bash(
@@ -120,8 +131,10 @@ fn the_gitlab_template_does_what_it_says() {
     let output = bash(
         &place,
         &script,
-        &[("SCHISM_TRIALS", "t.toml"), ("SCHISM_KNOWN", "")],
+        &[("SCHISM_TRIALS", "t.toml"), ("SCHISM_TIME", "40m")],
     );
+    let ran = fs::read_to_string(place.0.join("ran")).expect("it was called");
+    assert_eq!(ran.trim(), "run --progress plain --time 40m t.toml");
     assert_reported(&place, "schism-run", &output);
     assert_no_older_run(&place, &script);
     assert!(!place.0.join("schism-run").exists());

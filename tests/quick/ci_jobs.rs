@@ -135,8 +135,8 @@ impl Job {
                 let here = self.place.0.join(with["path"].strip_prefix("~/").unwrap());
                 let cached = self.cache.join(&with["key"]);
                 match step["uses"].as_str().unwrap() {
-                    "actions/cache/restore@v4" => format!("cache-hit={}", copy(&cached, &here)),
-                    "actions/cache/save@v4" => format!("saved={}", copy(&here, &cached)),
+                    "actions/cache/restore@v6" => format!("cache-hit={}", copy(&cached, &here)),
+                    "actions/cache/save@v6" => format!("saved={}", copy(&here, &cached)),
                     other => panic!("{other} has no stand-in"),
                 }
             };

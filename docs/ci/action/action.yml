@@ -21,6 +21,9 @@ inputs:
   partition:
     description: Which part of the runs, as 2/3 for the second of three machines
     default: 1/1
+  time:
+    description: The budget of the run, or "" for none. A part of several machines has none
+    default: 40m
   attached:
     description: Set to true to agree that trials test attached clusters
     default: "false"
@@ -61,7 +64,7 @@ runs:
         printf 'commit=%s\nkey=%s\n' "$commit" "schism-$ID-$VERSION_ID-$(uname -m)-$commit" >>"$GITHUB_OUTPUT"
     - id: program
       if: inputs.source != ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v6
       with:
         path: ~/.cache/schism-program
         key: ${{ steps.resolve.outputs.key }}
@@ -94,12 +97,12 @@ runs:
         fi
     # actions/cache would save nothing in a job that finds a bug.
     - if: inputs.source != '' && steps.program.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v6
       with:
         path: ~/.cache/schism-program
         key: ${{ steps.resolve.outputs.key }}
     # Images that are out of date are rebuilt.
-    - uses: actions/cache/restore@v4
+    - uses: actions/cache/restore@v6
       with:
         path: ~/.cache/schism
         key: schism-images-${{ runner.arch }}-${{ github.job }}-${{ github.run_id }}
@@ -109,15 +112,17 @@ runs:
       env:
         TRIALS: ${{ inputs.trials }}
         PARTITION: ${{ inputs.partition }}
+        BUDGET: ${{ inputs.time }}
         AGREES: ${{ inputs.attached == 'true' && 'yes' || '' }}
       # The next step reports the result, and takes known findings into account.
       run: |
         rm -f runs/latest
-        code=0
+        code=0 share=(--part "$PARTITION")
+        if [ "$PARTITION" = 1/1 ]; then share=(${BUDGET:+--time "$BUDGET"}); fi
         # shellcheck disable=SC2086 # a pattern may name several files
-        schism run --progress plain --part "$PARTITION" ${AGREES:+--yes} $TRIALS || code=$?
+        schism run --progress plain "${share[@]}" ${AGREES:+--yes} $TRIALS || code=$?
         case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit "$code" ;; esac
-    - uses: actions/cache/save@v4
+    - uses: actions/cache/save@v6
       with:
         path: ~/.cache/schism
         key: schism-images-${{ runner.arch }}-${{ github.job }}-${{ github.run_id }}
@@ -132,7 +137,7 @@ runs:
         for wanted in $EXPECT; do arguments+=(--expect "$wanted"); done
         schism ci "$(realpath runs/latest)" "${arguments[@]}"
     - if: always() && steps.tell.outputs.run-dir != ''
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: schism-${{ github.job }}-${{ strategy.job-index || 0 }}
         path: ${{ steps.tell.outputs.run-dir }}
