@@ -22,6 +22,7 @@ mod own_rules;
 mod own_system;
 mod parallel;
 mod places;
+mod secrets;
 mod server;
 mod slurm;
 mod standard;

@@ -19,6 +19,7 @@ mod guide;
 mod interpreter;
 mod no_retries;
 mod observed;
+mod received;
 mod recorded;
 mod releases;
 mod report;

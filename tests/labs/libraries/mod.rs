@@ -134,6 +134,10 @@ fn python_conforms() {
         "",
         "python3 client.py",
     );
+}
+
+#[test]
+fn a_client_in_python_imports_its_drivers() {
     finds_driver(
         "python",
         "drivers.wheels = ['pysyncobj==0.3.17']",
