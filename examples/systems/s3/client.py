@@ -10,7 +10,11 @@ from typing import Any
 import boto3
 import schism
 from botocore.config import Config
-from botocore.exceptions import ClientError, ConnectTimeoutError, EndpointConnectionError
+from botocore.exceptions import (
+    ClientError,
+    ConnectTimeoutError,
+    EndpointConnectionError,
+)
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 ONCE = Config(retries={"total_max_attempts": 1}, connect_timeout=2, read_timeout=20, max_pool_connections=100, proxies={})
