@@ -40,6 +40,10 @@ impl<B: Backend> Operator<'_, B> {
                         Err(_) => {}
                     }
                     self.director.audit().await?;
+                    // Only a second success shows that it can be repeated.
+                    if successes == 1 && !has_failed && !self.round.is_prelude {
+                        continue;
+                    }
                     // Each try crashes at another point. The load comes to those of a checkpoint too rarely.
                     if has_failed || tried.met != Condition::CrashPoint || self.now() >= deadline {
                         break;
