@@ -93,7 +93,7 @@ impl Wait {
         self.has_progressed = true;
     }
 
-    /// A fact is progress only the first time, so a system that goes round in circles stalls.
+    /// A fact is progress only the first time, so a livelock is a stall.
     pub(crate) fn see(&mut self, fact: impl Hash) {
         let mut hasher = DefaultHasher::new();
         fact.hash(&mut hasher);

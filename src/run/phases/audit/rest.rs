@@ -176,7 +176,7 @@ impl<T: Observable> Phases<'_, T> {
         };
         end.unchanged_ms =
             (has_stalled && end.stable && difference.is_some()).then(|| ms(wait.quiet()));
-        // Where replicas may differ, one may lack something for good.
+        // Where replicas may differ, one may never catch up.
         end.awaited = health.unsettled().filter(|_| !plan.may_differ());
         if rest.expiry == Some(Expiry::OutOfTime) {
             let what = (end.awaited.take().or(difference))
