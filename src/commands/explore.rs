@@ -1,11 +1,5 @@
 //! `schism explore`: searches for trials that violate what a system promises, in simulation or on hosts.
 
-mod draws;
-mod follow;
-mod found;
-mod search;
-mod summary;
-
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -28,7 +22,7 @@ use crate::systems::description::Word;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
-/// The name of a search's run without faults.
+/// The name of the run without faults that searches had up to 0.4.0.
 pub(super) const CALIBRATION: &str = "calibration";
 /// So many smaller trials are tried for each claim.
 const TRIES: usize = 400;
@@ -37,57 +31,57 @@ const TRIES: usize = 400;
 #[derive(Debug, Args)]
 pub(crate) struct ExploreArgs {
     /// A system file, a shipped database, a mode such as raft, or a trial file, whose faults are replaced.
-    what: String,
+    pub(super) what: String,
     /// For how long; what was found by then is made smaller.
     #[arg(long, default_value = "1m", value_parser = humantime_serde::re::humantime::parse_duration)]
-    time: Duration,
+    pub(super) time: Duration,
     /// The trials that are drawn come from this number.
     #[arg(long, default_value_t = 1)]
-    seed: u64,
+    pub(super) seed: u64,
     /// In simulation: where the smallest trials are written.
     #[arg(long, value_name = "DIR", default_value = ".")]
     out: PathBuf,
     /// Search only for violations of this claim. Can be repeated.
     #[arg(long = "claim", value_name = "CLAIM")]
-    claims: Vec<Claim>,
+    pub(super) claims: Vec<Claim>,
     /// On hosts: leave out these faults and workloads, for instance to get past a known bug.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    skip: Vec<String>,
-    /// Stop at the first confirmed finding.
+    pub(super) skip: Vec<String>,
+    /// Stop at the first finding.
     #[arg(long)]
-    stop_on_first: bool,
+    pub(super) stop_on_first: bool,
     #[command(flatten)]
-    options: OptionsArgs,
+    pub(super) options: OptionsArgs,
     #[command(flatten)]
-    upgrade: super::options::UpgradeArgs,
+    pub(super) upgrade: super::options::UpgradeArgs,
     /// Run each finding with this option, too, and compare the rates.
     #[arg(long, value_name = "NAME=VALUE", value_parser = option)]
-    against: Vec<(String, Word)>,
+    pub(super) against: Vec<(String, Word)>,
     /// The size of the cluster in the lab.
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
-    nodes: Option<u8>,
+    pub(super) nodes: Option<u8>,
     /// On hosts: how long each finding is shrunk and repeated, and how long it is compared.
     #[arg(long, value_name = "TIME", default_value = "3m", value_parser = humantime_serde::re::humantime::parse_duration)]
-    follow_up: Duration,
+    pub(super) follow_up: Duration,
     /// Be shard I of N, with a seed of its own.
     #[arg(long = "part", alias = "partition", value_name = "I/N", value_parser = partition)]
-    partition: Option<Part>,
+    pub(super) partition: Option<Part>,
     /// Write into this directory, which shards can share.
     #[arg(long, value_name = "DIR")]
-    into: Option<PathBuf>,
+    pub(super) into: Option<PathBuf>,
     /// Where searches on hosts are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
-    runs: PathBuf,
-    /// On hosts: how progress is shown. It is a line for each episode, unless this is json or none.
+    pub(super) runs: PathBuf,
+    /// On hosts: how progress is shown.
     #[arg(long, default_value = "auto", env = "SCHISM_PROGRESS")]
-    progress: Mode,
+    pub(super) progress: Mode,
     /// Do not ask for confirmation before testing an attached system.
     #[arg(long)]
-    yes: bool,
+    pub(super) yes: bool,
     #[command(flatten)]
-    images: ImagesArgs,
+    pub(super) images: ImagesArgs,
     #[command(flatten)]
-    jobs: super::labs::JobsArgs,
+    pub(super) jobs: super::labs::JobsArgs,
 }
 
 impl ExploreArgs {
@@ -135,13 +129,7 @@ pub(crate) fn run(args: &ExploreArgs, console: &Console) -> Result<u8, Refused> 
             "--skip is for searches on hosts; narrow a simulation with --claim",
         )),
         true => simulated(args, &base, console),
-        false => {
-            super::labs::fetch_old_version(&mut base, &args.images, console)?;
-            (base.name, base.label) = (base.system.name().to_owned(), None);
-            let mut budget = crate::run::budget::Budget::default();
-            super::labs::meet(&mut base, true, &mut budget, &args.images, console)?;
-            search::on_hosts(args, base, budget.paces.into_values().next(), console)
-        }
+        false => super::run::search::on_hosts(args, base, console),
     }
 }
 

@@ -15,7 +15,7 @@ use crate::systems::description::SystemFile;
 use crate::trial::{PlanError, Scenario, catalog, credentials};
 
 /// Where images are kept.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct ImagesArgs {
     /// Where the lab's images are kept; below the user's cache if left out.
     #[arg(long, env = "SCHISM_IMAGES")]

@@ -37,6 +37,7 @@ impl JobsArgs {
                 progress: Mode::None,
                 stop: Default::default(),
                 relay: None,
+                deadline: None,
             },
             jobs: self.jobs,
             heal: None,
@@ -142,6 +143,7 @@ pub(super) fn meet(
     let layers = layers(&plans, images, console)?;
     let warn =
         |text: &str| console.warn(fold(&text.replace('\n', "\n  "), console.width).trim_end());
+    let begun = std::time::Instant::now();
     let Some(contact) = runner::meet(&plans[0], &JobsArgs::ONE.settings(&layers, console)) else {
         if let Some(system) = base
             .system
@@ -152,6 +154,7 @@ pub(super) fn meet(
         }
         return Ok(needs_contact.then(|| "The client was not checked, since the cluster for that did not start. `probe` checks it.".to_owned()));
     };
+    budget.spent += begun.elapsed();
     if let Some(mismatch) = &contact.mismatch {
         warn(&format!("On a healthy cluster, {}", mismatch.text));
         if mismatch.suspects_client {

@@ -6,14 +6,14 @@ use super::Refused;
 use crate::systems::description::Word;
 use crate::trial::Scenario;
 
-#[derive(Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(super) struct OptionsArgs {
     /// An option of the system, such as version=16. Can be repeated.
     #[arg(long, alias = "option", value_name = "NAME=VALUE", value_parser = option)]
     pub options: Vec<(String, Word)>,
 }
 
-#[derive(Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(super) struct UpgradeArgs {
     /// The old version of upgrades, in place of explore.upgrade-from: version=1.2.0. Can be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = option)]

@@ -1,4 +1,4 @@
-//! The runs of `explore` and `shrink`. Each leaves the disk again, unless it is kept.
+//! The runs that repeat, compare and shrink a finding. Each leaves the disk again, unless it is kept.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -13,10 +13,11 @@ use crate::report::{html, terminal};
 use crate::run;
 use crate::run::episodes::Tenancy;
 use crate::run::progress::Mode;
-use crate::run::runner::{Cluster, Done, Halt, Job, Runner, RunnerError};
+use crate::run::runner::Labs;
+use crate::run::runner::{Done, Halt, Job, Runner, RunnerError};
 use crate::store;
 use crate::suites::explore::finding::{Rate, Signature};
-use crate::suites::explore::swarm::Spent;
+
 use crate::systems::clients::left::{LEFT, UNFINISHED};
 use crate::trial::Scenario;
 
@@ -30,8 +31,7 @@ pub(super) struct Repeater<'c> {
     /// How long the last run on a new cluster took.
     pub took: Duration,
     progress: Mode,
-    /// The loads of all runs.
-    pub spent: Spent,
+
     /// The runs of the shrinker's candidates, since the last that showed the finding.
     tried: Vec<Attempt>,
 }
@@ -95,7 +95,7 @@ pub(super) fn with_hosts(
         scratch: scratch.clone(),
         took: Duration::ZERO,
         progress,
-        spent: Spent::default(),
+
         tried: Vec::new(),
     });
     if let Some(run) = super::runs_in(&scratch)
@@ -131,19 +131,14 @@ pub(super) fn move_run(from: &Path, to: &Path) -> Result<(), Refused> {
     Ok(())
 }
 
-fn job(
-    scratch: &Path,
-    replayed: &[Scenario],
-    plan: Scenario,
-    tenancy: Tenancy,
-) -> Result<Job, RunnerError> {
+fn job(scratch: &Path, plan: Scenario) -> Result<Job, RunnerError> {
     let directory = scratch.join(crate::hosts::footprint::nonce());
     store::make(&directory)?;
     Ok(Job {
         plan,
         directory,
-        tenancy,
-        replayed: replayed.to_vec(),
+        tenancy: Tenancy::Last,
+        deadline: None,
     })
 }
 
@@ -165,7 +160,6 @@ impl Repeater<'_> {
     }
 
     fn ended(&mut self, done: Done) -> Attempt {
-        self.spent.add(&done.verdict, done.took);
         if self.runner.halt() == Some(Halt::Unsafe) {
             self.say("the attached system may be unhealthy, so it gets no more faults");
         }
@@ -173,19 +167,6 @@ impl Repeater<'_> {
             self.runner.stop_for_safety();
         }
         Attempt(done)
-    }
-
-    /// The next episode that ends; see [`Runner::next`].
-    pub(super) fn next(
-        &mut self,
-        mut supply: impl FnMut(&Cluster) -> Option<(Scenario, Tenancy)>,
-    ) -> Result<Option<Attempt>, Refused> {
-        let supply = |cluster: &Cluster| {
-            supply(cluster)
-                .map(|(plan, tenancy)| job(&self.scratch, &[], plan, tenancy))
-                .transpose()
-        };
-        Ok(self.runner.next(supply)?.map(|done| self.ended(done)))
     }
 
     /// Runs the plans in this order, each on a new cluster, until the deadline or until `take` has enough.
@@ -196,7 +177,13 @@ impl Repeater<'_> {
         mut take: impl FnMut(&Self, &Attempt) -> Result<bool, Refused>,
     ) -> Result<(), Refused> {
         self.runner.deadline = Some(deadline);
-        while let Some(attempt) = self.next(|_| Some((plans.next()?, Tenancy::Last)))? {
+        while let Some(done) = self.runner.next(|_, _| {
+            plans
+                .next()
+                .map(|plan| job(&self.scratch, plan))
+                .transpose()
+        })? {
+            let attempt = self.ended(done);
             if take(self, &attempt)? {
                 break;
             }
@@ -217,14 +204,12 @@ impl Repeater<'_> {
         Ok(())
     }
 
-    /// Runs each plan on a new cluster, after the episodes of its past. After a stop some are missing.
-    pub(super) fn anew<'p>(
+    /// Runs each plan on a new cluster. After a stop some are missing.
+    pub(super) fn anew(
         &mut self,
-        plans: impl IntoIterator<Item = (&'p [Scenario], Scenario)>,
+        plans: impl IntoIterator<Item = Scenario>,
     ) -> Result<Vec<Attempt>, Refused> {
-        let jobs = plans
-            .into_iter()
-            .map(|(past, plan)| job(&self.scratch, past, plan, Tenancy::Last));
+        let jobs = plans.into_iter().map(|plan| job(&self.scratch, plan));
         let mut attempts = Vec::new();
         // On hosts that are not schism's own, each run may forbid the next.
         let jobs = jobs.collect::<Result<Vec<_>, _>>()?;
@@ -242,18 +227,18 @@ impl Repeater<'_> {
     /// the later candidates ahead.
     pub(super) fn still_shows(
         &mut self,
-        past: &[Scenario],
+
         candidates: &[Scenario],
         (finding, rate): (&Signature, Rate),
         deadline: Instant,
         place: &Path,
     ) -> Result<Option<Shown>, Refused> {
         let plan = &candidates[0];
-        let is_of = |attempt: &Attempt, plan: &Scenario| {
-            attempt.0.job.plan == *plan && attempt.0.job.replayed == past
-        };
+        let is_of = |attempt: &Attempt, plan: &Scenario| attempt.0.job.plan == *plan;
         // A violation that counts is not replaced by one with an excuse.
-        let counts = verdict_in(place).is_ok_and(|kept| kept.worst_symptom() == Word::Violated);
+        let counts = verdict_in(place)
+            .ok()
+            .is_none_or(|kept| kept.worst_symptom() == Word::Violated);
         let keeps_weight = |verdict: &RunVerdict| {
             !counts || !verdict.has_symptoms() || verdict.worst_symptom() == Word::Violated
         };
@@ -283,7 +268,7 @@ impl Repeater<'_> {
             }
             let next = candidates
                 .iter()
-                .flat_map(|plan| std::iter::repeat_n((past, plan.clone()), left(plan)));
+                .flat_map(|plan| std::iter::repeat_n(plan.clone(), left(plan)));
             let attempts = self.anew(Vec::from_iter(next.take(self.runner.width(plan))))?;
             self.tried.extend(attempts);
         }

@@ -6,6 +6,7 @@ mod boot;
 mod campaign;
 mod follow;
 mod print;
+pub(super) mod search;
 
 use std::path::{Path, PathBuf};
 
@@ -93,10 +94,13 @@ pub(crate) struct RunArgs {
     /// End with the first violation, and leave out the other runs.
     #[arg(long)]
     fail_fast: bool,
-    /// The budget of the whole run. The trials that find most go first, and those that do not fit are left out and named. A
-    /// long one goes to crash points.
-    #[arg(long, value_parser = humantime_serde::re::humantime::parse_duration, conflicts_with_all = ["into", "partition"])]
+    /// The budget of the whole run. The trials that find most go first, and those that do not fit are left out and named. Time that is
+    /// left goes to new seeds, unless --only names the trials. With --part, each part has seeds of its own.
+    #[arg(long, value_parser = humantime_serde::re::humantime::parse_duration)]
     time: Option<std::time::Duration>,
+    /// Continue the campaign in this directory, which may be of another build: take the seeds after its last one, and the crash points that it missed.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["seed", "seeds"])]
+    after: Option<PathBuf>,
     /// How long violations are repeated, with and without each fault. Default: 2m after the standard trials, unless --only,
     /// --time or --fail-fast shortens them; else 0s.
     #[arg(long, value_name = "TIME", env = "SCHISM_FOLLOW_UP", value_parser = humantime_serde::re::humantime::parse_duration)]
@@ -188,9 +192,52 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         })?;
         return match args.from_disks {
             true => boot::run(&run, &args.common, console),
-            false => against::run(&run, args, console),
+            false => against::run(&run, args, console).map(|(code, _)| code),
         };
     }
+    run_trials(args, None, console)
+}
+
+/// The last seed of a campaign, and the crash points that it hit. The first nightly job has none before it.
+fn continued(directory: &Path, console: &Console) -> Result<(u64, Vec<String>), Refused> {
+    use crate::report::campaign::{AnyVerdict, read};
+    if !directory.exists() {
+        console.warn(&format!(
+            "{} is not there, so this is the first campaign",
+            directory.display()
+        ));
+        return Ok((0, Vec::new()));
+    }
+    let runs = match read(directory).map_err(|why| {
+        Refused::usage(format!(
+            "--after needs the directory of a campaign: failed to {why}"
+        ))
+    })? {
+        AnyVerdict::Run(run) => vec![*run],
+        AnyVerdict::Campaign(all) => all.runs,
+    };
+    let hit = crate::report::crashes::coverage(&runs)
+        .into_iter()
+        .flat_map(|all| all.hit);
+    Ok((
+        runs.iter().map(|run| run.seed).max().unwrap_or(0),
+        hit.collect(),
+    ))
+}
+
+fn run_trials(
+    args: &RunArgs,
+    search: Option<&std::cell::RefCell<search::Summary>>,
+    console: &Console,
+) -> Result<u8, Refused> {
+    let (last_seed, tried) = args
+        .after
+        .as_ref()
+        .map(|earlier| continued(earlier, console))
+        .transpose()?
+        .unzip();
+    let seed = args.seed.or(last_seed.map(|last| last.wrapping_add(1)));
+
     let (mut plans, mut own_hosts) = (Vec::new(), String::new());
     let mut sources = Vec::new();
     let (images, mut doubts) = (&args.common.images, Vec::new());
@@ -229,7 +276,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         plans = seeds.plans(&plans)?;
     }
     for plan in &mut plans {
-        plan.seed = args.seed.unwrap_or(plan.seed);
+        plan.seed = seed.unwrap_or(plan.seed);
         if let Some(system) = plan.system.described_mut() {
             system.keep_disks |= args.keep_disks;
         }
@@ -250,7 +297,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     }
     projects.iter().for_each(|roles| console.warn(roles));
     if !attached.is_empty() && !args.yes {
-        ask(&attached, console)?;
+        let more = search.map(|_| "  search   these runs are repeated with other seeds".to_owned());
+        ask(&[&attached, more.as_slice()].concat(), console)?;
     }
     let name = match plans.as_slice() {
         [plan] => plan.name.clone(),
@@ -263,8 +311,14 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         _ => "campaign".into(),
     };
     // The time of downloads does not count.
-    let measuring = budget.paces.values().map(|pace| pace.start).sum();
-    budget.time = args.time.map(|time| time.saturating_sub(measuring));
+    budget.time = args.time.map(|time| time.saturating_sub(budget.spent));
+    budget.tried = tried.unwrap_or_default();
+    // The owner of an attached system has agreed to more runs only in a search.
+    let goes_on = args.time.is_some()
+        && !args.trials.is_narrowed()
+        && plans.iter().all(|plan| plan.policy().is_of_set)
+        && (attached.is_empty() || search.is_some());
+    budget.stride = goes_on.then(|| args.common.partition.map_or(1, |part| part.of as u64));
     budget.shares = plans.len().try_into().unwrap_or(u32::MAX);
     let is_whole = !(budget.paces.is_empty()
         || args.trials.is_narrowed()
@@ -278,7 +332,8 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         "{} run {}{}",
         console.program,
         args.trials.words(),
-        seeds(args.seeds.as_ref(), args.seed)
+        seeds(args.seeds.as_ref(), seed)
+            + &String::from_iter(args.time.map(|time| format!(" --time {}s", time.as_secs())))
     );
     let job =
         Job {
@@ -298,6 +353,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             fails_fast: args.fail_fast,
             doubts,
             follow_up,
+            search,
             budget,
             rerun: Some(&|failed| {
                 let mut flags = String::from_iter(

@@ -9,12 +9,11 @@ use clap::Args;
 use super::image::{self, ImagesArgs};
 use super::{Console, Refused, repeat, run_directory, runs_in, verdict_in};
 use crate::commands::ranges::{SeedRange, seed_range};
-use crate::nemesis::effects::crashes::Crash;
 use crate::report::metric::Metric;
 use crate::report::table::plain;
 use crate::report::verdict::RunVerdict;
-use crate::report::verdict::word::Word;
 use crate::report::words::many;
+use crate::run::runner::Labs;
 use crate::store::{self, PLAN};
 use crate::suites::explore::finding::{Rate, Signature};
 use crate::suites::selection::{named, simulate_all};
@@ -84,9 +83,7 @@ pub(crate) fn of_run(run_directory: &Path) -> Result<String, Refused> {
 pub(crate) struct Shown {
     pub(crate) plan: Scenario,
     pub(crate) claim: Claim,
-    pub(crate) crash: Option<Crash>,
-    /// The word for its worst symptom, and what came of any excuse.
-    pub(crate) word: Word,
+    /// What came of any excuse.
     pub(crate) conditions: Vec<String>,
     operations: i64,
     /// How long its load ran.
@@ -136,9 +133,7 @@ fn on_hosts(
             )
         };
         let (finding, verdict) = 'found: loop {
-            for attempt in
-                repeater.anew(vec![(&[][..], trial.clone()); repeater.runner.width(trial)])?
-            {
+            for attempt in repeater.anew(vec![trial.clone(); repeater.runner.width(trial)])? {
                 repeater.keep(&attempt, &directory)?;
                 let verdict = &attempt.0.verdict;
                 if let Some(finding) = Signature::all(verdict)
@@ -171,7 +166,7 @@ fn on_hosts(
         ));
         let first = Shown::of(trial, finding.claim, &verdict);
         let least = first.smallest(args.tries, |plans| {
-            repeater.still_shows(&[], plans, (&finding, rate), deadline, &directory)
+            repeater.still_shows(plans, (&finding, rate), deadline, &directory)
         })?;
         console.print(&first.write(&least, place)?);
         Ok(0)
@@ -216,8 +211,7 @@ impl Shown {
                 faults,
                 ..plan.clone()
             },
-            crash,
-            word: verdict.worst_symptom(),
+
             conditions: crate::report::conditions::remarks(verdict),
             claim,
             operations: verdict.operations(),

@@ -15,6 +15,7 @@ use crate::report::terminal::fold;
 use crate::suites::promises::Promises;
 use crate::suites::standard::{self, Standard};
 use crate::trial::checklist::{Checklist, Entry, State, Topic};
+use crate::trial::claim::Claim;
 use crate::trial::{Scenario, catalog};
 
 #[derive(Debug, Args)]
@@ -34,6 +35,9 @@ pub(crate) struct TrialArgs {
     pub(super) options: OptionsArgs,
     #[command(flatten)]
     upgrade: super::options::UpgradeArgs,
+    /// The system of a search, and the claims that it asks for.
+    #[arg(skip)]
+    searched: Option<Box<(Scenario, Vec<Claim>)>>,
 }
 
 type Sources<'a> = Vec<(&'a PathBuf, Vec<Scenario>)>;
@@ -41,6 +45,17 @@ type Sources<'a> = Vec<(&'a PathBuf, Vec<Scenario>)>;
 type Meet<'a> = dyn FnMut(&mut Scenario) -> Result<(), Refused> + 'a;
 
 impl TrialArgs {
+    pub(super) fn of_search(args: &super::explore::ExploreArgs, base: Scenario) -> Self {
+        Self {
+            trials: vec![args.what.clone().into()],
+            only: Vec::new(),
+            skip: args.skip.clone(),
+            options: args.options.clone(),
+            upgrade: args.upgrade.clone(),
+            searched: Some(Box::new((base, args.claims.clone()))),
+        }
+    }
+
     /// Whether a flag names a trial that a system loses when its leader is known.
     pub(super) fn names_leaderless(&self) -> bool {
         catalog::built_in("standard/leaderless/")
@@ -80,10 +95,16 @@ impl TrialArgs {
                         .flat_map(entry_names),
                 ),
         );
+        let is_general = |word: &str| {
+            workloads::find(word).is_some()
+                || crate::nemesis::effects::Kind::ALL
+                    .iter()
+                    .any(|kind| kind.row().name == word)
+        };
         if let Some(word) = self
             .skip
             .iter()
-            .find(|word| !known.contains(&word.as_str()))
+            .find(|word| !known.contains(&word.as_str()) && !is_general(word))
         {
             return Err(Refused::usage(crate::suggest::unknown(
                 "trial, fault or workload of --skip",
@@ -152,7 +173,11 @@ impl TrialArgs {
                 word.display()
             ));
         }
-        let Some(base) = standard::system(word).map_err(Refused::usage)? else {
+        let base = match self.searched.as_deref() {
+            Some((base, _)) => Some(base.clone()),
+            None => standard::system(word).map_err(Refused::usage)?,
+        };
+        let Some(base) = base else {
             let trials = catalog::load(word).map_err(|error| Refused::usage(error.to_string()))?;
             if !self.upgrade.upgrade_from.is_empty() {
                 return Err(Refused::usage(format!(
@@ -198,8 +223,32 @@ impl TrialArgs {
             console.warn(fold(why, console.width).trim_end());
         }
         checklist.add(set.checklist);
+        if let Some((_, claims)) = self
+            .searched
+            .as_deref()
+            .filter(|(_, claims)| !claims.is_empty())
+        {
+            let is_unchecked = |claim: &&Claim| {
+                set.trials
+                    .iter()
+                    .all(|trial| !trial.items().contains(&Topic::Claim.named(claim)))
+            };
+            if let Some(claim) = claims.iter().find(is_unchecked) {
+                return Err(Refused::usage(format!(
+                    "no workload of a search checks {claim} with this client, which speaks {}; change --claim",
+                    speaks.join(", ")
+                )));
+            }
+            checklist.mark(State::Waived, "--claim", |entry| {
+                entry.item.kind == Topic::Claim
+                    && claims
+                        .iter()
+                        .all(|claim| Topic::Claim.named(claim) != entry.item)
+            });
+        }
         // The audit would run them.
-        let skips_actions = self.skips("actions") || self.skips("operations");
+        let skips_actions =
+            self.skips("actions") || self.skips("action") || self.skips("operations");
         for trial in set
             .trials
             .iter_mut()

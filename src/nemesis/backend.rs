@@ -70,11 +70,12 @@ pub(crate) struct Partition {
 pub(crate) trait Backend {
     /// Whether its calls take time of their own.
     const IS_REAL_TIME: bool;
+    type Servers: super::servers::Servers;
 
     fn names(&self) -> &[Arc<str>];
 
-    /// For faults that only hosts can have.
-    fn hosts(&self) -> Option<&super::on_hosts::OnHosts> {
+    /// None for the reference nodes in memory.
+    fn servers(&self) -> Option<&Self::Servers> {
         None
     }
 

@@ -76,16 +76,6 @@ impl Trigger {
             Self::NewLeader | Self::Starting | Self::Log(_) => None,
         }
     }
-
-    pub(crate) fn fault_mut(&mut self) -> Option<&mut String> {
-        match self {
-            Self::StartOf(name)
-            | Self::EndOf(name)
-            | Self::WritesDuring(name)
-            | Self::WritesAfter(name) => Some(name),
-            Self::NewLeader | Self::Starting | Self::Log(_) => None,
-        }
-    }
 }
 
 impl fmt::Display for Trigger {

@@ -1,6 +1,8 @@
 //! Injects faults on hosts. A [`Witness`] confirms them: a command that succeeded proves nothing about
 //! the system.
 
+mod servers;
+
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +11,6 @@ use checkers::history::Value;
 
 use super::backend::AtStep;
 use super::backend::{Backend, Failure, Partition, Proof, Spot};
-use super::effects::crashes::Tally;
 use super::effects::{Effect, Outage};
 use super::net::Cut;
 use super::witness::Witness;
@@ -134,10 +135,6 @@ impl OnHosts {
         }
     }
 
-    pub(super) fn note_crashes(&self, tally: Tally) {
-        self.witness.note_crashes(tally);
-    }
-
     /// All processes of a node.
     pub(super) fn processes(&self, node: usize) -> Vec<&dyn Processes> {
         Vec::from_iter(
@@ -148,80 +145,7 @@ impl OnHosts {
         )
     }
 
-    pub(super) fn was_torn(&self, node: usize) -> bool {
-        self.witness.was_torn(node)
-    }
-
-    /// An exit after an injected error is correct.
-    pub(super) async fn may_exit(&self, spot: Spot<'_>) {
-        let site = self.site(Some(&Effect::Crashes(Default::default())), spot);
-        site.excuse().await;
-        ask_all(&site.parts, |part| self.witness.note_fatal_line(*part)).await;
-        site.excuse_for_good();
-    }
-
-    /// The processes that got the error have ended, so it explains no later exit.
-    pub(super) async fn has_exited(&self, node: usize) {
-        ask_all(&self.witness.parts(node), |part| {
-            self.witness.end_harm(*part)
-        })
-        .await;
-    }
-
-    /// Whether the fault's process is a command of `process.run`, and no damage explains that it does not start.
-    pub(super) fn runs_server(&self, effect: &Effect, spot: Spot<'_>) -> bool {
-        let part = self.site(Some(effect), spot).part();
-        self.cluster.db.roles().is_some()
-            && !self.witness.service(part).is_foreign
-            && !self.witness.is_harmed(part)
-    }
-
-    /// Gives a node that did not start after a crash a second chance. Returns whether it runs.
-    pub(super) async fn start_again(
-        &self,
-        effect: &Effect,
-        spot: Spot<'_>,
-    ) -> Result<bool, Failure> {
-        let site = self.site(Some(effect), spot);
-        let runs = async || Ok::<_, Failure>(site.processes()?.find(site.node()).await.is_ok());
-        Ok(runs().await? || effect.heal(&site).await.is_ok() || runs().await?)
-    }
-
-    /// Records the finding that a node did not take its second chance.
-    pub(super) async fn note_refusal(
-        &self,
-        effect: &Effect,
-        spot: Spot<'_>,
-    ) -> Result<(), Failure> {
-        let site = self.site(Some(effect), spot);
-        // It is not the server's fault if its host or its tracer is gone.
-        if agent::files::is_watched(site.node()).await? {
-            agent::files::watched(site.node()).await?;
-        }
-        let mut how = "it exited during its restart".to_owned();
-        for (node, name) in self.names.iter().enumerate() {
-            for part in self.witness.parts(node) {
-                if part == site.part() {
-                    continue;
-                }
-                // It may need that peer to start. A peer that crashed fails the run anyway; a damaged one does not.
-                if self.witness.has_ended_harmed(part).await {
-                    return Err(format!(
-                        "{} did not start while {name} was down after a disk fault, and may need it",
-                        self.names[spot.node]
-                    )
-                    .into());
-                }
-                if self.witness.has_crashed(part).await {
-                    how = format!("it exited during its restart, while {name} was down");
-                }
-            }
-        }
-        self.witness.note_crash(site.part(), how).await;
-        Ok(())
-    }
-
-    fn nodes(&self, among: &[usize]) -> Vec<Node> {
+    fn some(&self, among: &[usize]) -> Vec<Node> {
         Vec::from_iter(among.iter().map(|node| self.cluster.nodes[*node].clone()))
     }
 
@@ -245,19 +169,20 @@ impl OnHosts {
 
 impl Backend for OnHosts {
     const IS_REAL_TIME: bool = true;
+    type Servers = Self;
 
     fn names(&self) -> &[Arc<str>] {
         &self.names
     }
 
-    fn hosts(&self) -> Option<&Self> {
+    fn servers(&self) -> Option<&Self> {
         Some(self)
     }
 
     async fn leader(&self, among: &[usize]) -> Result<Option<usize>, String> {
         let (leaders, nodes) = (
             offered(self.cluster.db.leaders(), "leader")?,
-            self.nodes(among),
+            self.some(among),
         );
         Ok(leaders
             .leader(&nodes)
@@ -267,10 +192,7 @@ impl Backend for OnHosts {
     }
 
     async fn leader_of(&self, role: &str, among: &[usize]) -> Result<Option<usize>, String> {
-        let (roles, nodes) = (
-            offered(self.cluster.db.roles(), "roles")?,
-            self.nodes(among),
-        );
+        let (roles, nodes) = (offered(self.cluster.db.roles(), "roles")?, self.some(among));
         Ok(roles
             .leader_of(role, &nodes)
             .await

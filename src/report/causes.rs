@@ -12,6 +12,9 @@ pub(crate) struct Causes {
     pub variants: Vec<Variant>,
     /// Whether a start from the kept disks showed it again.
     pub disks_show_it: bool,
+    /// The size of the trial in `min-schedule.toml`, if it was shrunk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub smallest: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -37,7 +40,12 @@ impl Causes {
                 Vec::from_iter(left.iter().map(|one| &*one.words)).join(", or ")
             ));
         }
-        (!run.is_empty()).then(|| all.join("; "))
+        all.extend(
+            self.smallest
+                .iter()
+                .map(|size| format!("min-schedule.toml shows it with {size}")),
+        );
+        (!run.is_empty() || self.smallest.is_some()).then(|| all.join("; "))
     }
 }
 

@@ -56,6 +56,12 @@ pub(crate) struct Budget {
     pub paces: BTreeMap<String, Pace>,
     /// What is left of `--time`.
     pub time: Option<Duration>,
+    /// What the first contact with the systems took.
+    pub spent: Duration,
+    /// If time is left after the trials, they run again with seeds that are this far apart.
+    pub stride: Option<u64>,
+    /// The crash points that an earlier campaign has hit.
+    pub tried: Vec<String>,
     /// How many runs share it.
     pub shares: u32,
 }
@@ -234,7 +240,7 @@ fn fit_load(plan: &mut Scenario, pace: &Pace) {
     let percent = match plan.reach.contains(&Situation::Contention) {
         true => 200,
         false => 50,
-    } / if taken.sheds { 2 } else { 1 };
+    };
     let cost = 100 - u32::from(load.read_percent.unwrap_or(0)) * 2 / 3;
     let most = (taken.writes_per_s.saturating_mul(percent) / cost).max(2);
     if load.rate.is_some_and(|rate| rate > most) {
@@ -284,7 +290,7 @@ mod tests {
             Duration::from_secs(start),
             Some(Throughput {
                 writes_per_s,
-                sheds: false,
+
                 cpu: Duration::ZERO,
             }),
         );
@@ -298,6 +304,7 @@ mod tests {
             paces: [("etcd".to_owned(), pace)].into(),
             time: time.map(Duration::from_secs),
             shares: 30,
+            ..Budget::default()
         }
     }
 

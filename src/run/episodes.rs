@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use checkers::Verdict;
@@ -119,22 +118,17 @@ impl Episodes {
         self.started_by.is_some()
     }
 
-    /// Runs the plans on one cluster. Returns the last one's verdict, and its time without setting up and judging.
+    /// Returns the verdict, and its time without setting up and judging.
     pub(super) fn run(
         &mut self,
-        plans: &[Scenario],
+        plan: &Scenario,
+        left: Option<Duration>,
         directory: &Path,
         tenancy: Tenancy,
     ) -> Result<(RunVerdict, Duration), RunnerError> {
-        let (plan, past) = plans.split_last().expect("a job has a plan");
+        self.context.deadline = left.map(|left| std::time::Instant::now() + left);
         if tenancy != Tenancy::Later {
             self.wipe();
-        }
-        for earlier in past {
-            if !self.context.stop.load(Ordering::Relaxed) {
-                self.one(earlier, directory, tenancy)?;
-                store::renew(directory)?;
-            }
         }
         let done = self.one(plan, directory, tenancy);
         if tenancy == Tenancy::Last {

@@ -13,6 +13,7 @@ pub(crate) mod live;
 mod offsets;
 mod pace;
 pub mod phases;
+pub(crate) mod planner;
 pub(crate) mod progress;
 pub mod real_time;
 pub mod recorder;
@@ -81,6 +82,9 @@ pub(crate) struct Context {
     pub stop: Arc<AtomicBool>,
     #[serde(skip)]
     pub relay: Option<progress::Relay>,
+    /// When the budget ends the load of the present run.
+    #[serde(skip)]
+    pub deadline: Option<Instant>,
 }
 
 /// A run whose history is on the disk.
@@ -158,6 +162,7 @@ async fn record(
                 tenure,
                 earlier_keys,
                 ready_at: None,
+                deadline: context.deadline,
                 is_in_place: false,
                 is_drill: plan.policy().measures_failover,
                 facts: BTreeMap::new(),
@@ -299,6 +304,7 @@ struct HostTestbed {
     tenure: Tenure,
     earlier_keys: Keys,
     ready_at: Option<Instant>,
+    deadline: Option<Instant>,
     /// Whether the hosts belong to this run. Until then they may be those of another one.
     is_in_place: bool,
     is_drill: bool,
@@ -449,6 +455,11 @@ impl Testbed for HostTestbed {
 
 impl Observable for HostTestbed {
     type Backend = OnHosts;
+    const SHARES_CORES: bool = true;
+
+    fn deadline(&self) -> Option<Duration> {
+        Some(self.deadline?.saturating_duration_since(self.world.begun))
+    }
 
     fn directory(&self) -> Arc<Directory> {
         Arc::clone(&self.directory)

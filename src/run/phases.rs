@@ -4,6 +4,7 @@
 //! [`Testbed`].
 
 mod audit;
+mod controller;
 pub(super) mod earlier;
 mod operations;
 mod overtime;
@@ -20,6 +21,7 @@ use workloads::finals::Keys;
 use workloads::generator::{Context, Generator, Next, time_limit};
 
 use self::audit::{Aftermath, Audit};
+use self::controller::Controller;
 use self::overtime::Load;
 use self::steered::Steered;
 use crate::hosts::procedures::Procedures;
@@ -100,6 +102,14 @@ pub(crate) trait Observable: Testbed {
     /// See [`Connect::reads_locally`](crate::systems::client::Connect::reads_locally).
     fn reads_locally(&self, f: &str) -> bool;
 
+    /// When the budget ends the load, on the run's clock.
+    fn deadline(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Whether its servers compete for the cores of this machine, if its hosts are schism's own.
+    const SHARES_CORES: bool = false;
+
     /// The keys of earlier episodes that this one reads again.
     fn earlier_keys(&self) -> Keys {
         Keys::default()
@@ -174,6 +184,7 @@ pub(crate) async fn run<T: Observable>(
         unchecked: None,
         unserved: None,
         reads_gently: false,
+        throttled: Vec::new(),
     };
     let result = phases.run().await;
     if result.is_err() {
@@ -223,6 +234,8 @@ struct Phases<'a, T> {
     unserved: Option<String>,
     /// Whether final reads go a few at a time, since a node broke off a round of them.
     reads_gently: bool,
+    /// See [`Observed::throttled`].
+    throttled: Vec<(u64, u32)>,
 }
 
 impl<T: Observable> Phases<'_, T> {
@@ -293,6 +306,7 @@ impl<T: Observable> Phases<'_, T> {
             rng: Seeds::new(self.plan.seed).source("targets"),
             origin,
             load: load.time,
+            deadline: self.testbed.deadline().unwrap_or(Duration::MAX),
             is_attached,
             ends_after_faults: self.plan.ends_after_faults(),
             warms_up: self.plan.warms_up(),
@@ -327,9 +341,12 @@ impl<T: Observable> Phases<'_, T> {
             .as_ref()
             .filter(|faults| faults.limit() > load.time || self.plan.ends_after_faults());
         let operations = Load::new(self.plan, &mut *workload, origin, awaited);
-        let limit = operations.limit;
+        let limit = self.testbed.deadline().map_or(operations.limit, |end| {
+            operations.limit.min(end.saturating_sub(origin))
+        });
+        let mut controller = Controller::new(self.plan);
         let noted = Noted {
-            operations: Steered::new(self.plan, steering, &audit, operations),
+            operations: Steered::new(self.plan, steering, &audit, &mut controller, operations),
             ledger,
             most: if self.plan.takes_backups() {
                 usize::MAX
@@ -346,6 +363,7 @@ impl<T: Observable> Phases<'_, T> {
             )
             .await?;
         steering.abandon_percent.set(0);
+        self.throttled = controller.changes;
         let late = Duration::from_nanos(loaded.late);
         if late > LATE {
             let ms = i64::try_from(late.as_millis()).unwrap_or(i64::MAX);
@@ -449,6 +467,7 @@ impl<T: Observable> Phases<'_, T> {
         observed.seen = self.testbed.seen().await;
         observed.unchecked = self.unchecked.take();
         observed.unserved = self.unserved.take();
+        observed.throttled = std::mem::take(&mut self.throttled);
         if let Some(writes) = &mut observed.writes {
             // `no-crash` is about those.
             writes.lapses.retain(|node, _| {
@@ -481,7 +500,7 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     fn clock(&self) -> Clock {
-        match T::Backend::IS_REAL_TIME && has_own_hosts(self.plan) {
+        match T::SHARES_CORES && has_own_hosts(self.plan) {
             true => Clock::Shared,
             false => Clock::Plain,
         }

@@ -87,7 +87,6 @@ mod tests {
         );
         let cluster = Cluster {
             past: vec![trial("etcd", "contention")],
-            ..Cluster::default()
         };
         for (system, name, tenancy) in [
             ("etcd", "all-killed", Tenancy::Later),

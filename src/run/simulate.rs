@@ -3,6 +3,11 @@
 //! All random numbers come from the plan's seed: the same plan gives the same history, to the
 //! byte. Futures never wait here; everything that takes virtual time ends in [`World::wait`].
 
+#[cfg(test)]
+pub(crate) mod labs;
+#[cfg(test)]
+pub(crate) mod profiled;
+
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -14,6 +19,7 @@ use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::history::{Nanos, Value};
+use fixtures::config::Replication;
 use fixtures::failpoint::{Action, Failpoint};
 use rand::RngExt;
 use workloads::generator::Invocation;
@@ -49,7 +55,7 @@ pub(crate) fn in_memory(plan: &Scenario) -> Recorded {
 }
 
 /// The same, with a history that the recorder keeps.
-pub(crate) fn record(plan: &Scenario, mut recorder: Recorder) -> Recorded {
+pub(crate) fn record(plan: &Scenario, recorder: Recorder) -> Recorded {
     let Subject::Reference(mode) = &plan.system else {
         return Recorded {
             trouble: Some(format!(
@@ -59,26 +65,13 @@ pub(crate) fn record(plan: &Scenario, mut recorder: Recorder) -> Recorded {
             ..Recorded::default()
         };
     };
-    let seeds = Seeds::new(plan.seed);
-    let node_seed = seeds.source("simulation").random();
-    let cluster = Simulated::new(plan.node_count(), mode, plan.clientele(), node_seed);
-    let nodes = Rc::new(Nodes {
-        names: cluster.names().to_vec(),
-        cluster: RefCell::new(cluster),
-        ahead_ms: RefCell::default(),
-        partitions: RefCell::default(),
-        promoted: Cell::default(),
-        failed: Cell::default(),
-    });
+    record_on(plan, &mut VirtualTime::new(plan, mode), recorder)
+}
 
-    let mut testbed = VirtualTime {
-        nodes,
-
-        is_healed: false,
-    };
+fn record_on(plan: &Scenario, testbed: &mut impl Observable, mut recorder: Recorder) -> Recorded {
     let mut display = Display::new(Mode::None, &plan.name, None);
     let stop = AtomicBool::new(false);
-    let run = phases::run(plan, &mut testbed, &mut recorder, &mut display, &stop);
+    let run = phases::run(plan, testbed, &mut recorder, &mut display, &stop);
     let Poll::Ready(recorded) = pin!(run).poll(&mut Context::from_waker(Waker::noop())) else {
         unreachable!("nothing waits for real time in a simulation")
     };
@@ -165,6 +158,26 @@ impl World for VirtualTime {
 }
 
 impl VirtualTime {
+    fn new(plan: &Scenario, mode: &Replication) -> Self {
+        let seeds = Seeds::new(plan.seed);
+        let node_seed = seeds.source("simulation").random();
+        let cluster = Simulated::new(plan.node_count(), mode, plan.clientele(), node_seed);
+        let nodes = Rc::new(Nodes {
+            names: cluster.names().to_vec(),
+            cluster: RefCell::new(cluster),
+            ahead_ms: RefCell::default(),
+            partitions: RefCell::default(),
+            promoted: Cell::default(),
+            failed: Cell::default(),
+        });
+
+        Self {
+            nodes,
+
+            is_healed: false,
+        }
+    }
+
     /// Lets time pass until `done`; returns whether that was within the limit.
     fn wait_until(&mut self, limit: Duration, done: impl Fn(&Simulated) -> bool) -> bool {
         let mut cluster = self.nodes.cluster.borrow_mut();
@@ -279,6 +292,7 @@ impl Nodes {
 
 impl Backend for Rc<Nodes> {
     const IS_REAL_TIME: bool = false;
+    type Servers = crate::nemesis::on_hosts::OnHosts;
 
     fn names(&self) -> &[Arc<str>] {
         &self.names

@@ -1,12 +1,10 @@
 //! Trials that are drawn at random.
 //!
 //! A simulation shows the state of its nodes: a trial that reaches a new one is kept, and most others are changes of
-//! those. Hosts do not, so each of their episodes is a new [`swarm`].
+//! those. Hosts do not, so a search of those is a campaign that goes on.
 
-mod deck;
 pub(crate) mod finding;
 
-pub(crate) mod swarm;
 pub(crate) mod templates;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};

@@ -1,4 +1,4 @@
-//! What a system promises, and which workloads check that. Searches and the standard trials both ask here.
+//! What a system promises, and which workloads check that.
 
 use std::collections::BTreeSet;
 
@@ -101,23 +101,6 @@ impl Promises {
         self
     }
 
-    /// Adds that there is no write skew, if that follows. Only its workload decides by a row that is absent.
-    pub(crate) fn with_write_skew(mut self) -> Self {
-        let mut levels = self
-            .0
-            .iter()
-            .filter_map(|claim| Level::find(claim.checker()));
-        if levels.any(|level| {
-            matches!(
-                level,
-                Level::Serializable | Level::StrongSessionSerializable | Level::StrictSerializable
-            )
-        }) {
-            self.0.extend("write-skew".parse::<Claim>());
-        }
-        self
-    }
-
     /// Lets the trial expect all that its workload checks.
     pub(crate) fn expect(&self, plan: &mut Scenario) {
         let has_final_reads = plan.load.objects().show_convergence();
@@ -143,46 +126,6 @@ impl Promises {
             .retain(|claim, _| *claim == Claim::CONVERGENCE && !self.0.contains(claim));
         plan.expect
             .extend(claims.map(|claim| (*claim, Expected::Held)));
-    }
-
-    /// The workloads that the client speaks and that check a promise, and the promises that none checks.
-    pub(crate) fn workloads(
-        &self,
-        base: &Scenario,
-        speaks: &[&str],
-        skipped: &[String],
-    ) -> (Vec<&'static str>, Vec<Claim>) {
-        let mut unchecked = Vec::from_iter(self.0.iter().copied().filter(|claim| {
-            !Claim::is_of_every_run(claim.checker()) && *claim != Claim::CONVERGENCE
-        }));
-        let (wanted, mut workloads) = (unchecked.clone(), Vec::new());
-        let rarer = workloads::WORKLOADS
-            .iter()
-            .map(|about| Properties::of(about.name))
-            .filter(|about| !about.is_in(Suite::Search) && !about.objects.need_new_cluster());
-        for about in Suite::Search
-            .workloads()
-            .map(Properties::of)
-            .chain(rarer)
-            .filter(|about| skipped.iter().all(|name| name != about.name))
-        {
-            let mut plan = base.clone();
-            about.name.clone_into(&mut plan.load.workload);
-            self.expect(&mut plan);
-            let needed = if about.is_in(Suite::Search) {
-                &wanted
-            } else {
-                &unchecked
-            };
-            let is_useful = needed.iter().any(|claim| plan.expect.contains_key(claim))
-                || about.objects == Objects::Deletable && self.0.contains(&Claim::CONVERGENCE)
-                || wanted.is_empty() && about.is_in(Suite::Search);
-            if is_useful && about.runs_with(speaks) {
-                unchecked.retain(|claim| !plan.expect.contains_key(claim));
-                workloads.push(about.name);
-            }
-        }
-        (workloads, unchecked)
     }
 }
 

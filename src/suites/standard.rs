@@ -69,6 +69,11 @@ pub(crate) fn system(word: &Path) -> Result<Option<Scenario>, String> {
     let mut base = Scenario::of_system(system).map_err(|error| error.to_string())?;
     base.name = base.system.name().to_owned();
     choose_options(&mut base)?;
+    choose_recovery(&mut base);
+    Ok(Some(base))
+}
+
+pub(crate) fn choose_recovery(base: &mut Scenario) {
     let recovery = base
         .system
         .described()
@@ -76,7 +81,6 @@ pub(crate) fn system(word: &Path) -> Result<Option<Scenario>, String> {
     base.load.recovery = Some(crate::settings::Span(
         recovery.unwrap_or(Duration::from_secs(60)),
     ));
-    Ok(Some(base))
 }
 
 /// Applies `explore.options`.
@@ -240,6 +244,8 @@ impl Standard {
                     .entries
                     .iter()
                     .any(|entry| entry.item == Topic::Claim.named(claim))
+                    || base.system.described().is_some()
+                        && base.expect.get(claim) == Some(&Expected::Held)
             };
             let is_new = |claim: &Claim| {
                 trials
@@ -540,5 +546,7 @@ fn impossible(trial: &Scenario) -> Option<&'static str> {
     Some(why)
 }
 
+#[cfg(test)]
+mod simulation;
 #[cfg(test)]
 mod tests;

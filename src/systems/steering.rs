@@ -12,6 +12,8 @@ pub(crate) struct Steering {
     pub only_writes: Switch,
     /// Nothing is invoked.
     pub rests: Switch,
+    /// A fault is in force, so timeouts are no sign of an overload.
+    pub has_faults: Switch,
     /// Large values are written.
     pub grows: Switch,
     /// As the keys of `[load]`.

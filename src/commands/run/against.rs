@@ -135,11 +135,16 @@ fn check_sides(plans: &[Scenario; 2], console: &Console) -> Result<(), Refused> 
     Ok(())
 }
 
-pub(super) fn run(run: &Path, args: &RunArgs, console: &Console) -> Result<u8, Refused> {
+/// Returns the exit code, and the rates without and with the option.
+pub(super) fn run(
+    run: &Path,
+    args: &RunArgs,
+    console: &Console,
+) -> Result<(u8, [Rate; 2]), Refused> {
     let (verdict, mut plan, common) = (verdict_in(run)?, trial_of(run)?, &args.common);
-    let Some(signature) = Signature::of_run(&verdict).filter(|_| plan.uses_lab()) else {
+    let Some(signature) = Signature::of_run(&verdict).filter(|_| !plan.is_attached()) else {
         return Err(Refused::usage(format!(
-            "--against needs a finding from a lab, and {} has none; name a run that has",
+            "--against needs a finding in a system that schism deploys, and {} has none; name a run that has",
             run.display()
         )));
     };
@@ -153,6 +158,7 @@ pub(super) fn run(run: &Path, args: &RunArgs, console: &Console) -> Result<u8, R
         .and_then(|crash| Some(crash.during.name(&crash.at?.point, 1)));
     let deadline = Instant::now() + args.time.unwrap_or(TIME);
     image::equip_clients(&mut plans, &common.images, console.stderr)?;
+    let mut rates = [Rate::default(); 2];
     let compared = repeat::with_hosts(
         &plans,
         (&common.images, args.jobs, common.progress),
@@ -234,15 +240,18 @@ pub(super) fn run(run: &Path, args: &RunArgs, console: &Console) -> Result<u8, R
                 )
             }));
             console.print((fold(&text, console.width) + &kept).trim_end());
+            rates = sides.map(|side| side.rate);
             Ok(code)
         },
     );
     // A commit that cannot be built or started is neither good nor bad.
-    compared.map_err(|refused| Refused {
-        code: match refused.code {
-            exit::USAGE | exit::NO_LAB | exit::INTERRUPTED => refused.code,
-            _ => CANNOT_TELL,
-        },
-        ..refused
-    })
+    compared
+        .map(|code| (code, rates))
+        .map_err(|refused| Refused {
+            code: match refused.code {
+                exit::USAGE | exit::NO_LAB | exit::INTERRUPTED => refused.code,
+                _ => CANNOT_TELL,
+            },
+            ..refused
+        })
 }

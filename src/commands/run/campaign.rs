@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use super::Common;
-use super::print::{print_verdict, time_left, violation};
+use super::print::{print_verdict, violation};
 use crate::commands::labs::{self, JobsArgs};
 use crate::commands::{Console, Format, Refused, image, merge};
 use crate::exit::INTERRUPTED;
@@ -16,6 +16,7 @@ use crate::report::verdict::{RunVerdict, Status};
 use crate::report::words::about;
 use crate::run::campaign::{Campaign, Destination};
 use crate::run::progress::Mode;
+use crate::run::runner::Labs;
 use crate::run::runner::{Halt, Runner};
 use crate::trial::checklist::Checklist;
 use crate::trial::{Scenario, digest};
@@ -34,6 +35,8 @@ pub(super) struct Job<'a> {
     pub reuses_cluster: bool,
     pub jobs: JobsArgs,
     pub fails_fast: bool,
+    /// What `explore` records of it.
+    pub search: Option<&'a std::cell::RefCell<super::search::Summary>>,
     /// How long its violations are repeated.
     pub follow_up: std::time::Duration,
     pub budget: crate::run::budget::Budget,
@@ -78,19 +81,43 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
         && common.into.is_none()
         && common.partition.is_none()
         && job.summary.is_none()
+        && job.budget.stride.is_none()
         && job.checklist.open().all(|entry| entry.planned);
-    let directory = destination.open(
-        job.name,
-        (!is_single).then(|| RunList::new(&job.plans, &job.command, digest)),
-    )?;
+    let list = match common.partition.filter(|_| job.budget.time.is_some()) {
+        // Nobody knows which trials will fit, so each part gets all of them. Only the first is sure to run.
+        Some(part) => {
+            let first = job
+                .plans
+                .iter()
+                .min_by_key(|plan| crate::run::budget::rank(plan))
+                .expect("a job has a plan");
+            let firsts = Vec::from_iter((0..part.of as u64).map(|other| Scenario {
+                seed: first.seed.wrapping_add(other),
+                ..first.clone()
+            }));
+            job.plans
+                .iter_mut()
+                .for_each(|plan| plan.seed = plan.seed.wrapping_add(part.number as u64 - 1));
+            RunList::new(&firsts, &job.command, digest)
+        }
+        None => {
+            let (list, mut places) = (RunList::new(&job.plans, &job.command, digest), 0..);
+            job.plans.retain(|_| {
+                places
+                    .next()
+                    .zip(common.partition)
+                    .is_none_or(|(place, part)| part.has(place))
+            });
+            list
+        }
+    };
+    let directory = destination.open(job.name, (!is_single).then_some(list))?;
+    if destination.is_shared() {
+        job.checklist.add(Checklist::read(&directory));
+    }
     job.checklist
         .write_to(&directory)
         .map_err(Refused::failed)?;
-    if let Some(part) = common.partition {
-        let mut place = 0..;
-        job.plans
-            .retain(|_| place.next().is_some_and(|place| part.has(place)));
-    }
     let campaign = Campaign {
         plans: &job.plans,
         directory: &directory,
@@ -138,62 +165,58 @@ fn run_campaign(
     let mut runner = Runner::new(settings);
     let (mut done, all) = (0, campaign.plans.len());
     let labs = runner.limit_labs(job.budget.most_labs(checkers::cores()));
-    let mut open = Vec::from_iter(campaign.plans);
-    // What is left takes as much longer than its estimate as the rest did.
-    let whole = job.budget.total(open.iter().copied(), 1);
     if all > 1 && common.format == Format::Human && !job.budget.paces.is_empty() {
-        let needed = job.budget.total(open.iter().copied(), labs);
+        let needed = job.budget.total(campaign.plans.iter(), labs);
         console.warn(&format!(
             "{all} trials take about {}{}",
             about(needed),
             match job.budget.time {
                 Some(time) if time < needed => ", so --time may leave some out",
+                Some(_) if job.budget.stride.is_some() => "; the rest of --time goes to new seeds",
                 None if needed.as_secs() > 20 * 60 => "; --time 20m runs those that find most",
                 _ => "",
             }
         ));
     }
-    let (mut has_shown, begun) = (
-        job.fails_fast && campaign.plans[0].policy().is_of_set,
-        std::time::Instant::now(),
-    );
+    let mut has_shown = job.fails_fast && campaign.plans[0].policy().is_of_set;
     let terms = Terms {
         measures: job.observes,
         ..Terms::expecting(&common.expect)
     };
-    let report = |plan: &Scenario, verdict: &RunVerdict| {
-        let word = verdict.decide(&terms).word;
-        let has_failed = word.code() == Status::Violated.exit_code();
-        done += 1;
-        if all > 1 && common.format == Format::Human {
-            let status = plain(word.as_str(), console.charset);
-            let left = match job.budget.paces.is_empty() {
-                true => (all - done) as f64 / done as f64,
-                false => {
-                    open.retain(|other| !std::ptr::eq(*other, plan));
-                    let left = job.budget.total(open.iter().copied(), 1);
-                    left.div_duration_f64(whole - left)
-                }
-            };
-            let left = time_left(begun.elapsed(), left, done, job.budget.time);
-            let (name, seed) = (&verdict.name, verdict.seed);
-            console.warn(&format!(
-                "[{done}/{all}] {name} seed {seed}: {status}{left}"
-            ));
-            if (plan.policy().is_of_set || job.fails_fast)
-                && (has_failed && verdict.refutes() || word == Word::Observed)
-            {
-                let is_first = !std::mem::replace(&mut has_shown, true);
-                console.warn(&violation(
-                    verdict,
-                    &campaign.place_of(plan),
-                    is_first,
-                    console,
-                ));
+    let report =
+        |plan: &Scenario, verdict: &RunVerdict, progress: crate::run::planner::Progress| {
+            if let Some(search) = job.search {
+                search.borrow_mut().count(plan, verdict, campaign, progress);
             }
-        }
-        has_failed && (job.fails_fast || plan.policy().is_of_set && common.stop_on_first)
-    };
+            let word = verdict.decide(&terms).word;
+            let has_failed = word.code() == Status::Violated.exit_code();
+            done += 1;
+            if all > 1 && common.format == Format::Human {
+                let status = plain(word.as_str(), console.charset);
+                // The first few runs say too little.
+                let left = String::from_iter(
+                    (done >= 3 && progress.left.as_secs() >= 10)
+                        .then(|| format!("   {} left", about(progress.left))),
+                );
+                let all = all.max(done);
+                let (name, seed) = (&verdict.name, verdict.seed);
+                console.warn(&format!(
+                    "[{done}/{all}] {name} seed {seed}: {status}{left}"
+                ));
+                if (plan.policy().is_of_set || job.fails_fast)
+                    && (has_failed && verdict.refutes() || word == Word::Observed)
+                {
+                    let is_first = !std::mem::replace(&mut has_shown, true);
+                    console.warn(&violation(
+                        verdict,
+                        &campaign.place_of(plan),
+                        is_first,
+                        console,
+                    ));
+                }
+            }
+            has_failed && (job.fails_fast || plan.policy().is_of_set && common.stop_on_first)
+        };
     let mut verdict = campaign.run(&mut runner, report)?;
     let is_interrupted = runner.halt() == Some(Halt::Interrupted);
     drop(runner);
@@ -252,11 +275,13 @@ fn run_campaign(
         }
     }
     let failed = Vec::from_iter(
-        campaign
-            .plans
+        verdict
+            .runs
             .iter()
-            .filter(|plan| failed.contains(&(&plan.name, plan.seed))),
+            .filter(|run| failed.contains(&(&run.name, run.seed)))
+            .filter_map(|run| campaign.plan_of(run)),
     );
+    let failed = Vec::from_iter(&failed);
     let reruns = job.rerun.map(|rerun| rerun(&failed)).unwrap_or_default();
     for run in verdict
         .runs

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::Common;
 use super::campaign::Job;
 use crate::commands::repeat::{self, Repeater};
+use crate::commands::shrink::{SMALLEST, Shown};
 use crate::commands::{Console, Refused, image, verdict_in};
 use crate::hosts::disks::DISKS;
 use crate::report::account::logs;
@@ -41,11 +42,10 @@ pub(super) fn all(
     console: &Console,
 ) -> Result<(), Refused> {
     let place = |run: &RunVerdict| {
-        let plan = campaign
-            .plans
-            .iter()
-            .find(|plan| (&plan.name, plan.seed) == (&run.name, run.seed))?;
-        (plan.uses_lab() && plan.system.described().is_some()).then(|| campaign.place_of(plan))
+        let plan = campaign.plan_of(run)?;
+        ((plan.uses_lab() || job.search.is_some() && !plan.is_attached())
+            && plan.system.described().is_some())
+        .then(|| campaign.place_of(&plan))
     };
     let healthy = Vec::from_iter(
         runs.iter()
@@ -93,6 +93,15 @@ pub(super) fn all(
                 ..Causes::default()
             };
             let time = Duration::from_millis(whole.total(Metric::LoadMs).unsigned_abs());
+            if job.search.is_some() {
+                causes.smallest = shrink(
+                    repeater,
+                    plan,
+                    &whole,
+                    (&signature, &place),
+                    deadline - share / 3,
+                )?;
+            }
             causes.variants = measure(repeater, (plan, time), (&signature, &place), deadline)?;
             let boot = format!(
                 "{} run {} --from-disks",
@@ -118,6 +127,25 @@ pub(super) fn all(
         work,
     )
     .map(drop)
+}
+
+/// Writes the smallest trial that shows it in time, and keeps its run. Returns its size, unless that is the same.
+fn shrink(
+    repeater: &mut Repeater<'_>,
+    plan: &Scenario,
+    verdict: &RunVerdict,
+    (signature, place): (&Signature, &Path),
+    deadline: Instant,
+) -> Result<Option<String>, Refused> {
+    let (first, kept) = (
+        Shown::of(plan, signature.claim, verdict),
+        place.join("smallest"),
+    );
+    let least = first.smallest(usize::MAX, |plans| {
+        repeater.still_shows(plans, (signature, Default::default()), deadline, &kept)
+    })?;
+    first.write(&least, &place.join(SMALLEST))?;
+    Ok(kept.exists().then(|| least.size()))
 }
 
 /// Each variant gets one run before any gets a second.

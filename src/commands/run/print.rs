@@ -1,7 +1,6 @@
 //! What a campaign prints after each run, and in the end.
 
 use std::path::Path;
-use std::time::Duration;
 
 use super::campaign::Job;
 use crate::commands::{Console, Format, campaign_end, json, set_end, set_summary};
@@ -35,22 +34,6 @@ pub(super) fn violation(
         text.extend(Account::lead(&run).map(|account| account.text(&run, 0, console.width)));
     }
     plain(text.trim_end(), console.charset)
-}
-
-/// The time that the open runs will take, if they are `ratio` times the work that is done. The first few say too little.
-pub(super) fn time_left(
-    spent: Duration,
-    ratio: f64,
-    done: usize,
-    budget: Option<Duration>,
-) -> String {
-    let left = spent
-        .mul_f64(ratio)
-        .min(budget.unwrap_or(Duration::MAX).saturating_sub(spent));
-    match done < 3 || left.as_secs() < 10 {
-        true => String::new(),
-        false => format!("   {} left", crate::report::words::about(left)),
-    }
 }
 
 /// Prints the verdicts; the text names the exit code of the program.

@@ -15,6 +15,7 @@ use crate::nemesis::effects::network::{self, Direction};
 use crate::nemesis::effects::{Effect, Outage, Overlap};
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::partition::{Grudge, sides};
+use crate::nemesis::servers::Servers;
 use crate::nemesis::target::Target;
 
 impl<B: Backend> Life<'_, B> {
@@ -264,7 +265,7 @@ impl<B: Backend> Life<'_, B> {
     async fn refuses_to_start(&self, effect: &Effect, spot: Spot<'_>) -> bool {
         let is_crash =
             matches!(effect, Effect::Kill(_) | Effect::PowerLoss(_)) && effect.options().is_empty();
-        let Some(hosts) = self.backend.hosts().filter(|_| is_crash) else {
+        let Some(hosts) = self.backend.servers().filter(|_| is_crash) else {
             return false;
         };
         // Another fault could keep it from starting, so only a second attempt without any counts.

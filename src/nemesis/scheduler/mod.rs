@@ -90,6 +90,8 @@ pub(crate) struct Schedule {
     /// When the load began, on the run's clock.
     pub origin: Duration,
     pub load: Duration,
+    /// When the budget ends the load, on the run's clock.
+    pub deadline: Duration,
     /// Whether the owner of the system agreed to the times of the plan, and to no others.
     pub is_attached: bool,
     /// Whether the load ends when the cluster has recovered from the last fault.
@@ -134,6 +136,7 @@ struct Shared {
     majority_bound: Option<Duration>,
     load: Duration,
     may_overrun: bool,
+    deadline: Duration,
     ends_after_faults: bool,
     recovery: Duration,
     timeout: Duration,
@@ -162,12 +165,14 @@ impl Shared {
             Effect::Failover(failover) => Some(failover.timeout() + OVERRUN / 4),
             _ => None,
         });
-        self.load.saturating_add(
-            failovers
-                .chain(self.may_overrun.then_some(OVERRUN))
-                .max()
-                .unwrap_or_default(),
-        )
+        self.load
+            .saturating_add(
+                failovers
+                    .chain(self.may_overrun.then_some(OVERRUN))
+                    .max()
+                    .unwrap_or_default(),
+            )
+            .min(self.deadline.saturating_sub(self.origin.get()))
     }
 
     /// Ends the run; returns the error in words.
@@ -226,6 +231,7 @@ impl Scheduler {
             origin,
             load,
             is_attached,
+            deadline,
             warms_up,
             survives_power_loss,
             clock,
@@ -247,6 +253,7 @@ impl Scheduler {
             survives_power_loss,
             clock,
             majority_bound,
+            deadline,
             load,
             may_overrun: B::IS_REAL_TIME && !is_attached,
             ends_after_faults,
@@ -316,6 +323,10 @@ impl Scheduler {
         let (stepped, mut state) = (shared.stepped.take(), board.state());
         let cut_off = state.cut_off();
         shared.directory.cut_off(&cut_off);
+        shared.directory.steering.has_faults.set(
+            state.faults.values().any(|live| live.partition.is_some())
+                || state.nodes.iter().any(|node| !node.layers.is_empty()),
+        );
         let away = (0..state.nodes.len())
             .filter(|at| cut_off.contains(at) || state.nodes[*at].has_outage());
         shared.directory.notebook.set_away(away.collect());

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use checkers::history::{F, Nanos, Op};
 use workloads::generator::{Context, Generator, Invocation, Next};
 
+use super::controller::Controller;
 use super::revisit::MOST_SKIPPED;
 use crate::nemesis::scheduler::crashes::Audit;
 use crate::systems::steering::Steering;
@@ -23,6 +24,7 @@ pub(super) struct Steered<'s, G> {
     operations: G,
     steering: &'s Steering,
     audit: &'s Audit,
+    controller: &'s mut Controller,
     rate: Option<u32>,
     /// For how long missed operations are made up for. Those of a whole outage would overload a server that has just started.
     backlog: Nanos,
@@ -38,11 +40,13 @@ impl<'s, G> Steered<'s, G> {
         plan: &Scenario,
         steering: &'s Steering,
         audit: &'s Audit,
+        controller: &'s mut Controller,
         operations: G,
     ) -> Self {
         Self {
             operations,
             steering,
+            controller,
             audit,
             rate: plan.load.rate,
             backlog: if plan.warms_up() { SECOND } else { Nanos::MAX },
@@ -58,7 +62,10 @@ impl<'s, G> Steered<'s, G> {
             true => (4, AUDIT),
             false => (1, 0),
         };
-        let rate = (self.rate).map(|rate| rate.saturating_mul(factor).min(most).max(rate));
+        let rate = (self.rate).map(|rate| {
+            (rate.saturating_mul(factor).min(most).max(rate) * self.controller.percent)
+                .div_ceil(100)
+        });
         self.counted.take_if(|_| rate != self.last_rate);
         self.last_rate = rate;
         let (rate, (from, count)) = rate.zip(self.counted.as_mut())?;
@@ -101,6 +108,7 @@ impl<G: Generator> Generator for Steered<'_, G> {
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {
+        self.controller.take(op, self.steering.has_faults.is_on());
         self.operations.update(ctx, op);
     }
 }

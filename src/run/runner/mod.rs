@@ -71,8 +71,8 @@ pub(crate) struct Job {
     /// It exists, and is empty but for earlier attempts.
     pub directory: PathBuf,
     pub tenancy: Tenancy,
-    /// Episodes that the cluster has first.
-    pub replayed: Vec<Scenario>,
+    /// When the budget ends its load, on the clock of the [`Labs`].
+    pub deadline: Option<Duration>,
 }
 
 /// The cluster that a free lab still runs.
@@ -80,22 +80,17 @@ pub(crate) struct Job {
 pub(crate) struct Cluster {
     /// Its episodes. Without any, there is no cluster.
     pub past: Vec<Scenario>,
-    /// What its first episode took besides its load.
-    pub start: Duration,
-    /// What all its episodes took.
-    pub age: Duration,
 }
 
 /// A job that has ended.
 pub(crate) struct Done {
     pub job: Job,
     pub verdict: RunVerdict,
-    /// The earlier episodes of its cluster.
-    pub past: Vec<Scenario>,
+
     pub took: Duration,
     /// From the start of the load to the end of the final reads.
     pub tested: Duration,
-    slot: usize,
+    pub slot: usize,
 }
 
 /// Finds the images of a scenario.
@@ -149,6 +144,7 @@ pub(crate) struct Runner<'a> {
     board: Board,
     is_interrupted: Arc<AtomicBool>,
     is_unsafe: bool,
+    begun: Instant,
     /// [`Self::next`] waits no longer.
     pub deadline: Option<Instant>,
 }
@@ -178,6 +174,7 @@ impl<'a> Runner<'a> {
             controlled: Vec::new(),
             layers: Vec::new(),
             is_unsafe: false,
+            begun: Instant::now(),
             deadline: None,
             settings,
             events,
@@ -191,38 +188,8 @@ impl<'a> Runner<'a> {
         self.capacity.restrict(most)
     }
 
-    pub(crate) fn halt(&self) -> Option<Halt> {
-        match self.is_interrupted.load(Ordering::Relaxed) {
-            true => Some(Halt::Interrupted),
-            false => self.is_unsafe.then_some(Halt::Unsafe),
-        }
-    }
-
     pub(crate) fn stop_for_safety(&mut self) {
         self.is_unsafe = true;
-    }
-
-    /// How many runs of this scenario it would make at a time.
-    pub(crate) fn width(&self, plan: &Scenario) -> usize {
-        if has_own_hosts(plan) {
-            self.capacity.limit()
-        } else {
-            1
-        }
-    }
-
-    /// The next job that ends. `supply` is asked whenever there is room, with the cluster that the job could continue. None when
-    /// nothing runs and nothing is supplied.
-    pub(crate) fn next(
-        &mut self,
-        mut supply: impl FnMut(&Cluster) -> Result<Option<Job>, RunnerError>,
-    ) -> Result<Option<Done>, RunnerError> {
-        while self.done.is_empty()
-            && self.deadline.is_none_or(|end| Instant::now() < end)
-            && self.advance(&mut supply)?
-        {}
-        self.board.erase();
-        Ok(self.done.pop_front())
     }
 
     /// Runs these jobs before any that is supplied later. After a halt some are missing.
@@ -232,7 +199,7 @@ impl<'a> Runner<'a> {
         self.waiting
             .extend(jobs.into_iter().map(|job| (job, false)));
         while self.done.iter().filter_map(position).count() < places.len()
-            && self.advance(&mut |_| Ok(None))?
+            && self.advance(&mut |_, _| Ok(None))?
         {}
         self.board.erase();
         let (mut own, others): (Vec<_>, Vec<_>) = self
@@ -242,34 +209,6 @@ impl<'a> Runner<'a> {
         self.done = others.into();
         own.sort_by_key(position);
         Ok(own)
-    }
-
-    /// Runs a job again. The files of its last attempt stay in `attempts`.
-    pub(crate) fn repeat(&mut self, job: Job) -> Result<(), RunnerError> {
-        set_aside(&job.directory)?;
-        self.waiting.push_back((job, false));
-        Ok(())
-    }
-
-    /// No episode continues the cluster of this one.
-    pub(crate) fn retire_cluster(&mut self, done: &Done) {
-        if let Some(slot) = self
-            .slots
-            .get_mut(&done.slot)
-            .filter(|slot| slot.running.is_none())
-        {
-            slot.cluster = Cluster::default();
-        }
-    }
-
-    /// Ends the jobs that have not ended, and removes their directories.
-    pub(crate) fn abandon(&mut self) -> Result<(), RunnerError> {
-        let running = self.running().map(|running| running.job.directory.clone());
-        let mut places = Vec::from_iter(running);
-        places.extend(self.waiting.drain(..).map(|(job, _)| job.directory));
-        self.controlled.clear();
-        self.close();
-        Ok(places.iter().try_for_each(|place| store::remove(place))?)
     }
 
     fn close(&mut self) {
@@ -294,7 +233,7 @@ impl<'a> Runner<'a> {
     /// Starts what there is room for, and takes one event. False if nothing runs.
     fn advance(
         &mut self,
-        supply: &mut dyn FnMut(&Cluster) -> Result<Option<Job>, RunnerError>,
+        supply: &mut impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
     ) -> Result<bool, RunnerError> {
         while self.halt().is_none()
             && self.weight() < self.capacity.limit()
@@ -303,7 +242,10 @@ impl<'a> Runner<'a> {
             let free = self.slots.iter().filter(|(_, slot)| slot.running.is_none());
             let free = free.max_by_key(|(_, slot)| slot.cluster.past.len());
             if self.waiting.is_empty() {
-                let job = supply(free.map_or(&Cluster::default(), |(_, slot)| &slot.cluster))?;
+                let job = supply(
+                    free.map_or(&Cluster::default(), |(_, slot)| &slot.cluster),
+                    self.now(),
+                )?;
                 self.waiting.extend(job.map(|job| (job, false)));
             }
             let free = free.map(|(id, _)| *id);
@@ -368,14 +310,12 @@ impl<'a> Runner<'a> {
             tenancy => tenancy,
         };
         if tenancy != Tenancy::Later {
-            slot.cluster = Cluster {
-                past: job.replayed.clone(),
-                ..Cluster::default()
-            };
+            slot.cluster = Cluster::default();
         }
-        let plans = job.replayed.iter().chain([&job.plan]).cloned();
+
         slot.station.begin(Work::Run {
-            plans: plans.collect(),
+            plan: Box::new(job.plan.clone()),
+            left: job.deadline.map(|end| end.saturating_sub(self.now())),
             directory: job.directory.clone(),
             tenancy,
         });
@@ -485,29 +425,99 @@ impl<'a> Runner<'a> {
         else {
             return Ok(());
         };
-        let (took, Cluster { past, start, age }) =
-            (begun.elapsed(), std::mem::take(&mut slot.cluster));
-        if has_cluster {
-            slot.cluster = Cluster {
-                start: if past.is_empty() {
-                    took.saturating_sub(tested)
-                } else {
-                    start
-                },
-                past: [&past[..], std::slice::from_ref(&job.plan)].concat(),
-                age: age + took,
-            };
+        let took = begun.elapsed();
+        match has_cluster {
+            true => slot.cluster.past.push(job.plan.clone()),
+            false => slot.cluster.past.clear(),
         }
         self.is_unsafe |= job.plan.is_attached() && !has_recovered(&verdict);
         let done = Done {
             job,
             verdict,
-            past,
             took,
             tested,
             slot: id,
         };
         self.follow(done, crowded > took / 4)
+    }
+}
+
+/// Where the planner's jobs run: on hosts, or in virtual time.
+pub(crate) trait Labs {
+    /// The time since they were opened.
+    fn now(&self) -> Duration;
+    fn halt(&self) -> Option<Halt>;
+    /// How many runs of this scenario it would make at a time.
+    fn width(&self, plan: &Scenario) -> usize;
+    /// The next job that ends. `supply` is asked whenever there is room, with the cluster that the job could continue, and the time. None when
+    /// nothing runs and nothing is supplied.
+    fn next(
+        &mut self,
+        supply: impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
+    ) -> Result<Option<Done>, RunnerError>;
+    /// Runs a job again. The files of its last attempt stay in `attempts`.
+    fn repeat(&mut self, job: Job) -> Result<(), RunnerError>;
+    /// No episode continues the cluster of this one.
+    fn retire_cluster(&mut self, done: &Done);
+    /// Ends the jobs that have not ended, and removes their directories.
+    fn abandon(&mut self) -> Result<(), RunnerError>;
+}
+
+impl Labs for Runner<'_> {
+    fn now(&self) -> Duration {
+        self.begun.elapsed()
+    }
+
+    fn halt(&self) -> Option<Halt> {
+        match self.is_interrupted.load(Ordering::Relaxed) {
+            true => Some(Halt::Interrupted),
+            false => self.is_unsafe.then_some(Halt::Unsafe),
+        }
+    }
+
+    fn width(&self, plan: &Scenario) -> usize {
+        if has_own_hosts(plan) {
+            self.capacity.limit()
+        } else {
+            1
+        }
+    }
+
+    fn next(
+        &mut self,
+        mut supply: impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
+    ) -> Result<Option<Done>, RunnerError> {
+        while self.done.is_empty()
+            && self.deadline.is_none_or(|end| Instant::now() < end)
+            && self.advance(&mut supply)?
+        {}
+        self.board.erase();
+        Ok(self.done.pop_front())
+    }
+
+    fn repeat(&mut self, job: Job) -> Result<(), RunnerError> {
+        set_aside(&job.directory)?;
+        self.waiting.push_back((job, false));
+        Ok(())
+    }
+
+    fn retire_cluster(&mut self, done: &Done) {
+        if let Some(slot) = self
+            .slots
+            .get_mut(&done.slot)
+            .filter(|slot| slot.running.is_none())
+        {
+            slot.cluster = Cluster::default();
+        }
+    }
+
+    fn abandon(&mut self) -> Result<(), RunnerError> {
+        let running = self.running().map(|running| running.job.directory.clone());
+        let mut places = Vec::from_iter(running);
+        places.extend(self.waiting.drain(..).map(|(job, _)| job.directory));
+        self.controlled.clear();
+        self.close();
+        Ok(places.iter().try_for_each(|place| store::remove(place))?)
     }
 }
 

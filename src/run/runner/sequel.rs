@@ -8,6 +8,7 @@ use super::{Done, Job, Runner, RunnerError};
 use crate::hosts::doctor;
 use crate::report::html;
 use crate::run::episodes::Tenancy;
+use crate::run::runner::Labs;
 use crate::run::write_verdict;
 use crate::store::{self, ATTEMPTS, CONTROL, StoreError};
 use crate::trial::evidence::GapKind;
@@ -19,9 +20,9 @@ impl Runner<'_> {
         let controlled = (self.controlled.iter())
             .position(|run| run.job.directory.join(CONTROL) == job.directory);
         let deserves_repeat = match controlled {
-            Some(_) => !job.directory.join(ATTEMPTS).exists() && job.replayed.is_empty(),
-            // A search has other episodes.
-            None => was_crowded && !job.plan.policy().is_drawn,
+            Some(_) => !job.directory.join(ATTEMPTS).exists(),
+            // To run alone would take the time of all labs.
+            None => was_crowded && job.deadline.is_none(),
         };
         if goes_on && let Some(job) = self.on_real_disks(&done) {
             self.repeat(job)?;
@@ -48,7 +49,7 @@ impl Runner<'_> {
                     Tenancy::Own => Tenancy::Own,
                     _ => Tenancy::Last,
                 },
-                replayed: job.replayed.clone(),
+                deadline: None,
             };
             store::make(&control.directory)?;
             self.retire_cluster(&done);
@@ -80,7 +81,7 @@ impl Runner<'_> {
             plan,
             directory: job.directory.clone(),
             tenancy: Tenancy::Own,
-            replayed: Vec::new(),
+            deadline: job.deadline,
         })
     }
 

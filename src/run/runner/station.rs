@@ -70,9 +70,10 @@ impl Shape {
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Work {
-    /// Scenarios for one cluster. Only the last one's files stay.
     Run {
-        plans: Vec<Scenario>,
+        plan: Box<Scenario>,
+        /// Until the budget ends its load.
+        left: Option<Duration>,
         directory: PathBuf,
         tenancy: Tenancy,
     },
@@ -271,12 +272,13 @@ fn serve(lab: Vec<Host>, mut context: Context, work: &mpsc::Receiver<Work>, tell
         Err(error) => return tell(Event::Ended(Err(error))),
     };
     for work in work {
-        let (plans, directory, tenancy) = match work {
+        let (plan, left, directory, tenancy) = match work {
             Work::Run {
-                plans,
+                plan,
+                left,
                 directory,
                 tenancy,
-            } => (plans, directory, tenancy),
+            } => (plan, left, directory, tenancy),
             Work::Nothing => {
                 tell(Event::Met(None));
                 continue;
@@ -286,7 +288,7 @@ fn serve(lab: Vec<Host>, mut context: Context, work: &mpsc::Receiver<Work>, tell
                 continue;
             }
         };
-        let ended = episodes.run(&plans, &directory, tenancy);
+        let ended = episodes.run(&plan, left, &directory, tenancy);
         let has_cluster = episodes.has_cluster();
         tell(Event::Ended(ended.map(|(verdict, tested)| {
             Box::new(Ended {

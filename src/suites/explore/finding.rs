@@ -6,11 +6,9 @@ use serde::Serialize;
 
 use super::templates::template;
 use crate::report::verdict::RunVerdict;
-use crate::suites::promises::Promises;
-use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
-/// A swarm reaches one bug by many faults, so these are no part of it.
+/// A search reaches one bug by many faults, so these are no part of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Signature {
     pub claim: Claim,
@@ -88,33 +86,6 @@ impl Signature {
             line: None,
             is_suspect: true,
         })
-    }
-
-    /// The promises that an episode violated, or else what is suspect in it.
-    pub(crate) fn of_episode(
-        plan: &Scenario,
-        verdict: &RunVerdict,
-        promises: &Promises,
-    ) -> Vec<Self> {
-        let mut all = Self::all(verdict);
-        all.retain(|one| {
-            promises.0.contains(&one.claim)
-                || Claim::is_own(one.claim.checker())
-                || one.claim == Claim::FAILS_OVER
-        });
-        // An attached system that does not recover gets no repeat.
-        if all
-            .iter()
-            .all(|one| one.claim == Claim::RECOVERS && !plan.is_attached())
-        {
-            all = Vec::from_iter(Self::suspects(verdict).filter(|one| {
-                match one.claim == Claim::RECOVERS {
-                    true => promises.0.contains(&one.claim),
-                    false => !plan.may_differ(),
-                }
-            }));
-        }
-        all
     }
 
     /// What a run that failed is best known by.

@@ -166,12 +166,6 @@ pub(crate) enum Failover {
     Manual,
 }
 
-impl Exploring {
-    pub(crate) fn promises(&self, fault: &str) -> bool {
-        self.survives.iter().flatten().any(|word| word == fault)
-    }
-}
-
 impl SystemFile {
     pub(crate) fn followers_refuse_reads(&self) -> bool {
         self.client.final_reads == Some(super::FinalReads::Leader)

@@ -38,8 +38,6 @@ pub(crate) struct Pace {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Throughput {
     pub writes_per_s: u32,
-    /// Whether it refuses what is too much, and does not just get slower.
-    pub sheds: bool,
     /// The CPU time of one write, in the servers and the client.
     pub cpu: Duration,
 }
@@ -73,11 +71,6 @@ impl Writer {
         }
         counts
     }
-}
-
-/// The backoff limits the failures of a round. So on a fast server they show only in the time that clients spend waiting.
-fn sheds(ok: u32, failed: u32, round: Duration) -> bool {
-    failed * 3 > ok || BACKOFF * failed * 2 > round * CLIENTS
 }
 
 impl Probe<'_> {
@@ -131,7 +124,7 @@ impl Probe<'_> {
                 .max(1);
             let last = pace.load.replace(Throughput {
                 writes_per_s,
-                sheds: sheds(ok, failed, round.elapsed()),
+
                 cpu: cpu_time().saturating_sub(cpu_before) / (ok + failed).max(1),
             });
             let is_steady = ok > 0
@@ -150,24 +143,5 @@ impl Probe<'_> {
             }
         }
         Some(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_server_sheds_if_it_refuses_most_clients_however_fast_it_serves_the_rest() {
-        for (ok, failed, expected) in [
-            (20, 10, true),
-            (330, 70, true),
-            (5000, 70, true),
-            (330, 10, false),
-            (20, 0, false),
-        ] {
-            let second = Duration::from_secs(1);
-            assert_eq!(sheds(ok, failed, second), expected, "{ok} {failed}");
-        }
     }
 }

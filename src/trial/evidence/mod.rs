@@ -70,6 +70,9 @@ pub(crate) struct Observed {
     /// What a member never served, although the system file says that it does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unserved: Option<String>,
+    /// The choices of the load controller: milliseconds since the run began, and the percentage of the planned load.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub throttled: Vec<(u64, u32)>,
     #[serde(skip_serializing_if = "settings::is_default")]
     pub own: crate::systems::inspection::Inspection,
     /// None unless the run tests failover.

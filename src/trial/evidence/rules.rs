@@ -252,6 +252,14 @@ fn notes(facts: &Facts<'_>, unmet: &[(Topic, Doubt)]) -> Vec<String> {
         uncompared.filter(|_| first(Topic::Ending).is_none() && !facts.ending.differ),
         first(Topic::Faults).filter(|_| facts.has_enough_faults()),
         facts.run.unproven_action(),
+        facts
+            .observed
+            .and_then(|all| all.throttled.iter().map(|(_, percent)| percent).min())
+            .map(|percent| {
+                format!(
+                    "the servers were overloaded, so the load went down to {percent} % for a time"
+                )
+            }),
         (facts.observed.and_then(|all| all.unchecked.as_ref())).map(|why| {
             format!("the recovery of each node was not checked: before any fault, {why}")
         }),

@@ -28,7 +28,6 @@ use self::aim::Aim;
 use self::scene::Scene;
 use super::life::Life;
 use super::record::Record;
-use crate::hosts::agent::files;
 use crate::hosts::remote::on_all;
 use crate::nemesis::backend::{Backend, Failure};
 use crate::nemesis::effects::Effect;
@@ -37,6 +36,7 @@ use crate::nemesis::effects::disk::PowerLoss;
 use crate::nemesis::effects::process::Kill;
 use crate::nemesis::fault::{Fault, Reaction};
 use crate::nemesis::on_hosts::offered;
+use crate::nemesis::servers::Servers;
 use crate::systems::description::process::ALL;
 
 /// How long the load is watched for its points before the first episode.
@@ -121,7 +121,10 @@ impl<E: Into<Failure>> From<E> for End {
 
 impl<B: Backend> Life<'_, B> {
     fn director<'a>(&'a self, crashes: &'a Crashes) -> Result<Director<'a, B>, Failure> {
-        let (layout, hosts) = (&self.shared.layout, offered(self.backend.hosts(), "files")?);
+        let (layout, hosts) = (
+            &self.shared.layout,
+            offered(self.backend.servers(), "files")?,
+        );
         self.board.update(self.id, |live| live.precedes = None);
         let shard = self.fault.shard.map_or(layout.focus, |shard| shard - 1);
         let mut group = layout.groups().swap_remove(shard);
@@ -184,7 +187,7 @@ fn may_partition(crashes: &Crashes, group: &[usize]) -> bool {
     crashes.quorum != Some(false) && group.len() >= 3
 }
 
-struct Director<'a, B> {
+struct Director<'a, B: Backend> {
     scene: Scene<'a, B>,
     crashes: &'a Crashes,
     aim: Aim<'a>,
@@ -238,7 +241,7 @@ impl<B: Backend> Director<'_, B> {
             [] => &USUAL,
             named => named,
         };
-        let has_leader = self.scene.hosts.cluster.db.leaders().is_some();
+        let has_leader = self.scene.hosts.has_leader();
         Vec::from_iter(named.iter().map(|moment| match moment {
             Moment::CatchUp if self.strikes >= STRIKES => Moment::Recovery,
             Moment::Election if self.strikes >= STRIKES || !has_leader => {
@@ -254,7 +257,7 @@ impl<B: Backend> Director<'_, B> {
 
     async fn count(&mut self) -> Result<(), End> {
         let Scene { hosts, group, .. } = &self.scene;
-        let all = on_all(group, |node| files::watched(&hosts.cluster.nodes[*node])).await?;
+        let all = on_all(group, |node| hosts.watched(*node)).await?;
         for (node, watched) in group.iter().zip(all) {
             self.aim
                 .points

@@ -6,17 +6,16 @@ use std::time::Duration;
 use rand::seq::SliceRandom;
 
 use super::{End, Part};
-use crate::hosts::agent::files::{self, Hit};
+use crate::hosts::agent::files::Hit;
 use crate::hosts::remote::ask_all;
-use crate::nemesis::backend::{Backend, Partition};
+use crate::nemesis::backend::Backend;
 use crate::nemesis::board::State;
 use crate::nemesis::effects::Outage;
 use crate::nemesis::fault::Fault;
-use crate::nemesis::net::Cut;
-use crate::nemesis::on_hosts::OnHosts;
 use crate::nemesis::scheduler::life::Life;
 use crate::nemesis::scheduler::pacing::WRITES;
 use crate::nemesis::scheduler::triggers::Fired;
+use crate::nemesis::servers::Servers;
 use crate::nemesis::timetable::{Occurrence, Step};
 use crate::wait::Wait;
 
@@ -28,9 +27,9 @@ const LEADER_POLL: Duration = Duration::from_millis(200);
 pub(super) const START_PATIENCES: u32 = 3;
 
 /// What all episodes share.
-pub(super) struct Scene<'a, B> {
+pub(super) struct Scene<'a, B: Backend> {
     pub life: &'a Life<'a, B>,
-    pub hosts: &'a OnHosts,
+    pub hosts: &'a B::Servers,
     pub shard: usize,
     pub group: Vec<usize>,
     /// Whether partitions reset connections.
@@ -96,10 +95,8 @@ impl<'a, B: Backend> Scene<'a, B> {
         let cut = self.begin(self.template(Part::Partition), nodes, by).await;
         let live =
             (self.life.board.state().faults.get(&cut.id)).and_then(|live| live.partition.clone());
-        if let Some(Partition { grudge, slot, .. }) = live.filter(|_| self.resets) {
-            // A host that fails here also fails the heal, which reports it.
-            let rules = Cut::new(&self.hosts.cluster, &grudge, slot, &|| false);
-            drop(rules.reset().await);
+        if let Some(partition) = live.filter(|_| self.resets) {
+            self.hosts.reset(&partition).await;
         }
         Some(cut)
     }
@@ -202,13 +199,12 @@ impl<'a, B: Backend> Scene<'a, B> {
 
     /// Waits for a node's trap, and removes it when `wait` is over.
     pub(super) async fn sprung(&self, node: usize, wait: impl Future) -> Result<Option<Hit>, End> {
-        let node = &self.hosts.cluster.nodes[node];
-        let mut hit = Box::pin(files::sprung(node, self.life.shared.limit()));
+        let mut hit = Box::pin(self.hosts.sprung(node, self.life.shared.limit()));
         tokio::select! {
             hit = &mut hit => return Ok(hit?),
             _ = Box::pin(wait) => {}
         }
-        Ok(tokio::try_join!(hit, files::sprung(node, Duration::ZERO))?.0)
+        Ok(tokio::try_join!(hit, self.hosts.sprung(node, Duration::ZERO))?.0)
     }
 
     /// The same for several nodes. Only the first that springs stays frozen.
@@ -222,7 +218,7 @@ impl<'a, B: Backend> Scene<'a, B> {
         let all = ask_all(nodes, async |node| {
             let hit = self.sprung(*node, over()).await?;
             if hit.is_some() && first.borrow().is_some() {
-                files::release(&self.hosts.cluster.nodes[*node], false).await?;
+                self.hosts.release(*node, false).await?;
             } else if let Some(hit) = hit {
                 first.replace(Some((*node, hit)));
                 board.change(|_| is_over.set(true));

@@ -4,6 +4,7 @@ use super::{Director, End};
 use crate::hosts::remote::on_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::crashes::Stall;
+use crate::nemesis::servers::Servers;
 use crate::systems::notebook::ms;
 
 impl<B: Backend> Director<'_, B> {
@@ -12,9 +13,9 @@ impl<B: Backend> Director<'_, B> {
         let (scene, cut) = (&self.scene, self.cut_off());
         let (life, shared) = (scene.life, scene.life.shared);
         let is_majority = !cut.is_empty() && cut.len() * 2 < scene.group.len();
-        let Some((bound, roles)) = shared
+        let Some((bound, steps)) = shared
             .majority_bound
-            .zip(scene.hosts.cluster.db.roles())
+            .zip(scene.hosts.procedures())
             .filter(|_| is_majority)
         else {
             return Ok(());
@@ -23,7 +24,7 @@ impl<B: Backend> Director<'_, B> {
         let tries = async {
             loop {
                 let timeout = shared.clock.stretch(shared.timeout * 4);
-                let errors = on_all(&near, |node| roles.procedures().refusal(*node, timeout)).await;
+                let errors = on_all(&near, |node| steps.refusal(*node, timeout)).await;
                 let errors: Vec<String> = errors.ok()?.into_iter().collect::<Option<_>>()?;
                 if !life.board.sleep(shared.timeout).await || shared.has_lost_node.get() {
                     return None;
@@ -43,15 +44,9 @@ impl<B: Backend> Director<'_, B> {
             return Ok(());
         };
         for node in &near {
-            for process in scene.hosts.processes(*node) {
-                // Then there was no majority, and `no-crash` has the finding.
-                if process
-                    .find(&scene.hosts.cluster.nodes[*node])
-                    .await
-                    .is_err()
-                {
-                    return Ok(());
-                }
+            // Then there was no majority, and `no-crash` has the finding.
+            if !scene.hosts.runs(*node).await {
+                return Ok(());
             }
         }
         self.tally.stall = Some(Stall {

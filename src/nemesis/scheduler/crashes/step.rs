@@ -8,12 +8,13 @@ use rand::RngExt;
 
 use super::scene::{START_PATIENCES, has_started};
 use super::{Director, End, Part, may_partition};
-use crate::hosts::agent::files::{self, Hit, Survival};
+use crate::hosts::agent::files::{Hit, Survival};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::Role;
 use crate::nemesis::effects::crashes::{Crash, Harm, Moment};
 use crate::nemesis::effects::{Effect, Outage};
 use crate::nemesis::fault::Fault;
+use crate::nemesis::servers::Servers;
 
 /// How long a server goes on after an I/O error.
 const AFTER_ERROR: Duration = Duration::from_millis(150);
@@ -73,7 +74,7 @@ impl<B: Backend> Director<'_, B> {
     ) -> Result<(), End> {
         let leads = Vec::from_iter(victims.iter().map(|node| self.doing[*node].1));
         for (node, trap) in victims.iter().zip(self.aim.traps(moment, &leads, chain)) {
-            files::arm(&self.scene.hosts.cluster.nodes[*node], trap).await?;
+            self.scene.hosts.arm(*node, trap).await?;
         }
         Ok(())
     }
@@ -120,9 +121,7 @@ impl<B: Backend> Director<'_, B> {
             first
         };
         let rollbacks = async {
-            if may_partition(self.crashes, &self.scene.group)
-                && self.scene.hosts.cluster.db.leaders().is_none()
-            {
+            if may_partition(self.crashes, &self.scene.group) && !self.scene.hosts.has_leader() {
                 let (cut, pause) = (self.cut_off(), limit / 2);
                 (self.scene.break_quorum(victims[0], &cut, pause, &is_over)).await;
             }
@@ -178,7 +177,7 @@ impl<B: Backend> Director<'_, B> {
             let healed = self.give_up_quorum().await;
             let hit = self.sprung(victim, moment, self.crashes.patience()).await?;
             if healed.is_err() && hit.is_some() {
-                files::release(&self.scene.hosts.cluster.nodes[victim], false).await?;
+                self.scene.hosts.release(victim, false).await?;
             }
             return healed.map(|()| hit);
         }
@@ -196,7 +195,7 @@ impl<B: Backend> Director<'_, B> {
         hit: Option<Hit>,
     ) -> Result<Option<Hit>, End> {
         if self.scene.goes_on().is_err() {
-            files::release(&self.scene.hosts.cluster.nodes[victim], false).await?;
+            self.scene.hosts.release(victim, false).await?;
             return Err(End::Over);
         }
         self.aim
@@ -213,11 +212,7 @@ impl<B: Backend> Director<'_, B> {
         then: Then,
     ) -> Result<(), End> {
         let scene = &self.scene.again();
-        let (life, node, by) = (
-            scene.life,
-            &scene.hosts.cluster.nodes[victim],
-            self.crashes.by,
-        );
+        let (life, node, by) = (scene.life, &scene.hosts.nodes()[victim], self.crashes.by);
         // No call can fail without a point, and nothing can be undone without a file.
         let has_no_files = self.aim.points.sites().is_empty();
         let by = if hit.is_none() && (by == Harm::DiskError || has_no_files) {
@@ -230,7 +225,7 @@ impl<B: Backend> Director<'_, B> {
             self.tally
                 .first_error_ms
                 .get_or_insert(life.stamp(life.board.now()));
-            files::release(node, true).await?;
+            scene.hosts.release(victim, true).await?;
             life.board.sleep(AFTER_ERROR).await;
         }
         let mut crash = Crash {
@@ -267,7 +262,9 @@ impl<B: Backend> Director<'_, B> {
         let old = cut.and_then(|cut| self.cut.replace((cut, self.acknowledged())));
         let prepared = if down.nodes.borrow().is_empty() {
             // The load has ended first.
-            files::release(node, false)
+            scene
+                .hosts
+                .release(victim, false)
                 .await
                 .map_err(End::from)
                 .and(Err(End::Over))

@@ -10,11 +10,11 @@ use super::chains::{self, Agenda, Chain, Cut, Opening};
 use super::scene::Scene;
 use super::writers::{MESSAGE, Voter};
 use super::{Director, End, Part};
-use crate::hosts::agent::files::{self, Gate};
+use crate::hosts::agent::files::Gate;
 use crate::hosts::remote::{ask_all, on_all};
-use crate::nemesis::addresses;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::crashes::Told;
+use crate::nemesis::servers::Servers;
 
 /// How often a cut is tried with one quorum. Votes can split, and candidates lose.
 const TRIES: usize = 14;
@@ -71,7 +71,7 @@ impl<B: Backend> Director<'_, B> {
             deposed_at: None,
             timeout: None,
             leads_early: false,
-            addresses: addresses::of(&self.scene.hosts.cluster, "partition").await?,
+            addresses: self.scene.hosts.addresses().await?,
         };
         (self.scene.life.shared.audit.is_thorough).store(true, Ordering::Relaxed);
         let (mut agenda, rng) = (
@@ -386,9 +386,9 @@ impl<B: Backend> Director<'_, B> {
         let unarmed = scene.others(&[&out, voters].concat());
         let arm = async {
             scene.until_applied().await;
-            let nodes = &scene.hosts.cluster.nodes;
+
             let released = on_all(if traps { &out } else { &scene.group }, |node| {
-                files::release(&nodes[*node], false)
+                scene.hosts.release(*node, false)
             });
             let armed = scene.await_candidates(if traps { &unarmed } else { &[] });
             let (released, armed, opened) = tokio::join!(released, armed, scene.open_gates(voters));
@@ -470,15 +470,12 @@ impl<B: Backend> Director<'_, B> {
 
     pub(super) async fn release(&self) -> Result<(), End> {
         let Scene { hosts, group, .. } = &self.scene;
-        on_all(group, |node| {
-            files::release(&hosts.cluster.nodes[*node], false)
-        })
-        .await?;
+        on_all(group, |node| hosts.release(*node, false)).await?;
         Ok(())
     }
 
     fn name(&self, node: usize) -> String {
-        self.scene.hosts.cluster.nodes[node].name.to_string()
+        self.scene.hosts.nodes()[node].name.to_string()
     }
 
     pub(super) fn tell(&mut self, words: String) {

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use super::End;
 use super::scene::Scene;
-use crate::hosts::agent::files::{self, Call, Gate, Side, Trap};
+use crate::hosts::agent::files::{Call, Gate, Side, Trap};
 use crate::hosts::remote::{ask_all, on_all};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::Stage;
+use crate::nemesis::servers::Servers;
 
 /// After this time without a write, the next one belongs to an election.
 const QUIET: Duration = Duration::from_millis(130);
@@ -54,8 +55,8 @@ impl<B: Backend> Scene<'_, B> {
 
     /// The same behind a gate.
     pub(super) async fn thaw_behind(&self, gate: Gate, nodes: &[usize]) -> Result<(), End> {
-        let (trap, all) = (at_write(QUIET, gate), &self.hosts.cluster.nodes);
-        on_all(nodes, |node| files::arm(&all[*node], trap.clone())).await?;
+        let trap = at_write(QUIET, gate);
+        on_all(nodes, |node| self.hosts.arm(*node, trap.clone())).await?;
         Ok(())
     }
 
@@ -66,14 +67,11 @@ impl<B: Backend> Scene<'_, B> {
             gate,
             ..Trap::default()
         };
-        Ok(files::arm(&self.hosts.cluster.nodes[node], trap).await?)
+        Ok(self.hosts.arm(node, trap).await?)
     }
 
     pub(super) async fn open_gates(&self, nodes: &[usize]) -> Result<(), End> {
-        on_all(nodes, |node| {
-            files::open_gate(&self.hosts.cluster.nodes[*node])
-        })
-        .await?;
+        on_all(nodes, |node| self.hosts.open_gate(*node)).await?;
         Ok(())
     }
 
@@ -89,8 +87,7 @@ impl<B: Backend> Scene<'_, B> {
     }
 
     async fn has_dropped(&self, nodes: &[usize]) -> Result<bool, End> {
-        let all = &self.hosts.cluster.nodes;
-        let counts = on_all(nodes, |node| files::dropped(&all[*node])).await?;
+        let counts = on_all(nodes, |node| self.hosts.dropped(*node)).await?;
         Ok(counts.iter().any(|count| *count > 0))
     }
 
@@ -155,9 +152,10 @@ impl<B: Backend> Scene<'_, B> {
         voter: usize,
         before: u64,
     ) -> Result<Voter, End> {
-        let node = &self.hosts.cluster.nodes[voter];
-        files::arm(node, at_write(Duration::ZERO, Gate::Counts(addresses))).await?;
-        Ok(match files::sprung(node, MESSAGE * 2).await? {
+        self.hosts
+            .arm(voter, at_write(Duration::ZERO, Gate::Counts(addresses)))
+            .await?;
+        Ok(match self.hosts.sprung(voter, MESSAGE * 2).await? {
             None => Voter::Idle,
             // Most leaders begin with an entry, which is quicker to see than their role.
             Some(_) if self.writes_of(candidate).await? > before || self.leads(candidate).await => {
@@ -187,10 +185,7 @@ impl<B: Backend> Scene<'_, B> {
     }
 
     pub(super) async fn writes_of(&self, node: usize) -> Result<u64, End> {
-        let all = files::watched(&self.hosts.cluster.nodes[node])
-            .await?
-            .points
-            .into_iter();
+        let all = self.hosts.watched(node).await?.points.into_iter();
         Ok(all
             .filter(|one| one.site.point.call == Call::Write)
             .map(|one| one.count)

@@ -449,6 +449,7 @@ fn run<const ON_HOSTS: bool>(race: Option<&[&str]>, seed: u64, log: &mut String,
         survives_power_loss: false,
         clock: crate::wait::Clock::Plain,
         majority_bound: None,
+        deadline: Duration::MAX,
         load: LOAD,
         is_attached,
     };

@@ -261,6 +261,7 @@ impl<const ON_HOSTS: bool> Nodes<ON_HOSTS> {
 
 impl<const ON_HOSTS: bool> Backend for Nodes<ON_HOSTS> {
     const IS_REAL_TIME: bool = ON_HOSTS;
+    type Servers = crate::nemesis::on_hosts::OnHosts;
 
     fn names(&self) -> &[Arc<str>] {
         &self.0.names

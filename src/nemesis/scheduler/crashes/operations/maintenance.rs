@@ -8,6 +8,7 @@ use crate::hosts::remote::on_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::crashes::Moment;
 use crate::nemesis::effects::operations::{Backup, Condition};
+use crate::nemesis::servers::Servers;
 
 /// How often a backup or a promotion is tried after healing.
 const TRIES: u32 = 3;
@@ -161,11 +162,9 @@ impl<B: Backend> Operator<'_, B> {
                 self.director
                     .tell(format!("{} ran {}", self.name(node), Act::Rejoin));
                 let rejoin = || {
-                    scene.hosts.witness.around(self.system.take(
-                        &Act::Rejoin,
-                        &self.nodes[node],
-                        new,
-                    ))
+                    scene
+                        .hosts
+                        .around(self.system.take(&Act::Rejoin, &self.nodes[node], new))
                 };
                 if rejoin().await.is_err()
                     && let Err(error) = rejoin().await

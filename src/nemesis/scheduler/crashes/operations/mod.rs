@@ -31,12 +31,13 @@ use crate::nemesis::effects::operations::{
 use crate::nemesis::on_hosts::offered;
 use crate::nemesis::scheduler::life::Life;
 use crate::nemesis::scheduler::record::Record;
+use crate::nemesis::servers::Servers;
 
 const POLL: Duration = Duration::from_millis(300);
 /// A procedure may take this many times its `time`, so that its steps meet every kind of fault.
 const OVERRUN: u32 = 4;
 
-struct Operator<'a, B> {
+struct Operator<'a, B: Backend> {
     director: Director<'a, B>,
     plan: &'a Operations,
     system: &'a dyn Procedures,
@@ -71,8 +72,8 @@ impl<B: Backend> Life<'_, B> {
         let director = self.director(&crashes)?;
         let hosts = director.scene.hosts;
         let mut operator = Operator {
-            system: offered(hosts.cluster.db.roles(), "steps")?.procedures(),
-            nodes: &hosts.cluster.nodes,
+            system: offered(hosts.procedures(), "steps")?,
+            nodes: hosts.nodes(),
             director,
             plan,
             results: Results::default(),
@@ -179,7 +180,7 @@ impl<'a, B: Backend> Operator<'a, B> {
 
     /// Whether the nodes choose their quorum and their leader themselves.
     fn elects(&self) -> bool {
-        self.director.strikes < STRIKES && self.director.scene.hosts.cluster.db.leaders().is_some()
+        self.director.strikes < STRIKES && self.director.scene.hosts.has_leader()
     }
 
     fn allows(&self, condition: Condition) -> bool {

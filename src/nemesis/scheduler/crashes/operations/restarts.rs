@@ -3,13 +3,13 @@
 use super::super::step::Then;
 use super::super::{End, Part};
 use super::Operator;
-use crate::hosts::remote::ask_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::Role;
 use crate::nemesis::effects::Outage;
 use crate::nemesis::effects::crashes::{Harm, Moment};
 use crate::nemesis::effects::operations::Condition;
 use crate::nemesis::scheduler::life::Life;
+use crate::nemesis::servers::Servers;
 
 /// The most crashes in the first start of a new version.
 const CHAIN: usize = 12;
@@ -127,7 +127,7 @@ impl<'a, B: Backend> Operator<'a, B> {
     /// The node is a member that runs.
     pub(super) async fn admit(&mut self, node: usize) {
         let scene = &mut self.director.scene;
-        scene.hosts.witness.adopt(node).await;
+        scene.hosts.adopt(node).await;
         if !scene.group.contains(&node) {
             scene.group.push(node);
             scene.group.sort_unstable();
@@ -137,14 +137,7 @@ impl<'a, B: Backend> Operator<'a, B> {
     /// Kills the processes of a dismissed node. They may have ended by themselves.
     pub(super) async fn halt(&mut self, node: usize) -> Result<(), End> {
         self.director.scene.group.retain(|other| *other != node);
-        for process in self.director.scene.hosts.processes(node) {
-            if let Err(error) = process.kill(&self.nodes[node]).await
-                && process.find(&self.nodes[node]).await.is_ok()
-            {
-                return Err(error.into());
-            }
-        }
-        Ok(())
+        Ok(self.director.scene.hosts.halt(node).await?)
     }
 
     /// Starts the processes of a dismissed node, and waits until it is ready.
@@ -152,12 +145,12 @@ impl<'a, B: Backend> Operator<'a, B> {
         &self,
         node: usize,
     ) -> impl Future<Output = Result<(), String>> + use<'a, B> {
-        let (all, host) = (self.director.scene.hosts.processes(node), &self.nodes[node]);
+        let hosts = self.director.scene.hosts;
         async move {
-            let started = ask_all(&all, |process| process.start(host)).await;
-            started
-                .into_iter()
-                .try_for_each(|one| one.map(drop).map_err(super::conditions::in_words))
+            hosts
+                .launch(node)
+                .await
+                .map_err(super::conditions::in_words)
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::operations::{Condition, Procedure};
 use crate::nemesis::effects::process::chosen;
 use crate::nemesis::scheduler::life::Life;
+use crate::nemesis::servers::Servers;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Version {
@@ -25,7 +26,7 @@ impl<B: Backend> Operator<'_, B> {
             !self.elects() && (Some(*node) == leader) != (procedure == Procedure::Rollback)
         });
         let all = self.all_members();
-        ask_all(&all, |node| scene.hosts.witness.note_build(*node)).await;
+        ask_all(&all, |node| scene.hosts.note_build(*node)).await;
         let proved = match procedure {
             Procedure::PartialRollback => {
                 for version in [Version::New, Version::Old] {
@@ -158,7 +159,7 @@ impl<B: Backend> Operator<'_, B> {
         let (scene, leader) = (self.scene(), self.leader());
         let down = self.down(part, nodes.to_vec()).await;
         let healed = self.director.cut(Vec::new()).await;
-        if let Some(node) = scene.hosts.witness.take_forced_stops().first() {
+        if let Some(node) = scene.hosts.take_forced_stops().first() {
             let why = format!(
                 "{} did not stop cleanly, and was killed; name the signal that stops it in process.stop-signal",
                 self.name(*node)
@@ -174,9 +175,7 @@ impl<B: Backend> Operator<'_, B> {
             Version::New => (&self.plan.options, "new"),
         };
         let converted = on_all(nodes, async |node| {
-            for process in scene.hosts.processes(*node) {
-                process.change_options(&self.nodes[*node], &chosen(options));
-            }
+            scene.hosts.change_options(*node, &chosen(options));
             match version {
                 Version::New => {
                     self.system
@@ -196,7 +195,7 @@ impl<B: Backend> Operator<'_, B> {
         ));
         let victim = (crashes && self.allows(Condition::CrashPoint)).then_some(nodes[0]);
         Box::pin(self.up(down, victim)).await.and(healed)?;
-        ask_all(nodes, |node| scene.hosts.witness.note_build(*node)).await;
+        ask_all(nodes, |node| scene.hosts.note_build(*node)).await;
         self.director.audit().await
     }
 }

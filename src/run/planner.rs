@@ -1,0 +1,393 @@
+//! Chooses the next run of a campaign. It reads no clock, so it also works in virtual time.
+//!
+//! With a budget it closes the checklist first, then runs the other trials, and then all of them with new seeds.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::campaign::Campaign;
+use super::episodes::{Tenancy, can_share_cluster};
+use super::reuse::{self, SlowSystems};
+use super::runner::{Cluster, Done, Job, RunnerError, set_aside};
+use super::{budget, pace};
+use crate::nemesis::effects::Effect;
+use crate::report::campaign::{AnyVerdict, Earlier, earlier, read};
+use crate::report::verdict::word::Word;
+use crate::report::verdict::{RunVerdict, Status};
+use crate::store;
+use crate::trial::Scenario;
+use crate::trial::situation::Situations;
+
+/// What follows a run.
+pub(super) enum Sequel {
+    Ended,
+    Repeat(Box<Job>),
+    /// The budget ended it before it had tested anything.
+    Dropped,
+}
+
+/// How far a campaign has come when a run ends.
+#[derive(Clone, Copy)]
+pub(crate) struct Progress {
+    pub elapsed: Duration,
+    /// An estimate.
+    pub left: Duration,
+    /// The time of that run, with and without its set-up.
+    pub took: Duration,
+    pub tested: Duration,
+}
+
+#[derive(Clone, Copy)]
+struct Begun {
+    at: usize,
+    repeats: u32,
+    since: Duration,
+    estimate: Duration,
+}
+
+/// Plans are known by their position.
+pub(super) struct Planner<'a> {
+    campaign: &'a Campaign<'a>,
+    /// The campaign's, and then those with new seeds.
+    plans: Vec<Scenario>,
+    open: VecDeque<usize>,
+    /// By directory.
+    begun: BTreeMap<PathBuf, Begun>,
+    pub verdicts: BTreeMap<usize, RunVerdict>,
+    /// The campaign's plans for which the budget had no time.
+    pub omitted: Vec<usize>,
+    slow: SlowSystems,
+    /// Of the runs that have ended: their estimates, and what they took.
+    times: [Duration; 2],
+}
+
+impl<'a> Planner<'a> {
+    pub(super) fn resumed(campaign: &'a Campaign<'a>) -> Result<Self, RunnerError> {
+        let mut planner = Self {
+            campaign,
+            plans: Vec::new(),
+            open: VecDeque::new(),
+            begun: BTreeMap::new(),
+            verdicts: BTreeMap::new(),
+            omitted: Vec::new(),
+            slow: SlowSystems::default(),
+            times: Default::default(),
+        };
+        for plan in campaign.plans {
+            if let Some(pace) = campaign.budget.pace(plan) {
+                planner.slow.learn(plan, pace.start);
+            }
+            planner.add(plan.clone())?;
+        }
+        planner
+            .open
+            .make_contiguous()
+            .sort_by_key(|at| budget::rank(&campaign.plans[*at]));
+        if let Some(time) = campaign.budget.time {
+            planner.put_checklist_first(time);
+        }
+        Ok(planner)
+    }
+
+    fn add(&mut self, plan: Scenario) -> Result<(), RunnerError> {
+        match earlier(self.campaign.directory, &plan) {
+            Earlier::Unfinished => self.open.push_back(self.plans.len()),
+            Earlier::Finished(verdict) => {
+                drop(self.verdicts.insert(self.plans.len(), verdict.row()))
+            }
+            Earlier::Other => {
+                let place = self.campaign.place_of(&plan);
+                return Err(RunnerError::Other(format!(
+                    "{} has no run of this trial as it is now: choose another directory with --into",
+                    place.display()
+                )));
+            }
+        }
+        self.plans.push(plan);
+        Ok(())
+    }
+
+    /// A budget that cannot close it goes to the trials that find most.
+    fn put_checklist_first(&mut self, time: Duration) {
+        let mut items = BTreeSet::new();
+        let (closing, others): (Vec<usize>, Vec<usize>) = self.open.iter().partition(|at| {
+            let known = items.len();
+            items.extend(self.plans[**at].items());
+            items.len() > known
+        });
+        if self
+            .campaign
+            .budget
+            .total(closing.iter().map(|at| &self.plans[*at]), 1)
+            <= time
+        {
+            self.open = [closing, others].concat().into();
+        }
+    }
+
+    /// The rest of the budget is for the last audits.
+    fn deadline(&self) -> Option<Duration> {
+        Some(self.campaign.budget.time?.mul_f64(0.96))
+    }
+
+    fn left(&self, now: Duration) -> Option<Duration> {
+        Some(self.deadline()?.saturating_sub(now))
+    }
+
+    /// An estimate, corrected by what the runs so far took.
+    fn corrected(&self, estimate: Duration) -> Duration {
+        // One short run says little.
+        let [estimated, taken] = self.times.map(|time| time + Duration::from_secs(30));
+        estimate.mul_f64(taken.div_duration_f64(estimated))
+    }
+
+    fn fits(&self, at: usize, left: Duration) -> bool {
+        self.corrected(self.campaign.budget.estimate(&self.plans[at], Some(left))) <= left
+    }
+
+    /// A trial at the pace of its system. A crash trial tries last the points that others of its set have hit.
+    fn fitted(&self, plan: &Scenario, now: Duration) -> Scenario {
+        let budget = self.campaign.budget;
+        let mut fitted = budget.fitted(plan, self.left(now));
+        if let Some(Effect::Crashes(crashes)) =
+            fitted.faults.first_mut().map(|fault| &mut fault.effect)
+        {
+            let others = self
+                .of_set(plan)
+                .filter(|run| run.seed == plan.seed || budget.stride.is_some())
+                .filter_map(|run| run.exposure().coverage);
+            crashes.tried.extend(BTreeSet::from_iter(
+                others
+                    .flat_map(|coverage| coverage.hit)
+                    .chain(budget.tried.clone()),
+            ));
+        }
+        fitted
+    }
+
+    /// The verdicts of the set that a plan is of.
+    fn of_set(&self, plan: &Scenario) -> impl Iterator<Item = &RunVerdict> {
+        let same = self
+            .verdicts
+            .iter()
+            .filter(move |(at, _)| pace::is_same_set(plan, &self.plans[**at]));
+        same.map(|(_, verdict)| verdict)
+    }
+
+    fn seen(&self, plan: &Scenario) -> Vec<Situations> {
+        self.of_set(plan)
+            .filter_map(RunVerdict::situations)
+            .collect()
+    }
+
+    /// Whether a plan waits for a running trial of its set to measure a failover.
+    fn must_wait(&self, plan: &Scenario) -> bool {
+        let measures = |at: &usize| {
+            pace::is_same_set(plan, &self.plans[*at])
+                && self.plans[*at].reach.iter().any(|one| one.needs_failover())
+        };
+        pace::needs_measure(plan)
+            && self.begun.values().any(|one| measures(&one.at))
+            && !self.verdicts.keys().any(measures)
+    }
+
+    /// A trial that has held so far, with a new seed. Those whose seed decides what they do get most runs.
+    fn further(&self, left: Duration) -> Option<Scenario> {
+        let stride = self.campaign.budget.stride?;
+        let alike = |at: usize| {
+            (0..self.plans.len())
+                .filter(move |other| self.plans[*other].name == self.plans[at].name)
+        };
+        let has_held = |at: usize| {
+            alike(at)
+                .filter_map(|other| self.verdicts.get(&other))
+                .all(|run| run.word() == Word::Held)
+        };
+        let mut ended = Vec::from_iter(
+            self.verdicts
+                .range(..self.campaign.plans.len())
+                .map(|(at, _)| *at),
+        );
+        ended.sort_by_cached_key(|at| {
+            (
+                alike(*at).count() * if self.plans[*at].is_directed() { 1 } else { 3 },
+                budget::rank(&self.plans[*at]),
+            )
+        });
+        let at = ended.into_iter().find(|at| {
+            self.plans[*at].policy().is_of_set && has_held(*at) && self.fits(*at, left)
+        })?;
+        Some(Scenario {
+            seed: alike(at)
+                .map(|other| self.plans[other].seed)
+                .max()?
+                .checked_add(stride)?,
+            ..self.plans[at].clone()
+        })
+    }
+
+    pub(super) fn next(
+        &mut self,
+        cluster: &Cluster,
+        now: Duration,
+    ) -> Result<Option<Job>, RunnerError> {
+        let campaign = self.campaign;
+        // The first one runs whatever the budget.
+        let left = self
+            .left(now)
+            .filter(|_| self.open.len() < self.plans.len());
+        if let Some(left) = left {
+            let (fitting, others): (VecDeque<usize>, VecDeque<usize>) =
+                self.open.iter().partition(|at| self.fits(**at, left));
+            self.open = fitting;
+            others.into_iter().for_each(|at| self.omit(at));
+            while self.open.is_empty()
+                && let Some(plan) = self.further(left)
+            {
+                self.add(plan)?;
+            }
+        }
+        let plan_at = |place: &usize| &self.plans[self.open[*place]];
+        let mut ready = (0..self.open.len()).filter(|place| !self.must_wait(plan_at(place)));
+        let continues =
+            |place: &usize| self.slow.tenancy(plan_at(place), cluster) == Tenancy::Later;
+        let ready = ready
+            .clone()
+            .take(left.map_or(usize::MAX, |_| 4))
+            .find(continues)
+            .or_else(|| ready.next());
+        let Some(at) = ready.and_then(|ready| self.open.remove(ready)) else {
+            return Ok(None);
+        };
+        let plan = &self.plans[at];
+        let directory = campaign.place_of(plan);
+        match read(&directory) {
+            _ if campaign.is_single => {}
+            // What an interrupted run has found stays found.
+            Ok(AnyVerdict::Run(run)) if run.has_symptoms() => set_aside(&directory)?,
+            _ if directory.join(store::ATTEMPTS).exists() => set_aside(&directory)?,
+            _ => store::renew(&directory)?,
+        }
+        self.begun.insert(
+            directory.clone(),
+            Begun {
+                at,
+                repeats: 0,
+                since: now,
+                estimate: campaign.budget.estimate(plan, self.left(now)),
+            },
+        );
+        let is_alike = |first| reuse::is_alike(first, plan);
+        let tenancy = match campaign.reuses_cluster && can_share_cluster(plan) {
+            true if cluster.past.first().is_some_and(is_alike) => Tenancy::Later,
+            true => Tenancy::First,
+            false => self.slow.tenancy(plan, cluster),
+        };
+        Ok(Some(Job {
+            plan: pace::adapted(&self.fitted(plan, now), &self.seen(plan)),
+            directory,
+            tenancy,
+            deadline: left.and(self.deadline()).filter(|_| plan.warms_up()),
+        }))
+    }
+
+    fn omit(&mut self, at: usize) {
+        self.omitted
+            .extend((at < self.campaign.plans.len()).then_some(at));
+    }
+
+    pub(super) fn learn(
+        &mut self,
+        done: &Done,
+        now: Duration,
+        may_repeat: bool,
+    ) -> Result<Sequel, RunnerError> {
+        let Done { job, verdict, .. } = done;
+        self.slow
+            .learn(&job.plan, done.took.saturating_sub(done.tested));
+        let begun = self.begun.remove(&job.directory).expect("it was supplied");
+        let is_late = job.deadline.is_some_and(|end| now >= end);
+        if is_late
+            && !verdict.has_symptoms()
+            && verdict.word() != Word::Held
+            && verdict.outcome().attempts.is_empty()
+        {
+            self.omit(begun.at);
+            store::remove(&job.directory)?;
+            return Ok(Sequel::Dropped);
+        }
+        let original = &self.plans[begun.at];
+        if may_repeat
+            && !is_late
+            && begun.repeats < pace::REPEATS
+            && pace::is_open(&job.plan, verdict)
+            && let Some(plan) = pace::repeat(
+                &self.fitted(original, now),
+                self.seen(original),
+                &job.plan,
+                verdict,
+            )
+        {
+            self.begun.insert(
+                job.directory.clone(),
+                Begun {
+                    repeats: begun.repeats + 1,
+                    ..begun
+                },
+            );
+            return Ok(Sequel::Repeat(Box::new(Job {
+                tenancy: self.slow.tenancy(&plan, &Cluster::default()),
+                plan,
+                ..job.clone()
+            })));
+        }
+        self.times = [
+            self.times[0] + begun.estimate,
+            self.times[1] + now.saturating_sub(begun.since),
+        ];
+        let has_started = |run: &RunVerdict| run.status != Status::NotValid || run.operations() > 0;
+        // The other trials of its set would fail to start in the same way.
+        if !has_started(verdict) && self.begun.is_empty() && !self.of_set(original).any(has_started)
+        {
+            self.open
+                .retain(|other| !pace::is_same_set(original, &self.plans[*other]));
+        }
+        self.verdicts.insert(
+            begun.at,
+            if self.campaign.is_single {
+                verdict.clone()
+            } else {
+                verdict.clone().row()
+            },
+        );
+        Ok(Sequel::Ended)
+    }
+
+    pub(super) fn progress(&self, done: &Done, now: Duration, labs: usize) -> Progress {
+        let budget = self.campaign.budget;
+        let open = self
+            .open
+            .iter()
+            .map(|at| self.corrected(budget.estimate(&self.plans[*at], None)));
+        let running = self
+            .begun
+            .values()
+            .map(|one| (one.since + self.corrected(one.estimate)).saturating_sub(now));
+        let all = Vec::from_iter(open.chain(running));
+        let needed = all.iter().copied().fold(
+            all.iter().sum::<Duration>().div_f64(labs as f64),
+            Duration::max,
+        );
+        let left = match budget.time.map(|time| time.saturating_sub(now)) {
+            Some(left) if budget.stride.is_some() || left < needed => left,
+            _ => needed,
+        };
+        Progress {
+            elapsed: now,
+            left,
+            took: done.took,
+            tested: done.tested,
+        }
+    }
+}

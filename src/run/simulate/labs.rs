@@ -1,0 +1,96 @@
+//! Labs in virtual time.
+
+use std::time::Duration;
+
+use super::profiled::{Profile, Profiled};
+use crate::run::Recorder;
+use crate::run::runner::{Cluster, Done, Halt, Job, Labs, RunnerError, set_aside};
+use crate::trial::Scenario;
+
+pub(crate) struct VirtualLabs {
+    profile: Profile,
+    width: usize,
+    now: Duration,
+    /// Each with the time of its end.
+    running: Vec<(Duration, Done)>,
+    /// Whether the bug of the profile has taken effect.
+    pub has_shown: bool,
+}
+
+impl VirtualLabs {
+    pub(crate) fn new(profile: Profile, width: usize) -> Self {
+        Self {
+            profile,
+            width,
+            now: Duration::ZERO,
+            running: Vec::new(),
+            has_shown: false,
+        }
+    }
+
+    fn start(&mut self, job: Job) {
+        let mut cluster = Profiled::new(
+            &job.plan,
+            self.profile,
+            job.deadline.map(|end| end.saturating_sub(self.now)),
+        );
+        let verdict = super::verdict(
+            &job.plan,
+            super::record_on(&job.plan, &mut cluster, Recorder::new(None)),
+        );
+        let took = cluster.age();
+        self.has_shown |= cluster.has_shown();
+        self.running.push((
+            self.now + took,
+            Done {
+                job,
+                verdict,
+                took,
+                tested: took.saturating_sub(self.profile.start),
+                slot: 0,
+            },
+        ));
+    }
+}
+
+impl Labs for VirtualLabs {
+    fn now(&self) -> Duration {
+        self.now
+    }
+
+    fn halt(&self) -> Option<Halt> {
+        None
+    }
+
+    fn width(&self, _: &Scenario) -> usize {
+        self.width
+    }
+
+    fn next(
+        &mut self,
+        mut supply: impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
+    ) -> Result<Option<Done>, RunnerError> {
+        while self.running.len() < self.width
+            && let Some(job) = supply(&Cluster::default(), self.now)?
+        {
+            self.start(job);
+        }
+        self.running.sort_by_key(|(end, _)| std::cmp::Reverse(*end));
+        let (end, done) = self.running.pop().unzip();
+        self.now = end.unwrap_or(self.now);
+        Ok(done)
+    }
+
+    fn repeat(&mut self, job: Job) -> Result<(), RunnerError> {
+        set_aside(&job.directory)?;
+        self.start(job);
+        Ok(())
+    }
+
+    fn retire_cluster(&mut self, _: &Done) {}
+
+    fn abandon(&mut self) -> Result<(), RunnerError> {
+        self.running.clear();
+        Ok(())
+    }
+}

@@ -1,0 +1,276 @@
+//! Whole default runs in virtual time: the real planner, crash scheduler, audit and decision against simulated clusters.
+//!
+//! `SCHISM_PLANNER_SEEDS=1..1000` chooses the seeds.
+
+use std::time::Duration;
+
+use super::{Standard, system};
+use crate::nemesis::effects::Effect;
+use crate::report::campaign::CampaignVerdict;
+use crate::run::budget::Budget;
+use crate::run::campaign::Campaign;
+use crate::run::planner::Progress;
+use crate::run::runner::Labs;
+use crate::run::simulate::labs::VirtualLabs;
+use crate::run::simulate::profiled::{Bug, Profile};
+use crate::systems::probe::pace::{Pace, Throughput};
+use crate::trial::Scenario;
+
+const SECOND: Duration = Duration::from_secs(1);
+const FILE: &str = "name = 'simulated'\nport = 1\nprocess.run = 'server'\nsteps.leads = 'true'
+client = { program = ['client'], final-reads = 'each-node' }
+[explore]\nsurvives = ['power-loss']\nactions.compact = 'true'\n";
+
+struct Ran {
+    verdict: CampaignVerdict,
+    labs: VirtualLabs,
+    progress: Vec<Progress>,
+    story: String,
+}
+
+fn plain() -> Profile {
+    Profile {
+        start: SECOND / 2,
+        election: SECOND,
+        ..Profile::default()
+    }
+}
+
+fn seeds() -> std::ops::RangeInclusive<u64> {
+    let range = std::env::var("SCHISM_PLANNER_SEEDS").unwrap_or("1..1".to_owned());
+    let (first, last) = range.split_once("..").unwrap();
+    first.parse().unwrap()..=last.parse().unwrap()
+}
+
+fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran {
+    let place = tempfile::tempdir().unwrap();
+    let (file, failover) = (
+        place.path().join("system.toml"),
+        if profile.has_fixed_primary {
+            "manual"
+        } else {
+            "automatic"
+        },
+    );
+    let (claims, speaks) = match profile.effects.is_zero() {
+        true => (
+            "'linearizable', 'no-lost-writes'",
+            &["read", "write", "add", "read-set"][..],
+        ),
+        false => ("'no-lost-writes'", &["add", "read-set"][..]),
+    };
+    std::fs::write(
+        &file,
+        format!("{FILE}failover = '{failover}'\nclaims = [{claims}]"),
+    )
+    .unwrap();
+    let mut set = Standard::of(
+        &Scenario {
+            seed,
+            ..system(&file).unwrap().unwrap()
+        },
+        speaks,
+        &[],
+    )
+    .unwrap();
+    // A simulated client cannot hang up, and 10,000 writes would be most of the work.
+    set.trials.retain(|trial| trial.load.abandon_percent == 0);
+    for fault in set.trials.iter_mut().flat_map(|trial| &mut trial.faults) {
+        if let Effect::Crashes(crashes) = &mut fault.effect {
+            crashes.behind = crashes.behind.map(|_| 200);
+        }
+    }
+    set.checklist.write_to(place.path()).unwrap();
+    let pace = Pace {
+        start: profile.start,
+        load: Some(Throughput {
+            writes_per_s: 30,
+            cpu: Duration::ZERO,
+        }),
+        ..Pace::default()
+    };
+    let budget = Budget {
+        paces: [("simulated".to_owned(), pace)].into(),
+        time,
+        stride: time.map(|_| 1),
+        shares: 8,
+        ..Budget::default()
+    };
+    let campaign = Campaign {
+        plans: &set.trials,
+        directory: place.path(),
+        is_single: false,
+        is_shared: false,
+        reuses_cluster: false,
+        budget: &budget,
+    };
+    let (mut labs, mut progress, mut story) = (
+        VirtualLabs::new(profile, width),
+        Vec::new(),
+        format!("seed {seed}, {time:?}, {profile:?}"),
+    );
+    let verdict = campaign.run(&mut labs, |_, run, now| {
+        progress.push(now);
+        story += &format!(
+            "\n{:.0?} {} took {:.0?}: {} {}",
+            now.elapsed,
+            run.name,
+            now.took,
+            run.word().as_str(),
+            if run.word().passes() {
+                String::new()
+            } else {
+                crate::report::describe::headline(run)
+            }
+        );
+        run.exit_code == 1
+    });
+    Ran {
+        verdict: verdict.unwrap(),
+        labs,
+        progress,
+        story,
+    }
+}
+
+fn holds(profile: Profile) {
+    for seed in seeds() {
+        let Ran {
+            verdict,
+            labs,
+            progress,
+            story,
+        } = run(profile, seed, None, 4);
+        assert_eq!(
+            verdict.exit_code,
+            0,
+            "{story}\n{:?}",
+            verdict.checklist.unchecked()
+        );
+        let hit = crate::report::crashes::coverage(&verdict.runs).unwrap().hit;
+        assert!(
+            hit.contains("rename snapshot") && hit.contains("truncate wal in a start"),
+            "{hit:?}, {story}"
+        );
+        let said = progress
+            .iter()
+            .find(|now| now.elapsed > SECOND * 60)
+            .unwrap();
+        assert!(
+            (said.elapsed + said.left).abs_diff(labs.now()) <= labs.now() / 3,
+            "{:?} left, {story}",
+            said.left
+        );
+
+        let time = SECOND * 240;
+        let Ran {
+            verdict,
+            labs,
+            story,
+            ..
+        } = run(profile, seed, Some(time), 1);
+        assert_eq!(verdict.exit_code, 0, "{story}");
+        assert!(labs.now() <= time * 11 / 10, "{:?}, {story}", labs.now());
+    }
+}
+
+#[test]
+fn slow_starts() {
+    holds(Profile {
+        start: SECOND * 12,
+        ..plain()
+    });
+}
+
+#[test]
+fn slow_failovers() {
+    holds(Profile {
+        election: SECOND * 8,
+        ..plain()
+    });
+}
+
+#[test]
+fn a_fixed_primary() {
+    holds(Profile {
+        has_fixed_primary: true,
+        ..plain()
+    });
+}
+
+#[test]
+fn evicted_members() {
+    holds(Profile {
+        eviction: SECOND * 5,
+        ..plain()
+    });
+}
+
+#[test]
+fn shed_load() {
+    holds(Profile {
+        capacity: Some(7),
+        ..plain()
+    });
+}
+
+#[test]
+fn late_effects() {
+    holds(Profile {
+        effects: SECOND * 4,
+        ..plain()
+    });
+}
+
+#[test]
+fn a_supervisor() {
+    holds(Profile {
+        supervisor: Some(SECOND * 3),
+        ..plain()
+    });
+}
+
+#[test]
+fn a_machine_without_cpu_time() {
+    holds(Profile {
+        starvation: SECOND * 3 / 4,
+        ..plain()
+    });
+}
+
+#[test]
+fn a_bug_that_showed_never_passes() {
+    for seed in seeds() {
+        for bug in [Bug::NeverStarts, Bug::NeverServes, Bug::Forgets] {
+            let profile = Profile {
+                bug: Some(bug),
+                ..plain()
+            };
+            let whole = run(profile, seed, None, 1);
+            assert_eq!(whole.verdict.exit_code, 1, "{}", whole.story);
+            let short = run(profile, seed, Some(Duration::from_secs(50 + seed % 100)), 1);
+            assert_eq!(
+                short.verdict.exit_code != 0,
+                short.labs.has_shown,
+                "{}",
+                short.story
+            );
+        }
+    }
+}
+
+#[test]
+fn further_time_goes_to_new_seeds() {
+    let time = SECOND * 600;
+    let Ran {
+        verdict,
+        labs,
+        story,
+        ..
+    } = run(plain(), 1, Some(time), 4);
+    assert!(
+        verdict.exit_code == 0 && verdict.runs.iter().any(|run| run.seed == 2),
+        "{story}"
+    );
+    assert!(labs.now().abs_diff(time) <= time / 10, "{story}");
+}
