@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::hosts::agent::direct::{self, Order};
 use crate::hosts::footprint::{REBOOTED, SERVER, as_user};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::scripts::{PROCESS, SIGNALS};
@@ -123,6 +124,9 @@ impl Daemon {
     ///
     /// [`DbError`] when it is not running, or when several could be it.
     pub async fn identify(&self, node: &Node) -> Result<String, DbError> {
+        if let (Found::PidFile(file), Some(_)) = (&self.found, node.agent()) {
+            return direct::ask(node, Order::Find(file.clone())).await;
+        }
         run(
             node,
             self.find() + "echo \"process $pid runs $(readlink /proc/$pid/exe)\"\n",
@@ -145,6 +149,18 @@ impl Daemon {
     ///
     /// [`DbError`] when it was not running, or is still there after two seconds.
     pub async fn kill(&self, node: &Node) -> Result<String, DbError> {
+        if let (Found::PidFile(file), Some(_)) = (&self.found, node.agent())
+            && let Some(proof) = direct::ask(
+                node,
+                Order::Kill {
+                    pid_file: file.clone(),
+                    pause_file: self.pause_file(),
+                },
+            )
+            .await?
+        {
+            return Ok(proof);
+        }
         self.signal(node, "kill_family", &[]).await
     }
 

@@ -11,6 +11,7 @@ use tempfile::NamedTempFile;
 
 use super::remote::Command;
 use super::{DbError, Node};
+use crate::hosts::agent::direct;
 use crate::{secrets, store};
 
 /// The directory of a run.
@@ -18,12 +19,12 @@ pub(crate) const DISKS: &str = "disks";
 /// The name of the copy that is made after the final reads.
 pub(crate) const END: &str = "end";
 pub(crate) const ON_REQUEST: &str = "`run --keep-disks` keeps them all the same";
-const PLACE: &str = "/var/tmp/schism-disks";
+pub(super) const PLACE: &str = "/var/tmp/schism-disks";
 /// A host with more data than this keeps no copy.
-const MOST_MB: u32 = 256;
+pub(super) const MOST_MB: u32 = 256;
 /// No more is unpacked from a copy. The headers of `tar` add to the data.
 const MOST_UNPACKED_MB: u64 = 2 * MOST_MB as u64;
-const MOST_COPIES: u32 = 4;
+pub(super) const MOST_COPIES: usize = 4;
 
 async fn run(node: &Node, script: String) -> Result<String, DbError> {
     Ok(node
@@ -38,14 +39,19 @@ pub(crate) async fn forget(node: &Node) -> Result<(), DbError> {
 }
 
 /// A copy that fails is only missing.
-pub(crate) async fn copy(node: &Node, name: &str) {
+pub(crate) async fn copy(node: &Node, name: &str, is_still: bool) {
     let script = format!(
         "umask 077; mkdir -p {PLACE} && cd /var/lib || exit\n\
          [ $(du -smx --exclude ./schism . | cut -f 1) -le {MOST_MB} ] || {{ rm -rf {PLACE}; exit; }}\n\
          ls -t {PLACE}/* | tail -n +{MOST_COPIES} | xargs -r rm\n\
          tar cSf {PLACE}/{name} --one-file-system --numeric-owner --exclude ./schism . || [ $? = 1 ] || rm {PLACE}/{name}"
     );
-    if let Err(error) = run(node, script).await {
+    // Only `tar` copes with files that change meanwhile, as those of running servers do.
+    let done = match node.agent().filter(|_| is_still) {
+        Some(_) => direct::ask(node, direct::Order::CopyDisk(name.to_owned())).await,
+        None => run(node, script).await.map(drop),
+    };
+    if let Err(error) = done {
         tracing::debug!("failed to {error}");
     }
 }

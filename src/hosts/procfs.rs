@@ -12,7 +12,7 @@ pub(super) fn threads(process: i32) -> Vec<i32> {
 /// A process and its descendants, parents first.
 pub(super) fn family(root: i32) -> Vec<i32> {
     let all = ids("/proc").into_iter();
-    let parents: Vec<(i32, i32)> = all.filter_map(|id| Some((id, stat(id)?.1))).collect();
+    let parents: Vec<(i32, i32)> = all.filter_map(|id| Some((id, stat(id)?.parent))).collect();
     let (mut family, mut next) = (vec![root], 0);
     while let Some(parent) = family.get(next).copied() {
         family.extend(
@@ -29,7 +29,7 @@ pub(super) fn family(root: i32) -> Vec<i32> {
 /// The state of a process or thread, as `ps` prints it; none if it has ended.
 pub(super) fn state(id: i32) -> Option<char> {
     stat(id)
-        .map(|(state, _)| state)
+        .map(|stat| stat.state)
         .filter(|state| !matches!(state, 'Z' | 'X'))
 }
 
@@ -47,14 +47,35 @@ pub(super) fn signal(process: i32, signal: Signal) -> bool {
     Pid::from_raw(process).is_some_and(|pid| kill_process(pid, signal).is_ok())
 }
 
-fn stat(id: i32) -> Option<(char, i32)> {
+pub(super) struct Stat {
+    pub state: char,
+    parent: i32,
+    pub session: i32,
+    threads: u32,
+    pub started: u64,
+}
+
+impl Stat {
+    /// Its other threads can outlive the first.
+    pub(super) fn lives(&self) -> bool {
+        !matches!(self.state, 'Z' | 'X') || self.threads > 1
+    }
+}
+
+pub(super) fn stat(id: i32) -> Option<Stat> {
     let text = fs::read(format!("/proc/{id}/stat")).ok()?;
     let text = String::from_utf8_lossy(&text);
     let mut fields = text.rsplit_once(") ")?.1.split(' ');
-    Some((fields.next()?.chars().next()?, fields.next()?.parse().ok()?))
+    Some(Stat {
+        state: fields.next()?.chars().next()?,
+        parent: fields.next()?.parse().ok()?,
+        session: fields.nth(1)?.parse().ok()?,
+        threads: fields.nth(13)?.parse().ok()?,
+        started: fields.nth(1)?.parse().ok()?,
+    })
 }
 
-fn ids(directory: &str) -> Vec<i32> {
+pub(super) fn ids(directory: &str) -> Vec<i32> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries
         .filter_map(|entry| entry.file_name().to_str()?.parse().ok())

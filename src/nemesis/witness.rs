@@ -164,6 +164,7 @@ struct Watched {
     is_undone: bool,
     /// Whether the last power loss has torn a write.
     was_torn: bool,
+    was_isolated: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -499,7 +500,12 @@ impl Witness {
     /// Copies the data of a node that this fault has just taken down.
     pub(super) async fn keep_disk(&self, node: usize, fault: usize) {
         if self.services.keeps_disks {
-            crate::hosts::disks::copy(&self.cluster.nodes[node], &fault.to_string()).await;
+            crate::hosts::disks::copy(
+                &self.cluster.nodes[node],
+                &fault.to_string(),
+                self.parts(node).len() == 1,
+            )
+            .await;
         }
     }
 

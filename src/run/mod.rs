@@ -197,9 +197,10 @@ async fn record(
             }
             display.phase("collect logs");
             if plan.keeps_disks() && testbed.is_in_place {
-                ask_all(&nodes, |node| disks::copy(node, disks::END)).await;
+                ask_all(&nodes, |node| disks::copy(node, disks::END, false)).await;
             }
             testbed.collect(directory).await;
+            nodes.iter().for_each(|node| node.set_agent(None));
             testbed.tear_down(directory).await;
             version = testbed.cluster.db.version();
             hosts = testbed.facts;
@@ -342,6 +343,7 @@ impl Testbed for HostTestbed {
     /// First undoes and removes everything that an earlier run left.
     async fn set_up(&mut self) -> Result<(), RunError> {
         let Cluster { nodes, db } = &*self.cluster;
+        nodes.iter().for_each(|node| node.set_agent(None));
         db.begin().await?;
         let is_new = self.tenure.is_new();
         let logins = if is_new {
@@ -350,6 +352,9 @@ impl Testbed for HostTestbed {
             Vec::new()
         };
         self.is_in_place = true;
+        if self.needs_agent {
+            on_all(nodes, agent::install).await?;
+        }
         if is_new && self.are_taken() {
             // Later episodes may have partitions.
             if let Some(gateway) = footprint::gateway(&logins)
@@ -367,9 +372,7 @@ impl Testbed for HostTestbed {
             let kept = on_all(nodes, async |node| node.remote.run(&keep).await).await;
             kept.map_err(DbError::from)?;
         }
-        if self.needs_agent {
-            on_all(nodes, agent::install).await?;
-        }
+
         if let Some(ignored) = &self.watches_all_but {
             on_all(nodes, async |node| {
                 match !is_new && agent::files::is_watched(node).await? {

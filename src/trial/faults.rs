@@ -166,6 +166,8 @@ impl Scenario {
         self.system.described().is_some() && self.has_fault(Kind::Clock)
             || self.watches_files()
             || self.faults.iter().any(needs)
+// It makes faults cheaper, and a lab has it without an upload.
+|| self.uses_lab() && self.warms_up()
     }
 
     /// Checks that hosts can do what it asks for, and not simulated nodes alone.

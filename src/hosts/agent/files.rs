@@ -358,10 +358,5 @@ pub(crate) async fn cut_power(node: &Node, survival: Survival) -> Result<Forgott
 }
 
 async fn ask<T: DeserializeOwned>(node: &Node, order: Order) -> Result<T, DbError> {
-    let json = super::ask(node, &Request::Files(order)).await?;
-    serde_json::from_str(&json.unwrap_or_default()).map_err(|error| DbError::System {
-        doing: "understand the agent".to_owned(),
-        node: node.name.to_string(),
-        cause: error.to_string(),
-    })
+    super::ask_json(node, Request::Files(order)).await
 }

@@ -1,9 +1,11 @@
 //! The agent: schism's own binary on a host, for what a shell cannot do.
 //!
-//! `schism agent` reads one request from standard input, passes it to the host's server, which it
-//! starts if need be, and prints the report. Every job has a lease. The server undoes a job when it
+//! `schism agent` reads requests from standard input, a line each, passes them to the host's server, which it
+//! starts if need be, and prints the responses. It stays on its SSH session, so a request starts no process.
+//! Every job has a lease. The server undoes a job when it
 //! is told to, or when the lease ends.
 
+pub(crate) mod direct;
 pub(crate) mod files;
 #[cfg(target_os = "linux")]
 mod host;
@@ -109,9 +111,30 @@ enum Request {
     },
     /// Responds with JSON.
     Files(files::Order),
+    /// The same.
+    Direct(direct::Order),
     Hello,
     /// Undoes all jobs, and exits.
     Quit,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Abilities {
+    pub has_nftables: bool,
+    pub is_in_lab: bool,
+}
+
+impl Node {
+    /// None unless the run has an open channel to an agent there. The shell does the work then.
+    pub(crate) fn agent(&self) -> Option<Abilities> {
+        *self.remote.ssh()?.agent.lock().ok()?
+    }
+
+    pub(crate) fn set_agent(&self, abilities: Option<Abilities>) {
+        if let Some(Ok(mut known)) = self.remote.ssh().map(|ssh| ssh.agent.lock()) {
+            *known = abilities;
+        }
+    }
 }
 
 /// The effect that the job has had so far, in words.
@@ -207,7 +230,11 @@ pub(crate) async fn install(node: &Node) -> Result<(), DbError> {
     }
     match send(node, &Request::Hello).await {
         Err(RemoteError::Failed { stderr_tail, .. }) => Err(unusable(stderr_tail)),
-        other => other?.map(drop).map_err(unusable),
+        other => {
+            let said = other?.map_err(unusable)?;
+            node.set_agent(said.and_then(|json| serde_json::from_str(&json).ok()));
+            Ok(())
+        }
     }
 }
 
@@ -252,11 +279,28 @@ async fn send(node: &Node, request: &Request) -> Result<Response, RemoteError> {
         Request::Files(files::Order::Await(limit)) => *limit,
         _ => Duration::ZERO,
     };
-    let request = serde_json::to_vec(request).expect("a request is plain data");
+    let request = serde_json::to_string(request).expect("a request is plain data") + "\n";
     let command = Command::args([&format!("{PLACE}/schism"), "agent"])
         .stdin(request)
         .timeout(Command::TIMEOUT + wait)
         .as_root();
-    let printed = node.remote.run(&command).await?.stdout;
+    let done = match node.remote.ssh() {
+        // An agent of 0.4.0, which SCHISM_AGENT may name, responds only at the end of its input.
+        Some(ssh) if node.agent().is_some() => ssh.converse(&command).await,
+        _ => node.remote.run(&command).await,
+    };
+    let printed = done?.stdout;
     Ok(serde_json::from_str(&printed).unwrap_or_else(|_| Err(format!("it responded {printed:?}"))))
+}
+
+async fn ask_json<T: serde::de::DeserializeOwned>(
+    node: &Node,
+    request: Request,
+) -> Result<T, DbError> {
+    let json = ask(node, &request).await?;
+    serde_json::from_str(&json.unwrap_or_default()).map_err(|error| DbError::System {
+        doing: "understand the agent".to_owned(),
+        node: node.name.to_string(),
+        cause: error.to_string(),
+    })
 }

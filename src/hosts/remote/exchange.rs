@@ -45,6 +45,8 @@ pub(super) struct Exchange {
 /// Where standard input comes from.
 pub(super) enum Input {
     Bytes(Vec<u8>),
+    /// A request to a command that stays, and responds with one line.
+    Line(Vec<u8>),
     File(File),
 }
 
@@ -76,8 +78,9 @@ pub(super) enum Broken {
     Local(String),
 }
 
-/// Runs one command. After an error the connection is shut and of no more use.
+/// Runs one command. `resident` is the channel of the one that takes lines. After an error the connection is shut and of no more use.
 pub(super) fn run(
+    resident: &mut Option<Channel>,
     connection: &Connection,
     exchange: &mut Exchange,
     is_abandoned: &dyn Fn() -> bool,
@@ -88,12 +91,31 @@ pub(super) fn run(
         deadline,
         is_abandoned,
     };
+    let takes_line = matches!(exchange.input, Input::Line(_));
+    if let Some(mut channel) = resident.take_if(|_| takes_line) {
+        match converse(&waiter, &mut channel, exchange)
+            .map_err(|broken| waiter.give_up(broken.not_started()))?
+        {
+            // It had ended since its last response.
+            done if done.stdout.is_empty() => {}
+            done => {
+                *resident = Some(channel);
+                return Ok(done);
+            }
+        }
+    }
     let mut channel = waiter
         .retry(|| connection.session.channel_session())
         .map_err(|broken| waiter.give_up(broken.not_started()))?;
-    let result = converse(&waiter, &mut channel, exchange);
+    let result = waiter
+        .retry(|| channel.exec(&exchange.line))
+        .and_then(|()| converse(&waiter, &mut channel, exchange));
     // Before the channel is dropped: see the module's page.
-    result.map_err(|broken| waiter.give_up(broken))
+    let done = result.map_err(|broken| waiter.give_up(broken))?;
+    if takes_line && !channel.eof() {
+        *resident = Some(channel);
+    }
+    Ok(done)
 }
 
 fn converse(
@@ -101,14 +123,14 @@ fn converse(
     channel: &mut Channel,
     exchange: &mut Exchange,
 ) -> Result<Done, Broken> {
-    waiter.retry(|| channel.exec(&exchange.line))?;
+    let takes_line = matches!(exchange.input, Input::Line(_));
     let mut done = Done {
         stdout: Vec::new(),
         stderr: Vec::new(),
         exit: None,
     };
     let mut feed = Feed::new(&mut exchange.input);
-    let mut buffer = vec![0; CHUNK];
+    let mut buffer = vec![0; if takes_line { 8192 } else { CHUNK }];
     loop {
         let mut has_moved = false;
         if let Some(read) = read_some(channel, 0, &mut buffer)? {
@@ -118,6 +140,9 @@ fn converse(
         if let Some(read) = read_some(channel, ssh2::EXTENDED_DATA_STDERR, &mut buffer)? {
             has_moved = true;
             keep(&buffer[..read], &mut done.stderr)?;
+        }
+        if takes_line && done.stdout.ends_with(b"\n") {
+            return Ok(done);
         }
         if channel.eof() {
             break;
@@ -244,6 +269,10 @@ impl<'a> Feed<'a> {
                 }
             });
         }
+        if matches!(self.input, Input::Line(_)) {
+            self.is_over = true;
+            return Ok(true);
+        }
         match channel.send_eof() {
             Err(error) if error.code() == ErrorCode::Session(EAGAIN) => Ok(false),
             Ok(()) | Err(_) => {
@@ -256,6 +285,7 @@ impl<'a> Feed<'a> {
     fn refill(&mut self) -> Result<(), Broken> {
         self.sent = 0;
         match self.input {
+            Input::Line(line) => (self.chunk, self.is_drained) = (line.clone(), true),
             Input::Bytes(bytes) => {
                 self.chunk = std::mem::take(bytes);
                 self.is_drained = true;

@@ -233,6 +233,11 @@ pub trait Remote: Send + Sync {
     }
 
     #[doc(hidden)]
+    fn ssh(&self) -> Option<&ssh::Ssh> {
+        None
+    }
+
+    #[doc(hidden)]
     fn pod(&self) -> Option<&super::pods::Pod> {
         None
     }

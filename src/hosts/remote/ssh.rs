@@ -121,6 +121,8 @@ pub struct Ssh {
     gate: Arc<Gate>,
     idle: Arc<Idle>,
     places: Arc<Semaphore>,
+    /// What its agent can do, while the run has one there.
+    pub(in crate::hosts) agent: Mutex<Option<crate::hosts::agent::Abilities>>,
 }
 
 /// The owners of open sessions that wait for work, the last used on top.
@@ -150,6 +152,7 @@ impl Ssh {
         Self {
             endpoint: Arc::new(endpoint),
             idle: Arc::default(),
+            agent: Mutex::default(),
             places: Arc::new(Semaphore::new(limits.sessions)),
             limits: Arc::new(limits),
             gate,
@@ -202,6 +205,7 @@ impl Ssh {
             gate: Arc::clone(&self.gate),
             idle: Arc::downgrade(&self.idle),
             connection: None,
+            resident: None,
         };
         let own = jobs.clone();
         std::thread::Builder::new()
@@ -272,10 +276,22 @@ impl Ssh {
         }
     }
 
-    async fn run_command(&self, command: &Command) -> Result<Output, RemoteError> {
+    /// Gives its input to a command that stays on the session, and returns the line of its response. It must always be the same command.
+    pub(in crate::hosts) async fn converse(
+        &self,
+        command: &Command,
+    ) -> Result<Output, RemoteError> {
+        self.run_command(command, Input::Line).await
+    }
+
+    async fn run_command(
+        &self,
+        command: &Command,
+        input: fn(Vec<u8>) -> Input,
+    ) -> Result<Output, RemoteError> {
         let exchange = Exchange {
             line: command.to_shell(&self.endpoint.user),
-            input: Input::Bytes(command.stdin.clone()),
+            input: input(command.stdin.clone()),
             output: Sink::Memory,
             timeout: command.timeout,
         };
@@ -350,12 +366,16 @@ impl Login for Ssh {
 }
 
 impl Remote for Ssh {
+    fn ssh(&self) -> Option<&Self> {
+        Some(self)
+    }
+
     fn node(&self) -> &str {
         &self.endpoint.node
     }
 
     fn run<'a>(&'a self, command: &'a Command) -> Pending<'a, Output> {
-        Box::pin(self.run_command(command))
+        Box::pin(self.run_command(command, Input::Bytes))
     }
 
     fn upload<'a>(&'a self, from: &'a Path, to: &'a str, mode: u32) -> Pending<'a, ()> {
@@ -377,6 +397,7 @@ struct Owner {
     gate: Arc<Gate>,
     idle: Weak<Idle>,
     connection: Option<Connection>,
+    resident: Option<ssh2::Channel>,
 }
 
 impl Owner {
@@ -419,12 +440,13 @@ impl Owner {
     ) -> Result<Done, Trouble> {
         loop {
             let is_fresh = self.connection.is_none();
+            self.resident.take_if(|_| is_fresh);
             let connection = match self.connection.take() {
                 Some(connection) => connection,
                 None => session::connect(&self.endpoint, &self.limits, &self.gate)
                     .map_err(Trouble::Connect)?,
             };
-            match exchange::run(&connection, exchange, is_abandoned) {
+            match exchange::run(&mut self.resident, &connection, exchange, is_abandoned) {
                 Ok(done) => {
                     self.connection = Some(connection);
                     return Ok(done);

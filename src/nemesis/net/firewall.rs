@@ -1,5 +1,6 @@
-//! The tables of rules on one node: by `nft` or `iptables` on a host, and by the sidecar of a container.
+//! The tables of rules on one node: by `nft` or `iptables` on a host without the agent, by the agent, or by the sidecar of a container.
 
+mod agent;
 mod shell;
 mod sidecar;
 
@@ -8,6 +9,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::time::Duration;
 
+use crate::hosts::docker::sidecar::Chain;
 use crate::hosts::docker::sidecar::{Counters, Packets};
 use crate::hosts::footprint::LOSS;
 use crate::hosts::{Cluster, Node};
@@ -59,6 +61,9 @@ pub(super) fn of<'n>(node: &'n Node, fault: &'n str) -> Box<dyn Firewall + 'n> {
             container,
             fault,
         }),
+        None if node.agent().is_some_and(|can| can.has_nftables) => {
+            Box::new(agent::Agent(shell::Shell { node, fault }))
+        }
         None => Box::new(shell::Shell { node, fault }),
     }
 }
@@ -71,6 +76,33 @@ pub(super) struct Table<'a> {
     pub addresses: &'a [Vec<IpAddr>],
     /// If schism dies, its rules end after this time at the latest.
     pub limit: Duration,
+}
+
+/// The name of a table without its family.
+fn bare(table: &str) -> &str {
+    table.rsplit(' ').next().unwrap_or(table)
+}
+
+impl Table<'_> {
+    /// The chain of a group, for these of its nodes.
+    fn chain(&self, group: &Group, nodes: &[usize]) -> Chain {
+        Chain {
+            name: group.name.to_owned(),
+            priority: if group.drops {
+                priority(self.name)
+            } else {
+                COUNTS
+            },
+            from: nodes
+                .iter()
+                .flat_map(|at| self.addresses[*at].clone())
+                .collect(),
+            packets: group.packets.clone(),
+            only_data: false,
+            drops: group.drops,
+            resets: false,
+        }
+    }
 }
 
 const DISCARD: u16 = 9;
@@ -122,7 +154,9 @@ impl Listing {
 
     /// How many packets it has answered with a TCP reset.
     pub(super) fn resets(&self) -> u64 {
-        let Self::Text(table) = self else { return 0 };
+        let Self::Text(table) = self else {
+            return self.packets(crate::hosts::agent::direct::RESETS);
+        };
         let rules = table.lines().filter(|line| line.contains(RESET));
         rules.filter_map(counted).sum()
     }
@@ -156,6 +190,8 @@ fn priority(table: &str) -> i32 {
 pub(super) fn probe_ports(cluster: &Cluster) -> Vec<u16> {
     let mut ports = BTreeSet::from([DISCARD]);
     for from in &cluster.nodes {
+        // Other faults are proven by connections to sshd.
+        ports.extend(from.is_taken.then_some(from.ssh_port));
         let firewall = of(from, "partition");
         ports.extend(cluster.nodes.iter().map(|to| firewall.probe_port(to)));
     }

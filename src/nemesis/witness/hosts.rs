@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::observer::{Observer, Pending};
 use super::{OBSERVE, Process, Witness};
+use crate::hosts::agent::direct;
 use crate::hosts::sockets::{self, Socket};
 
 pub(super) struct Shell<'w> {
@@ -21,18 +22,21 @@ impl Shell<'_> {
 
     async fn states(&self, script: String) -> Result<Vec<Process>, String> {
         let script = format!("{OBSERVE}{script}\ntrue");
-        let printed = self.witness.run(self.part, script).await?;
-        let process = |line: &str| {
-            let mut words = line.split(' ');
-            Some(Process {
-                started: words.next()?.parse().ok()?,
-                id: words.next()?.parse().ok()?,
-                // A process that waits for its disk stops when that is over.
-                is_stopped: matches!(words.next()?, "T" | "t" | "D"),
-            })
-        };
-        Ok(printed.lines().filter_map(process).collect())
+        Ok(processes(&self.witness.run(self.part, script).await?))
     }
+}
+
+fn processes(printed: &str) -> Vec<Process> {
+    let process = |line: &str| {
+        let mut words = line.split(' ');
+        Some(Process {
+            started: words.next()?.parse().ok()?,
+            id: words.next()?.parse().ok()?,
+            // A process that waits for its disk stops when that is over.
+            is_stopped: matches!(words.next()?, "T" | "t" | "D"),
+        })
+    };
+    printed.lines().filter_map(process).collect()
 }
 
 impl Observer for Shell<'_> {
@@ -59,7 +63,19 @@ impl Observer for Shell<'_> {
     }
 
     fn running(&self) -> Pending<'_, Result<Vec<Process>, String>> {
-        let ids = self.witness.ids(self.part);
+        let (ids, node) = (self.witness.ids(self.part), self.witness.host(self.part));
+        if node.agent().is_some() {
+            let asked = direct::ask::<String>(
+                node,
+                direct::Order::States(ids.split(' ').flat_map(str::parse).collect()),
+            );
+            return Box::pin(async {
+                asked
+                    .await
+                    .map(|said| processes(&said))
+                    .map_err(|error| format!("failed to {error}"))
+            });
+        }
         Box::pin(self.states(format!("for one in {ids}; do state $one; done")))
     }
 
@@ -74,7 +90,14 @@ impl Observer for Shell<'_> {
     fn supervised(&self) -> Pending<'_, Option<(u32, u64, Duration)>> {
         let Self { witness, part } = *self;
         let find = self.find(part).filter(|_| witness.service(part).is_foreign);
-        Box::pin(async move { witness.age(part, &(find? + "state $pid")).await })
+        Box::pin(async move {
+            let (find, node) = (find?, witness.host(part));
+            // Mostly there is no process, and the agent tells that cheaply.
+            if node.agent().is_some() {
+                witness.control(part)?.find(node).await.ok()?;
+            }
+            witness.age(part, &(find + "state $pid")).await
+        })
     }
 
     fn output(&self) -> Pending<'_, Result<String, String>> {

@@ -10,6 +10,10 @@ impl Witness {
     /// Records the connections that an isolated node has opened to hosts outside the cluster.
     pub(in crate::nemesis) async fn note_strangers(&self, node: usize) {
         let part = self.parts(node)[0];
+        // A look starts a dozen processes, and such connections last.
+        if std::mem::replace(&mut held(&self.parts[part]).was_isolated, true) {
+            return;
+        }
         let all = self.observer(part).sockets().await;
         let is_foreign = |peer: &SocketAddr| {
             !peer.ip().is_loopback()

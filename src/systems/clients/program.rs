@@ -149,7 +149,7 @@ impl Programs {
         }
     }
 
-    /// Starts as many processes as the clients need, and a spare one; what the program speaks.
+    /// Starts as many processes as the clients need, and a spare one unless the first has room for many that hang; what the program speaks.
     ///
     /// # Errors
     ///
@@ -157,7 +157,12 @@ impl Programs {
     pub(crate) async fn begin(self: &Arc<Self>) -> Result<Vec<String>, String> {
         let (speaks, clients) = self.start().await?;
 
-        let missing = self.slots.div_ceil(clients.max(1));
+        let has_room = clients >= self.slots * 3;
+        let missing = if has_room {
+            0
+        } else {
+            self.slots.div_ceil(clients.max(1))
+        };
         let start = |_| {
             let programs = Arc::clone(self);
             tokio::spawn(async move { programs.start().await })

@@ -1,16 +1,21 @@
-//! The agent's server, and the command that passes a request to it.
+//! The agent's server, and the command that passes requests to it.
 
 mod clock;
+mod copy;
 mod delay;
 mod files;
+mod firewall;
 mod growth;
 mod hold;
 mod job;
+mod processes;
 mod sys;
 mod syscalls;
 mod tracer;
 mod vdso;
 mod watch;
+
+use serde_json::json;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -28,6 +33,7 @@ use std::time::Duration;
 use rustix::fs::{FlockOperation, flock};
 
 use self::job::{Running, Stage};
+use super::direct;
 use super::files::{BOOT_ID, FRESH_ID, Order};
 use super::{Job, PLACE, Request, Response};
 
@@ -56,12 +62,18 @@ pub(super) fn main() -> u8 {
 }
 
 fn pass_on() -> io::Result<()> {
-    std::env::set_current_dir(PLACE)?;
-    let mut server = connect()?;
-    io::copy(&mut io::stdin(), &mut server)?;
-    server.shutdown(Shutdown::Write)?;
-    io::copy(&mut server, &mut io::stdout())?;
-    io::stdout().flush()
+    for request in io::stdin().lines() {
+        // Each run makes the directory anew.
+        std::env::set_current_dir(PLACE)?;
+        let (mut server, mut response) = (connect()?, Vec::new());
+        server.write_all(request?.as_bytes())?;
+        server.shutdown(Shutdown::Write)?;
+        // A server that dies gives an empty response.
+        drop(server.read_to_end(&mut response));
+        response.push(b'\n');
+        io::stdout().write_all(&response)?;
+    }
+    Ok(())
 }
 
 /// Becomes the command in the remaining arguments, which stops for the tracer at its file calls.
@@ -102,12 +114,13 @@ fn connect() -> io::Result<UnixStream> {
     flock(&lock, FlockOperation::LockExclusive)?;
     UnixStream::connect("socket").or_else(|_| {
         drop(fs::remove_file("socket"));
-        Command::new("./schism")
+        let mut server = Command::new("./schism")
             .args(["agent", "serve"])
             .stdin(OwnedFd::from(UnixListener::bind("socket")?))
             .stdout(Stdio::null())
             .stderr(File::create("log")?)
             .spawn()?;
+        thread::spawn(move || server.wait());
         UnixStream::connect("socket")
     })
 }
@@ -117,16 +130,27 @@ fn serve() -> io::Result<()> {
     let listener = UnixListener::from(rustix::stdio::stdin().try_clone_to_owned()?);
     let server = Arc::new(Server {
         jobs: Mutex::default(),
+        tables: Mutex::default(),
         tracer: tracer::spawn(),
     });
+    let leases = Arc::clone(&server);
+    thread::spawn(move || {
+        loop {
+            thread::sleep(Duration::from_millis(500));
+            leases.tables().expire();
+        }
+    });
+    // Its pool keeps the threads between requests.
+    let threads = tokio::runtime::Builder::new_current_thread().build()?;
     loop {
         let (server, (client, _)) = (Arc::clone(&server), listener.accept()?);
-        thread::spawn(move || server.converse(client));
+        threads.spawn_blocking(move || server.converse(client));
     }
 }
 
 struct Server {
     jobs: Mutex<BTreeMap<String, Arc<Running>>>,
+    tables: Mutex<firewall::Tables>,
     /// A process can have only one tracer, so one thread has all jobs that need it.
     tracer: tracer::Handle,
 }
@@ -166,8 +190,19 @@ impl Server {
                 Ok(forgotten)
             }
             Request::Files(order) => self.tracer.ask(order),
-            Request::Hello => Ok(None),
+            Request::Direct(order) => self
+                .carry_out(order)
+                .map(|done| Some(done.to_string()))
+                .map_err(|error| error.to_string()),
+            Request::Hello => Ok(Some(
+                json!(super::Abilities {
+                    has_nftables: self.tables().works(),
+                    is_in_lab: fs::exists(super::IN_LAB).unwrap_or(false)
+                })
+                .to_string(),
+            )),
             Request::Quit => {
+                self.tables().clear();
                 for job in self.jobs().values() {
                     job.end();
                     drop(job.reach(Stage::Undone, LIMIT / 10));
@@ -190,6 +225,45 @@ impl Server {
             }
         };
         Ok(())
+    }
+
+    fn carry_out(&self, order: direct::Order) -> io::Result<serde_json::Value> {
+        use direct::Order::{
+            Addresses, CopyDisk, Count, Find, Install, Kill, Probe, Reset, States,
+        };
+        Ok(match order {
+            Addresses => {
+                let control = std::env::var("SSH_CONNECTION")
+                    .ok()
+                    .and_then(|words| words.split(' ').next()?.parse::<std::net::IpAddr>().ok());
+                json!((crate::hosts::docker::sidecar::server::addresses()?, control))
+            }
+            Install {
+                table,
+                chains,
+                lease,
+            } => self.tables().install(&table, &chains, lease)?.into(),
+            Reset(table) => self.tables().reset(&table).into(),
+            Count { table, removes } => {
+                let counters = self.tables().count(&table)?;
+                if removes {
+                    self.tables().remove(&table)?;
+                }
+                json!(counters)
+            }
+            Probe(all, wait) => all.iter().map(|to| firewall::reaches(to, wait)).collect(),
+            States(ids) => processes::states(&ids).into(),
+            Find(pid_file) => processes::find(&pid_file)?.into(),
+            Kill {
+                pid_file,
+                pause_file,
+            } => processes::kill(&pid_file, &pause_file)?.into(),
+            CopyDisk(name) => copy::copy(&name)?.into(),
+        })
+    }
+
+    fn tables(&self) -> MutexGuard<'_, firewall::Tables> {
+        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn jobs(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Running>>> {

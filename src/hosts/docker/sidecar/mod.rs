@@ -49,6 +49,9 @@ pub(crate) struct Chain {
     #[serde(default)]
     pub only_data: bool,
     pub drops: bool,
+    /// Whether it concerns the TCP segments to those addresses instead, and answers them with a reset.
+    #[serde(default)]
+    pub resets: bool,
 }
 
 /// Which packets of a sender a rule concerns.

@@ -116,12 +116,18 @@ fn payload(header: u32, offset: u32, length: u32) -> Bytes {
     )
 }
 
-fn sender(address: IpAddr) -> Bytes {
+/// The address of the receiver follows that of the sender.
+fn peer(address: IpAddr, receives: bool) -> Bytes {
+    let next = u32::from(receives);
     let (family, load, octets) = match address {
-        IpAddr::V4(address) => (2, payload(NETWORK_HEADER, 12, 4), address.octets().to_vec()),
+        IpAddr::V4(address) => (
+            2,
+            payload(NETWORK_HEADER, 12 + 4 * next, 4),
+            address.octets().to_vec(),
+        ),
         IpAddr::V6(address) => (
             10,
-            payload(NETWORK_HEADER, 8, 16),
+            payload(NETWORK_HEADER, 8 + 16 * next, 16),
             address.octets().to_vec(),
         ),
     };
@@ -183,11 +189,14 @@ fn with_data(address: IpAddr) -> Vec<Bytes> {
     [pushed, [protocol(UDP), matching(length, UNEQUAL, &[0])]].concat()
 }
 
-/// The messages that make a chain at the hook `prerouting`.
+/// The messages that make a chain at the hook `prerouting`, or `output` for resets.
 fn chain(table: &str, chain: &Chain) -> Bytes {
     let hook = nested(
         4,
-        &[number(1, 0), number(2, chain.priority.cast_unsigned())],
+        &[
+            number(1, if chain.resets { 3 } else { 0 }),
+            number(2, chain.priority.cast_unsigned()),
+        ],
     );
     let mut messages = message(
         NEW_CHAIN,
@@ -205,6 +214,10 @@ fn chain(table: &str, chain: &Chain) -> Bytes {
     );
     for address in BTreeSet::from_iter(&chain.from) {
         let mut all = conditions(&chain.packets);
+        if chain.resets {
+            // The first is that of TCP.
+            all.truncate(1);
+        }
         if chain.only_data {
             let both = |data: Bytes| all.iter().map(move |one| [&one[..], &data].concat());
             all = with_data(*address).into_iter().flat_map(both).collect();
@@ -212,13 +225,15 @@ fn chain(table: &str, chain: &Chain) -> Bytes {
         for condition in all {
             let verdict = if chain.drops {
                 drop.clone()
+            } else if chain.resets {
+                expression("reject", &[number(1, 1)])
             } else {
                 Vec::new()
             };
             let rule = nested(
                 4,
                 &[
-                    sender(*address),
+                    peer(*address, chain.resets),
                     condition,
                     expression("counter", &[]),
                     verdict,

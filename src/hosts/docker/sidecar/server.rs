@@ -91,7 +91,7 @@ fn table(name: &str) -> String {
     fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default()
 }
 
-fn addresses() -> io::Result<Vec<IpAddr>> {
+pub(in crate::hosts) fn addresses() -> io::Result<Vec<IpAddr>> {
     let (routes, of_ipv6) = (fs::read_to_string("/proc/net/fib_trie")?, table("if_inet6"));
     let local = routes
         .lines()

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use super::bare;
 use super::{COUNTS, DISCARD, Firewall, Listing, Pending, Table, priority};
 use crate::hosts::Node;
 use crate::hosts::docker::Container;
@@ -15,11 +16,6 @@ pub(super) struct Sidecar<'n> {
     pub node: &'n Node,
     pub container: &'n Container,
     pub fault: &'n str,
-}
-
-/// A sidecar's name for a table.
-fn bare(table: &str) -> &str {
-    table.rsplit(' ').next().unwrap_or(table)
 }
 
 impl Sidecar<'_> {
@@ -59,21 +55,7 @@ impl Firewall for Sidecar<'_> {
                 .nodes
                 .iter()
                 .partition(|at| table.cluster.nodes[**at].container().is_some());
-            let chain = Chain {
-                name: group.name.to_owned(),
-                priority: if group.drops {
-                    priority(table.name)
-                } else {
-                    COUNTS
-                },
-                from: hosts
-                    .into_iter()
-                    .flat_map(|at| table.addresses[at].clone())
-                    .collect(),
-                packets: group.packets.clone(),
-                only_data: false,
-                drops: group.drops,
-            };
+            let chain = table.chain(group, &hosts);
             (chain, containers)
         });
         self.ask(self.container.install(bare(table.name), groups.collect()))

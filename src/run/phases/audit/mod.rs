@@ -123,8 +123,9 @@ impl<T: Observable> Phases<'_, T> {
         let mut goal = Goal {
             reads: self.final_reads(ledger),
             is_complete: &|events| !ledger.awaits_effects(events, plan.reads_at_leader()),
-            // A search is short of time.
-            is_hurried: plan.policy().is_drawn,
+            // Equal states after faults that ended on writes leave no deposed leader to wait for.
+            is_hurried: plan.policy().is_drawn
+                || plan.policy().is_of_set && audit.baseline.had_equal_states,
         };
         let members = self.await_members(interpreter, &audit, &goal).await?;
         self.begin("final");

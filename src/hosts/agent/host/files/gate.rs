@@ -37,6 +37,7 @@ impl Keeper {
             from: from.clone(),
             packets: Packets::All,
             only_data: true,
+            resets: false,
             drops,
         });
         (self.since, self.counts) = (from.map(|_| Instant::now()), from.is_some() && !drops);

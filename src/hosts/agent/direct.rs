@@ -1,0 +1,47 @@
+//! The frequent steps of faults, which the agent takes without starting a process. Other hosts use shell scripts.
+
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::hosts::docker::sidecar::Chain;
+use crate::hosts::{DbError, Node};
+
+/// The counter of the packets that got a TCP reset.
+pub(crate) const RESETS: &str = "resets";
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Order {
+    /// Responds with its own, and that of the control node.
+    Addresses,
+    /// Replaces a table of the firewall, until its lease ends.
+    Install {
+        table: String,
+        chains: Vec<Chain>,
+        lease: Duration,
+    },
+    /// Also resets the TCP connections to the senders of a table's first chain, if the kernel can.
+    Reset(String),
+    /// Responds with its counters, if the table is there.
+    Count { table: String, removes: bool },
+    /// Responds with whether each connection is accepted or refused within that time.
+    Probe(Vec<SocketAddr>, Duration),
+    /// Responds with the start time, the id and the state of each process that has not ended, a line each.
+    States(Vec<i32>),
+    /// Responds with a proof that the process of this pid file runs.
+    Find(String),
+    /// Kills it with its descendants. Responds with the proof, or with nothing if some of them must be spared.
+    Kill {
+        pid_file: String,
+        pause_file: String,
+    },
+    /// See [`disks::copy`](crate::hosts::disks::copy).
+    CopyDisk(String),
+}
+
+pub(crate) async fn ask<T: serde::de::DeserializeOwned>(
+    node: &Node,
+    order: Order,
+) -> Result<T, DbError> {
+    super::ask_json(node, super::Request::Direct(order)).await
+}
