@@ -56,7 +56,11 @@ pub(crate) fn run(args: &PlanArgs, console: &Console) -> Result<String, Refused>
 
 fn planned(plan: &Scenario, console: &Console) -> String {
     let load = &plan.load;
-    let begins = format!("{} with {} clients", load.workload, load.clients);
+    let begins = format!(
+        "{} with {} clients",
+        Vec::from_iter(load.workloads().cloned()).join(", "),
+        load.clients
+    );
     let mut rows = vec![row("0s", "load", &begins)];
     let faults = &plan.faults;
     for (at, step, occurrence) in plan.steps() {

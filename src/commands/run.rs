@@ -258,7 +258,11 @@ fn run_trials(
         Ok(())
     };
     let (all, checklist) = args.trials.all(images, &mut meet, console)?;
-    for (file, trials) in all {
+    for (file, mut trials) in all {
+        let mut clusters = 0..budget.most_clusters();
+        trials.retain(|trial| {
+            trial.rounds().is_none() || args.trials.is_narrowed() || clusters.next().is_some()
+        });
         // What is done to containers ends with schism.
         if trials
             .iter()

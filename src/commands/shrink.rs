@@ -206,11 +206,15 @@ impl Shown {
         let faults = crash
             .as_ref()
             .map_or_else(|| plan.faults.clone(), |crash| plan.aimed_at(crash).faults);
+        let mut plan = Scenario {
+            faults,
+            ..plan.clone()
+        };
+        if let Some((rounds, played)) = plan.rounds_mut().zip(verdict.rounds()) {
+            rounds.round.truncate(played.rounds.len());
+        }
         Self {
-            plan: Scenario {
-                faults,
-                ..plan.clone()
-            },
+            plan: plan.clone(),
 
             conditions: crate::report::conditions::remarks(verdict),
             claim,
@@ -350,6 +354,11 @@ fn shows(plan: &Scenario, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> 
 impl Shown {
     pub(super) fn size(&self) -> String {
         let (plan, operations) = (&self.plan, self.operations);
+        match plan.rounds().map(|all| &all.round[..]) {
+            Some([round]) => return format!("1 round ({round})"),
+            Some(all) => return many(all.len(), "round"),
+            None => {}
+        }
         format!(
             "seed {}: {}, {}, {}, {}, {} in {:.2} s",
             plan.seed,

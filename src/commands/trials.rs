@@ -97,6 +97,9 @@ impl TrialArgs {
         );
         let is_general = |word: &str| {
             workloads::find(word).is_some()
+                || all.iter().flat_map(|(_, trials)| trials).any(|trial| {
+                    trial.rounds().is_some() && trial.ingredient_names().contains(word)
+                })
                 || crate::nemesis::effects::Kind::ALL
                     .iter()
                     .any(|kind| kind.row().name == word)
@@ -116,6 +119,9 @@ impl TrialArgs {
             for trial in trials.extract_if(.., |trial| names(trial).any(|name| self.skips(name))) {
                 checklist.leave_out(&trial, "--skip");
             }
+            trials
+                .iter_mut()
+                .for_each(|trial| self.thin(trial, &mut checklist));
             !trials.is_empty()
         });
         checklist.mark(State::Waived, "--skip", |entry| {
@@ -143,6 +149,31 @@ impl TrialArgs {
         match all.is_empty() {
             true => Err(Refused::usage("--skip leaves no trial; name fewer")),
             false => Ok((all, checklist)),
+        }
+    }
+
+    /// Takes what is skipped out of a trial with several workloads, or with rounds.
+    fn thin(&self, trial: &mut Scenario, checklist: &mut Checklist) {
+        if trial
+            .load
+            .beside
+            .iter()
+            .any(|workload| self.skips(workload))
+        {
+            let (before, mut kept) = (trial.items(), trial.each_workload());
+            kept.retain(|one| !self.skips(&one.load.workload));
+            trial
+                .expect
+                .retain(|claim, _| kept.iter().any(|one| one.expect.contains_key(claim)));
+            trial.load.beside.retain(|workload| !self.skips(workload));
+            let gone = &before - &trial.items();
+            checklist.mark(State::Waived, "--skip", |entry| gone.contains(&entry.item));
+        }
+        let names = trial.rounds().map(|_| trial.ingredient_names());
+        if let Some((names, rounds)) = names.zip(trial.rounds_mut()) {
+            rounds
+                .without
+                .extend(names.into_iter().filter(|name| self.skips(name)));
         }
     }
 
@@ -249,11 +280,9 @@ impl TrialArgs {
         // The audit would run them.
         let skips_actions =
             self.skips("actions") || self.skips("action") || self.skips("operations");
-        for trial in set
-            .trials
-            .iter_mut()
-            .filter(|trial| skips_actions && trial.operations().is_none())
-        {
+        for trial in set.trials.iter_mut().filter(|trial| {
+            skips_actions && (trial.operations().is_none() || trial.rounds().is_some())
+        }) {
             if let Some(system) = trial.system.described_mut() {
                 system.explore.actions.clear();
                 system.explore.proofs.clear();

@@ -305,7 +305,7 @@ impl SystemOptions for Options {
         described.system(
             &self.name,
             nodes,
-            clientele,
+            (clientele, &[]),
             Tenure::Whole,
             self.moves_clocks,
             Default::default(),

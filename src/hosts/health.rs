@@ -31,6 +31,18 @@ impl Member {
         self.state.as_ref()?.as_deref().ok()
     }
 
+    /// Its name, and the start of its state.
+    pub(crate) fn excerpt(&self) -> (String, String) {
+        (
+            self.name.clone(),
+            self.printed()
+                .unwrap_or_default()
+                .chars()
+                .take(200)
+                .collect(),
+        )
+    }
+
     /// The log position with which its state begins.
     pub(crate) fn position(&self) -> Option<i64> {
         self.printed()?.split_once(' ')?.0.parse().ok()
@@ -92,6 +104,22 @@ impl Health {
                 .all(|one| one.condition == Condition::Well && one.position().is_some())
                 && pair[0].position() == pair[1].position()
         })
+    }
+
+    /// A step may read the position and the data at two moments, so only a repeated output counts.
+    pub(crate) async fn proven_conflict(
+        &self,
+        steps: &dyn super::procedures::Procedures,
+        nodes: &[super::Node],
+    ) -> Result<Option<[Member; 2]>, super::DbError> {
+        let Some(pair) = self.conflict() else {
+            return Ok(None);
+        };
+        let again = steps.health(nodes, "end").await?;
+        Ok(pair
+            .iter()
+            .all(|one| again.0.contains(one))
+            .then(|| pair.map(Member::clone)))
     }
 
     /// The replicas whose changes are progress. Those of the others may be heartbeats, beside a replica that is stuck.

@@ -50,6 +50,10 @@ pub(crate) trait Servers {
     /// From now on a node that sends across the partition gets a TCP reset.
     async fn reset(&self, _: &Partition) {}
     fn change_options(&self, _node: usize, _: &Chosen) {}
+    /// Whether a process has ended without a fault.
+    async fn has_crashed(&self, _node: usize) -> bool {
+        false
+    }
     /// Whether its last power loss has torn a write.
     fn was_torn(&self, _node: usize) -> bool {
         false

@@ -148,6 +148,12 @@ pub(crate) struct FaultTable {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     old: BTreeMap<String, Word>,
+    /// With `kind = "rounds"`: the rounds, in order. None begins after `time`. Default: twenty, which the seed draws.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    round: Vec<super::effects::rounds::Round>,
+    /// With `kind = "rounds"`: the values and kinds of fault that are not drawn, or `operations` for all procedures.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    without: Vec<String>,
     /// With `kind = "hold"`: this many bytes pass before the rest is held.
     #[serde(skip_serializing_if = "Option::is_none")]
     pass_bytes: Option<u32>,

@@ -45,6 +45,8 @@ pub(crate) struct Exposure {
     /// How many keys have a lost write.
     #[serde(skip_serializing_if = "is_default")]
     pub lost_keys: usize,
+    #[serde(skip_serializing_if = "is_default")]
+    pub played: Option<super::rounds::Played>,
 }
 
 impl Exposure {
@@ -132,6 +134,7 @@ impl Exposure {
                 .len(),
             },
             proved: seen.proved(),
+            played: super::rounds::Played::of(plan, &seen),
             // A new version that does not start cannot name itself.
             upgraded_to: (seen.builds.values())
                 .find_map(|all| all.get(1)?.version.clone())

@@ -32,6 +32,7 @@ pub(crate) mod promise;
 pub mod recorded;
 pub(crate) mod remedy;
 pub mod results;
+pub(crate) mod rounds;
 pub(crate) mod set;
 pub(crate) mod situations;
 pub(crate) mod surface;

@@ -50,7 +50,12 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
     let is_crash = |fault: &Fault| {
         matches!(
             fault.effect.kind(),
-            Kind::Kill | Kind::Stop | Kind::PowerLoss | Kind::Crashes | Kind::Operations
+            Kind::Kill
+                | Kind::Stop
+                | Kind::PowerLoss
+                | Kind::Crashes
+                | Kind::Operations
+                | Kind::Rounds
         )
     };
     let kept_leader = match end.leaders.is_empty() {
@@ -68,7 +73,7 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
         }
     };
     // Procedures move the leader, which may be back in the end.
-    let kept_leader = kept_leader && plan.operations().is_none();
+    let kept_leader = kept_leader && (plan.operations().is_none() || plan.rounds().is_some());
     if !plan.faults.iter().any(is_crash) && !plan.has_failover() {
         vec![Event::Failover]
     } else if plan.faults.iter().all(is_crash) && kept_leader {

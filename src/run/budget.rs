@@ -13,16 +13,18 @@ use crate::trial::Scenario;
 use crate::trial::situation::Situation;
 
 /// The trials that have found the most bugs for their time. The first ones also measure a failover.
-const FIRST: [&str; 21] = [
+const FIRST: [&str; 25] = [
     "deposed-leader",
     "split-brain",
     "all-killed",
     "power-loss",
     "crash-points",
+    "rounds-1",
     "power-points",
+    "deposed-reads",
+    "rounds-2",
     "far-behind",
     "interrupted-elections",
-    "deposed-reads",
     "abandoned-writes",
     "crash-recovery",
     "power-recovery",
@@ -30,6 +32,8 @@ const FIRST: [&str; 21] = [
     "grow-and-shrink",
     "rolling-upgrade",
     "backups",
+    "rounds-3",
+    "rounds-4",
     "contention",
     "old-leader-returns",
     "lagging-replica",
@@ -101,6 +105,12 @@ impl Budget {
         usize::try_from(labs.max(1)).ok()
     }
 
+    /// A system that gets few labs gets few clusters with rounds, unless `--time` asks for more.
+    pub(crate) fn most_clusters(&self) -> usize {
+        self.most_labs(2)
+            .map_or(usize::MAX, |labs| (labs * 2).max(4))
+    }
+
     /// The trial at the pace of its system. `left` is what `--time` has left.
     pub(super) fn fitted(&self, plan: &Scenario, left: Option<Duration>) -> Scenario {
         match self.pace(plan) {
@@ -120,14 +130,22 @@ impl Budget {
             },
         )));
         for fault in &mut plan.faults {
-            if let Effect::Operations(all) = &mut fault.effect {
+            let is_of_rounds = matches!(fault.effect, Effect::Rounds(_));
+            if let Some(all) = fault.effect.operations_mut() {
                 all.patience = Some(Span(
                     all.crashes()
                         .patience()
                         .max(whole(pace.start))
                         .max(plan.load.timeout * 4),
                 ));
-                if let Some(time) = self.time {
+                if is_of_rounds {
+                    plan.load.large_kb = pace.large_kb;
+                    all.time = Some(Span(whole(
+                        self.time.zip(left).map_or(all.time(), |(time, left)| {
+                            all.time().min(time / 3).min(left / 2)
+                        }),
+                    )));
+                } else if let Some(time) = self.time {
                     all.time = Some(Span(whole((time / 32).max(all.time().min(time / 12)))));
                 }
                 plan.load.time += whole(pace.start * 20) + all.time() * 4;
@@ -176,6 +194,9 @@ impl Budget {
                 // A slow server uses its whole budget, and then finishes its last episode.
                 Some(crashes) if start >= SLOW_START => crashes.longest() + start * 2,
                 Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
+                None if plan.rounds().is_some() => plan.rounds().map_or(start, |all| {
+                    all.time().min(Duration::from_secs(90) + start * 20) + start
+                }),
                 None if fault.effect.is_directed() => Duration::from_secs(30) + start * 6,
                 None if fault.effect.nature().outage == Outage::Down => {
                     Duration::from_secs(4) + start / 2
@@ -245,7 +266,9 @@ fn fit_load(plan: &mut Scenario, pace: &Pace) {
     let most = (taken.writes_per_s.saturating_mul(percent) / cost).max(2);
     if load.rate.is_some_and(|rate| rate > most) {
         load.rate = Some(most);
-        load.clients = load.clients.min((most / 4).max(FEWEST_CLIENTS));
+        load.clients = load
+            .clients
+            .min((most / 4).max(FEWEST_CLIENTS) + load.clients_beside());
         let operations = if load.abandon_percent > 0 { 1500 } else { 100 };
         load.time = load
             .time

@@ -101,6 +101,13 @@ struct Record {
     routes: Arc<Directory>,
 }
 
+/// The trial with the rounds that its seed draws.
+fn with_rounds(plan: &Scenario) -> Scenario {
+    let mut drawn = plan.clone();
+    drawn.draw_rounds(&mut recorder::Seeds::new(plan.seed).source(&plan.name));
+    drawn
+}
+
 async fn record(
     plan: &Scenario,
     nodes: Vec<Node>,
@@ -108,7 +115,7 @@ async fn record(
     context: &Context,
     (run, tenure, earlier_keys): (Run, Tenure, Keys),
 ) -> Result<Record, StoreError> {
-    let plan = &plan.fitted_to_batches();
+    let plan = &with_rounds(plan).fitted_to_batches();
     store::write_file(&directory.join(PLAN), plan.to_toml().as_bytes())?;
     let mut recorder = Recorder::new(Some(Journal::create(&directory.join(HISTORY))?));
     let mut display = Display::new(context.progress, &plan.name, context.relay.clone());

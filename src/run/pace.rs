@@ -31,7 +31,9 @@ pub(super) fn is_same_set(one: &Scenario, other: &Scenario) -> bool {
 
 /// Whether a standard trial has faults whose length depends on how fast its system fails over.
 pub(super) fn needs_measure(plan: &Scenario) -> bool {
-    plan.policy().is_of_set && plan.system.has_leader() && plan.faults.iter().any(is_fixed)
+    plan.policy().is_of_set
+        && plan.system.has_leader()
+        && (plan.faults.iter().any(is_fixed) || plan.rounds().is_some())
 }
 
 fn is_fixed(fault: &Fault) -> bool {
@@ -42,7 +44,7 @@ fn is_fixed(fault: &Fault) -> bool {
 
 /// A standard trial for its system, as others of its set have seen that. Any other trial stays as it is.
 pub(super) fn adapted(plan: &Scenario, earlier: &[Situations]) -> Scenario {
-    let mut plan = plan.clone();
+    let mut plan = super::with_rounds(plan);
     if !plan.policy().is_of_set {
         return plan;
     }
@@ -61,7 +63,8 @@ pub(super) fn adapted(plan: &Scenario, earlier: &[Situations]) -> Scenario {
                 let failover = Duration::from_secs(slowness * QUICK_MS / 1000);
                 crashes.patience = Some(Span(crashes.patience().max(failover * 2)));
             }
-            Effect::Operations(all) => {
+            Effect::Operations(all)
+            | Effect::Rounds(crate::nemesis::effects::rounds::Rounds(all)) => {
                 let failover = Duration::from_secs(slowness * QUICK_MS / 1000);
                 all.patience = Some(Span(all.crashes().patience().max(failover * 2)));
             }
@@ -131,7 +134,7 @@ fn again(plan: &Scenario, verdict: &RunVerdict) -> Option<(Scenario, String)> {
         plan.load.clients = plan
             .load
             .clients
-            .min((plan.load.clients / 2).max(FEWEST_CLIENTS));
+            .min((plan.load.clients / 2).max(FEWEST_CLIENTS + plan.load.clients_beside()));
         "aborted or timed out before any fault, gets half the load".to_owned()
     } else {
         let missed = verdict.situations()?.first_missed(&plan.reach)?.situation;

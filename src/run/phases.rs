@@ -6,6 +6,7 @@
 mod audit;
 mod controller;
 pub(super) mod earlier;
+mod mixture;
 mod operations;
 mod overtime;
 mod revisit;
@@ -316,6 +317,7 @@ impl<T: Observable> Phases<'_, T> {
                 .is(|system| system.survives_on_one("power-loss")),
             recovery: load.recovery(),
             clock: self.clock(),
+            replicas_agree: !self.plan.may_differ(),
             majority_bound: self.plan.majority_bound(),
             timeout: load.timeout,
             directory: self.testbed.directory(),
@@ -330,12 +332,16 @@ impl<T: Observable> Phases<'_, T> {
         } else if self.plan.promises_linearizability() {
             self.recorder.watch_patiently();
         }
+        if !load.beside.is_empty() {
+            self.recorder.expect_counters();
+        }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
-        let mut workload = revisit::sometimes(
+        let main = revisit::sometimes(
             operations::fitted(load.build_for(shards).generator, load),
             load.revisit_percent,
             Arc::clone(&audit),
         );
+        let mut workload = mixture::with_others(main, load, shards);
         let awaited = self
             .faults
             .as_ref()

@@ -106,6 +106,13 @@ impl Recorder {
         self.is_patient = true;
     }
 
+    /// The watch leaves out the reads of counters.
+    pub(crate) fn expect_counters(&mut self) {
+        self.watch
+            .iter_mut()
+            .for_each(|watch| watch.has_counters = true);
+    }
+
     /// Ends checking; returns why the load was ended early, if it was.
     pub fn unwatch(&mut self) -> Option<String> {
         self.watch.take()?.why()

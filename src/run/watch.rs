@@ -23,6 +23,7 @@ pub(crate) struct Watch {
     /// When to judge which register.
     due: BinaryHeap<Reverse<(Nanos, usize)>>,
     first: Option<Seen>,
+    pub has_counters: bool,
 }
 
 /// The entries of one register.
@@ -65,7 +66,13 @@ impl Watch {
             return;
         };
         let register = &mut self.registers[place];
-        if !Known::Register.functions().contains(&op.f.as_str()) {
+        if !Known::Register.functions().contains(&op.f.as_str())
+            || self.has_counters
+                && op
+                    .key
+                    .as_ref()
+                    .is_some_and(crate::systems::workload::is_counter)
+        {
             register.is_other = true;
         }
         if register.is_other {

@@ -25,7 +25,12 @@ pub(crate) fn of(plan: &Scenario, time: Duration) -> Vec<(String, Scenario)> {
         };
         all.push((words, plan.milder(|fault| fault.effect.harm() == kind)));
     }
-    for (words, operations) in plan.operations().into_iter().flat_map(simpler) {
+    for (words, operations) in plan
+        .operations()
+        .filter(|_| plan.rounds().is_none())
+        .into_iter()
+        .flat_map(simpler)
+    {
         let mut other = plan.clone();
         for fault in other
             .faults

@@ -7,7 +7,6 @@ use checkers::Level;
 use crate::nemesis::effects::Kind;
 use crate::systems::description::survival::{DECLARABLE, ONE};
 use crate::systems::description::{FinalReads, SystemFile};
-use crate::systems::workload::{Objects, Properties, Suite};
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::{settings, suggest};
@@ -103,21 +102,17 @@ impl Promises {
 
     /// Lets the trial expect all that its workload checks.
     pub(crate) fn expect(&self, plan: &mut Scenario) {
-        let has_final_reads = plan.load.objects().show_convergence();
-        let checked = plan.claims();
-        let has_register_reads = checked.contains(&Claim::NO_STALE_READS);
         // Where every node takes writes, only an isolation level keeps one append from replacing another.
         let is_isolated = self
             .0
             .iter()
             .any(|claim| Level::find(claim.checker()).is_some());
-        let keeps_appends = plan.load.objects() == Objects::Lists
-            && plan.system.is(|system| is_isolated || !system.equals);
-        let checked = (checked.into_iter())
-            .chain(keeps_appends.then_some(Claim::NO_LOST_WRITES))
-            .chain(has_register_reads.then_some(Claim::READ_AFTER_WRITE))
-            .chain(has_final_reads.then_some(Claim::CONVERGENCE));
-        let checkers = Vec::from_iter(checked.map(Claim::checker));
+        let keeps_appends = plan.system.is(|system| is_isolated || !system.equals);
+        let checkers = Vec::from_iter(
+            plan.each_workload()
+                .iter()
+                .flat_map(|one| one.checkers(keeps_appends)),
+        );
         let claims = self
             .0
             .iter()

@@ -2,6 +2,8 @@
 //!
 //! This module only lists smaller trials and the order in which they are tried; the caller runs them.
 
+mod rounds;
+
 use std::time::Duration;
 
 use crate::nemesis::fault::Trigger;
@@ -79,7 +81,10 @@ fn candidates(trial: &Scenario, changes: &[Change], mut first: usize) -> Vec<Sce
 type Change = fn(&Scenario, usize) -> Option<Scenario>;
 
 /// What matters most to a reader first.
-const CHANGES: [Change; 12] = [
+const CHANGES: [Change; 15] = [
+    rounds::fewer,
+    rounds::plainer,
+    rounds::fewer_workloads,
     without_fault,
     fault_once,
     fault_without_promotion,

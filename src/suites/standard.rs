@@ -6,6 +6,7 @@
 pub(super) mod fit;
 pub(super) mod operations;
 mod parts;
+mod rounds;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -148,6 +149,8 @@ impl Standard {
         let (mut of_lab, mut lacking) = (Vec::new(), Vec::new());
         if let Some(system) = base.system.described() {
             of_lab.extend(of("standard/lab/"));
+            of_lab
+                .extend(of("standard/declared/").filter(|file| system.survives_on_one(&file.name)));
             for file in of("standard/operations/") {
                 match operations::undescribed(&file, system) {
                     _ if only.contains(&file.name) => of_lab.push(file),
@@ -193,6 +196,33 @@ impl Standard {
                 .iter()
                 .map(|file| (file.name.clone(), fit(file, main))),
         );
+        // Transactions would keep the load to one shard.
+        let may_join = |workload: &&str| {
+            *workload != main
+                && trials[0].1.load.takes_others()
+                && !(Properties::of(workload).has_transactions()
+                    && base.system.is(|system| system.steps.shard.is_some()))
+        };
+        let beside = Vec::from_iter(
+            Suite::Beside
+                .workloads()
+                .filter(speaks_all)
+                .filter(checks)
+                .filter(may_join)
+                .filter(|_| base.can_watch_files()),
+        );
+        trials.extend(
+            of("standard/rounds/")
+                .filter(|_| base.can_watch_files())
+                .flat_map(|file| rounds::clusters(&fit(&file, main))),
+        );
+        for (_, trial) in trials.iter_mut().filter(|(_, trial)| {
+            trial.rounds().is_some() || trial.takes_backups() || trial.upgrades()
+        }) {
+            trial.load.beside = beside.iter().map(|name| (*name).to_owned()).collect();
+            trial.load.clients += trial.load.clients_beside();
+            promises.expect(trial);
+        }
         let contention = files
             .iter()
             .rfind(|file| file.faults.is_empty())
@@ -225,6 +255,12 @@ impl Standard {
             .chain(contended)
             .chain(of_transactions)
             .filter(|(_, workload)| *workload != main);
+        // Rounds cover these, so they run only by name.
+        let is_named =
+            |file: &Scenario, workload: &str| only.contains(&format!("{}-{workload}", file.name));
+        let others = others.filter(|(file, workload)| {
+            file.faults.is_empty() || !beside.contains(workload) || is_named(file, workload)
+        });
         trials
             .extend(others.map(|(file, workload)| {
                 (format!("{}-{workload}", file.name), fit(file, workload))
@@ -260,6 +296,16 @@ impl Standard {
                 trials.push((format!("{}-{workload}", file.name), trial));
             }
         }
+        let clusters = trials
+            .iter()
+            .filter(|(_, trial)| trial.rounds().is_some())
+            .map(|(name, _)| name.clone());
+        let only = &Vec::from_iter(only.iter().flat_map(|word| {
+            match word == rounds::ALL && base.can_watch_files() {
+                true => clusters.clone().collect(),
+                false => vec![word.clone()],
+            }
+        }));
         if let Some(word) = only
             .iter()
             .find(|word| trials.iter().all(|(name, _)| name != *word))
@@ -358,6 +404,12 @@ fn obstacle(
     let limit = |why: &str| Some(Obstacle::Limit(why.to_owned()));
     if needs_lab && !base.uses_lab() {
         return limit("only a lab gets that");
+    }
+    if trial.needs_disks()
+        && base.system.described().is_some()
+        && !crate::hosts::doctor::is_real_root()
+    {
+        return limit("faults of real disks need root");
     }
     if trial.upgrades() && base.system.is(|system| system.explore.does_not_start) {
         return limit("the new version does not start even without data; `probe` says why");

@@ -33,6 +33,7 @@ use crate::hosts::inventory::SERVICE_NAME;
 use crate::hosts::{Db, DbError, Node};
 use crate::systems::client::{AnyConnect, Clientele, Route};
 use crate::systems::error::ErrorKind;
+use crate::systems::workload::Properties;
 use crate::{secrets, settings};
 
 /// What is known about such systems in general.
@@ -95,17 +96,33 @@ impl SystemFile {
         &self,
         trial: &str,
         nodes: &[Node],
-        clientele: Clientele,
+        (clientele, beside): (Clientele, &[String]),
         tenure: Tenure,
         moves_clocks: bool,
         directory: Arc<Directory>,
     ) -> Result<System, DbError> {
-        let targets = nodes.iter().map(|node| self.target(node)).collect();
+        let targets = Vec::from_iter(nodes.iter().map(|node| self.target(node)));
         let mut run = nonce();
         if self.deploy {
             run.replace_range(..8, &tenure.start_of_id(trial, clientele.seed));
         }
-        let shared = self.share(targets, clientele, &run, Arc::clone(&directory.shards))?;
+        let share = |clientele| {
+            self.share(
+                targets.clone(),
+                clientele,
+                &run,
+                Arc::clone(&directory.shards),
+            )
+        };
+        let others = beside.iter().map(|name| {
+            share(Clientele {
+                workload: Properties::of(name).name,
+                slots: 3,
+                ..clientele
+            })
+        });
+        let (shared, others) = (share(clientele)?, others.collect::<Result<_, _>>()?);
+        shared.beside.get_or_init(|| others);
         let names = nodes[..shared.data]
             .iter()
             .map(|node| Arc::clone(&node.name));
@@ -288,6 +305,7 @@ impl SystemFile {
             data,
             names,
             changed: Default::default(),
+            beside: OnceLock::new(),
 
             programs,
             left: Default::default(),

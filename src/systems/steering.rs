@@ -14,6 +14,17 @@ pub(crate) struct Steering {
     pub rests: Switch,
     /// A fault is in force, so timeouts are no sign of an overload.
     pub has_faults: Switch,
+    /// Nothing is invoked, or one operation at a time and slowly. Both give way while a fault waits for writes.
+    pub is_quiet: Switch,
+    pub trickles: Switch,
+/// A fault has begun or ended, or a round has gone on. The load turns it off again.
+pub has_news: Switch,
+/// Rounds only wait, so the load and the polls are sparse.
+pub idles: Switch,
+    /// Each such wait holds a clone.
+    pub awaits_writes: std::sync::Arc<()>,
+    /// Hardly anything is enqueued, so that queues run empty.
+    pub drains: Switch,
     /// Large values are written.
     pub grows: Switch,
     /// As the keys of `[load]`.
@@ -23,6 +34,8 @@ pub(crate) struct Steering {
     /// How many large values were acknowledged.
     pub large_written: Number,
 }
+
+impl Steering { pub(crate) fn is_awaited(&self) -> bool { std::sync::Arc::strong_count(&self.awaits_writes) > 1 } }
 
 #[derive(Debug, Default)]
 pub(crate) struct Switch(AtomicBool);

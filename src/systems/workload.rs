@@ -1,6 +1,8 @@
 //! What clients, runs and suites need to know of each workload. They ask here, and never test its name.
 
-use self::Suite::{Contended, Search, Standard};
+use checkers::history::Value;
+
+use self::Suite::{Beside, Contended, Standard};
 
 /// A row of [`TABLE`].
 #[derive(Debug)]
@@ -41,24 +43,24 @@ pub(crate) enum Suite {
     Standard,
     /// The standard trial that looks for races, without faults.
     Contended,
-    /// Every search. Other workloads join it only for a promise that these do not check.
-    Search,
+    /// Those that can run beside registers and each other, since their functions or keys tell them apart.
+    Beside,
 }
 
 /// In the order in which suites prefer them.
 #[rustfmt::skip]
 static TABLE: &[Properties] = &[
-    row("register",       Objects::Registers,        &[Standard, Search]),
-    row("set",            Objects::Sets,             &[Standard, Search]),
-    row("log",            Objects::Opaque,           &[Standard, Search]),
-    row("queue",          Objects::Opaque,           &[Standard, Search]),
-    row("watch",          Objects::Opaque,           &[Search]),
-    row("lease",          Objects::Leases,           &[Search]),
-    row("append",         Objects::Lists,            &[Standard, Contended, Search]),
-    row("ranges",         Objects::Opaque,           &[Search]),
-    row("counter",        Objects::Counters,         &[Standard]),
-    row("convergence",    Objects::Deletable,        &[Standard, Search]),
-    row("command",        Objects::Opaque,           &[Standard, Search]),
+    row("register",       Objects::Registers,        &[Standard]),
+    row("set",            Objects::Sets,             &[Standard, Beside]),
+    row("log",            Objects::Opaque,           &[Standard, Beside]),
+    row("queue",          Objects::Opaque,           &[Standard, Beside]),
+    row("watch",          Objects::Opaque,           &[Beside]),
+    row("lease",          Objects::Leases,           &[Beside]),
+    row("append",         Objects::Lists,            &[Standard, Contended, Beside]),
+    row("ranges",         Objects::Opaque,           &[]),
+    row("counter",        Objects::Counters,         &[Standard, Beside]),
+    row("convergence",    Objects::Deletable,        &[Standard]),
+    row("command",        Objects::Opaque,           &[Standard]),
     row("bank",           Objects::Accounts,         &[Contended]),
     row("lock",           Objects::Opaque,           &[Contended]),
     row("mixed",          Objects::RegistersAndSets, &[]),
@@ -95,6 +97,17 @@ impl Properties {
         workloads::find(self.name).map_or(&[], |about| about.operations)
     }
 
+    /// Whether an operation is its own, if it runs [beside](Suite::Beside) others.
+    pub(crate) fn owns(&self, f: &str, key: Option<&Value>) -> bool {
+        match f {
+            "read" => self.objects == Objects::Counters && key.is_some_and(is_counter),
+            "final-read-counter" => self.objects == Objects::Counters,
+            "final-read-set" => self.objects == Objects::Sets,
+            "drain" => self.operations().contains(&"dequeue"),
+            _ => self.operations().contains(&f),
+        }
+    }
+
     pub(crate) fn has_messages(&self) -> bool {
         self.operations()
             .iter()
@@ -111,6 +124,13 @@ impl Properties {
             .iter()
             .all(|f| matches!(*f, "cas" | "decrement") || offered.contains(f))
     }
+}
+
+/// Counters are read as registers are, and their keys are `c1`, `c2` and so on.
+pub(crate) fn is_counter(key: &Value) -> bool {
+    key.as_str()
+        .and_then(|key| key.strip_prefix('c'))
+        .is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
 impl Objects {

@@ -122,7 +122,7 @@ pub(crate) fn obstacle(kind: Kind) -> Option<&'static str> {
         | Kind::Action
         | Kind::Repeat => return None,
         Kind::Clock => "they share the clock of the engine's machine",
-        Kind::Crashes | Kind::Operations => "schism does not start their servers",
+        Kind::Crashes | Kind::Operations | Kind::Rounds => "schism does not start their servers",
         Kind::Damage
         | Kind::DiskError
         | Kind::DiskFull

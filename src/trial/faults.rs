@@ -23,6 +23,8 @@ const MOST_TIMES: u128 = 10_000;
 impl Scenario {
     pub(crate) fn has_fault(&self, kind: Kind) -> bool {
         self.faults.iter().any(|fault| fault.effect.kind() == kind)
+// Clocks must be prepared.
+|| kind == Kind::Clock && self.rounds().is_some_and(|all| all.round.iter().any(|round| round.fault.kind() == Some(kind)))
     }
 
     /// Whether the crash scheduler chooses its faults.
@@ -176,7 +178,7 @@ impl Scenario {
         let is_reference = self.system.described().is_none();
         let impossible = self.faults.iter().find_map(|fault| match fault.effect.kind() {
             Kind::Leave if is_reference => Some("the fault leave is for systems whose file has the steps leave and join".to_owned()),
-            Kind::Operations if is_reference => Some("the fault operations is for systems that a file describes".to_owned()),
+            Kind::Operations | Kind::Rounds if is_reference => Some(format!("the fault {} is for systems that a file describes", fault.kind())),
             Kind::Crashes if is_reference => Some("the fault crashes is for systems that a file describes; give a kill a step instead".to_owned()),
             _ if is_reference && !fault.effect.options().is_empty() => {
                 Some("a fault can change the options of systems that a file describes, and of no others".to_owned())
@@ -261,7 +263,9 @@ impl Scenario {
             .faults
             .iter()
             .filter_map(|fault| fault.effect.crashes());
-        if load.large_kb > 0 && !crashes.any(|crashes| crashes.during.contains(&Moment::Compaction))
+        if load.large_kb > 0
+            && self.rounds().is_none()
+            && !crashes.any(|crashes| crashes.during.contains(&Moment::Compaction))
         {
             return Err("load.large-kb needs the fault crashes with during = [\"compaction\"]; add that, or remove it".into());
         }

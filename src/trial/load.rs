@@ -19,6 +19,10 @@ pub(crate) const RECOVERY: Duration = Duration::from_secs(10);
 pub(crate) struct Load {
     /// The workload's name; `schism list workloads` has them.
     pub workload: String,
+    /// Further workloads that run at the same time, each with its own clients, keys and checkers: `set`, `log`, `queue`, `watch`,
+    /// `lease`, `append` and `counter`. They share half of the rate.
+    #[serde(skip_serializing_if = "is_default")]
+    pub beside: Vec<String>,
     /// How many clients at once.
     pub clients: u32,
     /// For how long, before the final reads.
@@ -100,6 +104,7 @@ impl Default for Load {
         Self {
             workload: "mixed".into(),
             clients: 20,
+            beside: Vec::new(),
             time: Duration::from_secs(5),
             rate: None,
             timeout: Duration::from_millis(500),

@@ -3,6 +3,7 @@
 //! `read` turns text into the `file` types, `resolve` turns those into a `Scenario`, and `validate`, `faults` and
 //! `consent` check it. Everything else in schism works on the `Scenario`.
 
+pub(crate) mod beside;
 pub(crate) mod catalog;
 pub(crate) mod checklist;
 pub mod claim;
@@ -23,6 +24,7 @@ pub(crate) mod read;
 pub(crate) mod received;
 mod resolve;
 mod roles;
+mod rounds;
 pub(crate) mod scenario;
 pub(crate) mod situation;
 mod transfer;

@@ -68,20 +68,25 @@ impl Scenario {
         }
     }
 
-    pub(super) fn validate_operations(&self) -> Result<(), String> {
-        let Some((operations, system)) = self.operations().zip(self.system.described()) else {
-            return Ok(());
-        };
-        system.clone().choose(operations.old.clone())?;
-        let (nodes, has_shards) = (self.data_count(), system.steps.shard.is_some());
-        let is_accounted = matches!(
+    /// Whether it is known what a backup of its workload must hold.
+    pub(super) fn is_accounted(&self) -> bool {
+        matches!(
             self.load.objects(),
             Objects::Registers
                 | Objects::Sets
                 | Objects::Accounts
                 | Objects::Lists
                 | Objects::Counters
-        ) || self.load.workload == "log";
+        ) || self.load.workload == "log"
+    }
+
+    pub(super) fn validate_operations(&self) -> Result<(), String> {
+        self.validate_rounds()?;
+        let Some((operations, system)) = self.operations().zip(self.system.described()) else {
+            return Ok(());
+        };
+        system.clone().choose(operations.old.clone())?;
+        let (nodes, has_shards) = (self.data_count(), system.steps.shard.is_some());
         for procedure in &operations.procedures {
             let needs = lacks(system, *procedure).or(match procedure {
                 Procedure::Resize | Procedure::Backup if has_shards => {
@@ -95,7 +100,7 @@ impl Scenario {
                     Some("three nodes")
                 }
                 Procedure::Promotion if nodes < 2 => Some("two nodes"),
-                Procedure::Backup if !is_accounted => {
+                Procedure::Backup if !self.is_accounted() => {
                     Some("the workload register, set, counter, log, append or bank")
                 }
                 _ => None,

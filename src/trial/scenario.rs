@@ -214,7 +214,7 @@ impl Scenario {
                 let built = system.system(
                     &self.name,
                     nodes,
-                    self.clientele(),
+                    (self.clientele(), &self.load.beside),
                     tenure,
                     self.has_fault(Kind::Clock),
                     directory,

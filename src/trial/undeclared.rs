@@ -8,6 +8,7 @@ use super::Scenario;
 use super::situation::Situation;
 use crate::nemesis::effects::crashes::{Harm, Moment};
 use crate::nemesis::effects::operations::Procedure;
+use crate::nemesis::effects::rounds::Aftermath;
 use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::target::Target;
@@ -103,6 +104,18 @@ impl Scenario {
                 Effect::Operations(all) => {
                     replace(&mut all.procedures, Procedure::Damage, Procedure::Restart);
                     fault.effect = Effect::Operations(all.clone());
+                }
+                Effect::Rounds(rounds) => {
+                    let by = std::mem::take(&mut rounds.0.by);
+                    for round in &mut rounds.0.round {
+                        if round.fault.harm() == Some(by) {
+                            round.fault = round.fault.as_kill();
+                        }
+                        if by == Harm::PowerLoss && round.aftermath == Aftermath::PowerOffAll {
+                            round.aftermath = Aftermath::KillAll;
+                        }
+                    }
+                    fault.effect = Effect::Rounds(rounds.clone());
                 }
                 Effect::Crashes(crashes) => {
                     crashes.by = Harm::Kill;

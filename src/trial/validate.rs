@@ -91,6 +91,7 @@ impl Scenario {
             ));
         }
         self.load.validate()?;
+        self.validate_beside()?;
         self.validate_roles()?;
         self.validate_faults()?;
         if self.lab_disks && !self.uses_lab() {

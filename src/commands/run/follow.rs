@@ -93,7 +93,7 @@ pub(super) fn all(
                 ..Causes::default()
             };
             let time = Duration::from_millis(whole.total(Metric::LoadMs).unsigned_abs());
-            if job.search.is_some() {
+            if job.search.is_some() || plan.rounds().is_some() {
                 causes.smallest = shrink(
                     repeater,
                     plan,

@@ -1,6 +1,7 @@
 //! The frequent steps of faults, which the agent takes without starting a process. Other hosts use shell scripts.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 

@@ -210,6 +210,7 @@ impl Effect {
     pub(crate) fn harm(&self) -> Kind {
         match self {
             Self::Crashes(crashes) => crashes.by.kind(),
+            Self::Rounds(rounds) if rounds.0.by != Harm::Kill => rounds.0.by.kind(),
             Self::Operations(all) if all.has(super::operations::Procedure::Damage) => Kind::Damage,
             _ => self.kind(),
         }

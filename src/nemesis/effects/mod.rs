@@ -10,6 +10,7 @@ mod hold;
 pub(crate) mod network;
 pub(crate) mod operations;
 pub(crate) mod process;
+pub(crate) mod rounds;
 mod script;
 
 use checkers::faults::{FAULTS, FaultKind};
@@ -225,6 +226,7 @@ effects! {
     PowerLoss(disk::PowerLoss),
     Repeat(network::Repeat),
     Reset(network::Reset),
+    Rounds(rounds::Rounds),
     Slow(network::Delay),
     Stop(process::Stop),
     Throttle(network::Throttle),

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::crashes::{Crashes, Harm};
+use super::rounds::{Round, Rounds};
 use super::{Effect, Injection, Nature, Row, row};
 use crate::nemesis::backend::Proof;
 use crate::nemesis::on_hosts::Site;
@@ -24,6 +25,9 @@ pub(crate) struct Operations {
     pub time: Option<Span>,
     pub patience: Option<Span>,
     pub quorum: Option<bool>,
+    /// These two are for [`Rounds`].
+    pub round: Vec<Round>,
+    pub without: Vec<String>,
 }
 
 /// What an operator does.
@@ -118,6 +122,10 @@ impl Condition {
 impl Operations {
     pub(crate) fn has(&self, procedure: Procedure) -> bool {
         self.procedures.contains(&procedure)
+            || self
+                .round
+                .iter()
+                .any(|round| round.procedure.procedure() == Some(procedure))
     }
 
     pub(crate) fn upgrades(&self) -> bool {
@@ -171,6 +179,8 @@ impl Injection for Operations {
     fn validate(&self) -> Result<(), String> {
         let why = if self.procedures.is_empty() {
             "the fault operations needs procedures, such as procedures = [\"replace\"]"
+        } else if !(self.round.is_empty() && self.without.is_empty()) {
+            "round and without are for the fault rounds; remove them"
         } else if self.by == Harm::DiskError {
             "operations meet no I/O errors; write by = \"kill\" or \"power-loss\""
         } else if self.upgrades() == (self.old.is_empty() && self.options.is_empty()) {
@@ -195,14 +205,24 @@ impl Injection for Operations {
 impl Effect {
     pub(crate) fn operations(&self) -> Option<&Operations> {
         match self {
-            Self::Operations(operations) => Some(operations),
+            Self::Operations(all) | Self::Rounds(Rounds(all)) => Some(all),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn operations_mut(&mut self) -> Option<&mut Operations> {
+        match self {
+            Self::Operations(all) | Self::Rounds(Rounds(all)) => Some(all),
             _ => None,
         }
     }
 
     /// Whether the crash scheduler makes it of other faults.
     pub(crate) fn is_directed(&self) -> bool {
-        matches!(self, Self::Crashes(_) | Self::Operations(_))
+        matches!(
+            self,
+            Self::Crashes(_) | Self::Operations(_) | Self::Rounds(_)
+        )
     }
 }
 
@@ -222,6 +242,12 @@ pub(crate) struct Results {
     pub outages: Vec<usize>,
     pub breaches: Vec<Breach>,
     pub backups: Vec<Backup>,
+    /// The rounds that began, as they really went.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rounds: Vec<Round>,
+    /// Two replicas with their states, which differed at one log position after a round.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conflict: Option<[(String, String); 2]>,
 }
 
 /// A violation of the claim `procedures`. Times are since the run began.

@@ -102,6 +102,14 @@ impl Servers for OnHosts {
         }
     }
 
+    async fn has_crashed(&self, node: usize) -> bool {
+        ask_all(&self.witness.parts(node), |part| {
+            self.witness.has_crashed(*part)
+        })
+        .await
+        .contains(&true)
+    }
+
     async fn adopt(&self, node: usize) {
         self.witness.adopt(node).await;
     }

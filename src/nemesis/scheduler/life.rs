@@ -37,6 +37,7 @@ pub(super) struct Life<'a, B> {
     /// Whether a node that does not start again is left to the fault that this one is a part of.
     pub may_stay_down: bool,
     pub has_stayed_down: Cell<bool>,
+    pub has_missed: Cell<bool>,
     at: Duration,
 }
 
@@ -75,6 +76,7 @@ impl<'a, B: Backend> Life<'a, B> {
             paced_end: Cell::default(),
             may_stay_down: false,
             has_stayed_down: Cell::default(),
+            has_missed: Cell::default(),
             at,
         }
     }
@@ -183,6 +185,7 @@ impl<'a, B: Backend> Life<'a, B> {
         match done {
             Ok(record) => self.record(step, record, None),
             Err(Failure::Missed(why)) => {
+                self.has_missed.set(true);
                 let no_target = Some(why);
                 self.record(
                     step,

@@ -100,6 +100,8 @@ pub(crate) struct Schedule {
     pub warms_up: bool,
     /// Whether a power loss may follow an I/O error.
     pub survives_power_loss: bool,
+    /// Whether the replicas of a healed cluster must become equal.
+    pub replicas_agree: bool,
     pub clock: Clock,
     /// How long a connected majority may take no write, if the system promises that it does.
     pub majority_bound: Option<Duration>,
@@ -136,6 +138,7 @@ struct Shared {
     majority_bound: Option<Duration>,
     load: Duration,
     may_overrun: bool,
+    replicas_agree: bool,
     deadline: Duration,
     ends_after_faults: bool,
     recovery: Duration,
@@ -232,6 +235,7 @@ impl Scheduler {
             load,
             is_attached,
             deadline,
+            replicas_agree,
             warms_up,
             survives_power_loss,
             clock,
@@ -255,6 +259,7 @@ impl Scheduler {
             majority_bound,
             deadline,
             load,
+            replicas_agree,
             may_overrun: B::IS_REAL_TIME && !is_attached,
             ends_after_faults,
             recovery,
@@ -322,7 +327,7 @@ impl Scheduler {
         }
         let (stepped, mut state) = (shared.stepped.take(), board.state());
         let cut_off = state.cut_off();
-        shared.directory.cut_off(&cut_off);
+        shared.directory.cut_off(&cut_off); if stepped.has_ordered { shared.directory.steering.has_news.set(true); }
         shared.directory.steering.has_faults.set(
             state.faults.values().any(|live| live.partition.is_some())
                 || state.nodes.iter().any(|node| !node.layers.is_empty()),

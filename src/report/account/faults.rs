@@ -53,7 +53,7 @@ impl<'r> Faults<'r> {
         let mut windows = windows(&records);
         // Its kills and partitions have windows of their own.
         windows.retain(|window| {
-            [Kind::Crashes, Kind::Operations]
+            [Kind::Crashes, Kind::Operations, Kind::Rounds]
                 .iter()
                 .all(|kind| window.fault != kind.row().name)
         });

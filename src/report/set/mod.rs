@@ -324,9 +324,17 @@ impl<'a> Set<'a> {
             self.rows.iter().map(|row| row.run),
         ));
         all.extend(
-            [uncaught, failover, points, self.omitted.clone()]
-                .into_iter()
-                .flatten(),
+            [
+                uncaught,
+                failover,
+                super::rounds::Played::of_all(self.runs)
+                    .filter(|_| self.code != 1)
+                    .map(|all| all.sentences()),
+                points,
+                self.omitted.clone(),
+            ]
+            .into_iter()
+            .flatten(),
         );
         if self.code == 0 {
             all.extend(conditions::of_a_pass(self.runs));

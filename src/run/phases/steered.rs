@@ -1,5 +1,7 @@
 //! The rate of a load, and what its faults ask of it.
 
+use rand::RngExt;
+
 use std::sync::atomic::Ordering;
 
 use checkers::history::{F, Nanos, Op};
@@ -11,6 +13,7 @@ use crate::nemesis::scheduler::crashes::Audit;
 use crate::systems::steering::Steering;
 use crate::trial::Scenario;
 use crate::trial::load::CasKeys;
+use crate::trial::situation::Situation;
 
 const SECOND: Nanos = 1_000_000_000;
 /// Operations a second in a surge. More would only make the history long.
@@ -19,6 +22,9 @@ const SURGE: u32 = 2_000;
 const AUDIT: u32 = 100;
 /// No event tells of the end of a rest.
 const REST_POLL: Nanos = SECOND / 100;
+
+/// In rounds the rate applies for this long after each event, and then falls by this factor.
+const EVENTFUL: (Nanos, u32) = (SECOND * 2 / 3, 10);
 
 pub(super) struct Steered<'s, G> {
     operations: G,
@@ -33,6 +39,10 @@ pub(super) struct Steered<'s, G> {
     last_rate: Option<u32>,
     /// Whether a key may get both plain and conditional writes.
     may_mix: bool,
+    /// How many operations are invoked together. Evenly spaced ones never overlap on a server that responds quickly.
+    volley: u64,
+    /// When a trickle has its next operation.
+    next_drop: Nanos,¶/// Only in rounds: when the load begins to idle.¶busy_until: Option<Nanos>,
 }
 
 impl<'s, G> Steered<'s, G> {
@@ -51,6 +61,12 @@ impl<'s, G> Steered<'s, G> {
             rate: plan.load.rate,
             backlog: if plan.warms_up() { SECOND } else { Nanos::MAX },
             counted: None,
+            volley: if plan.rounds().is_some() || plan.warms_up() && plan.reach.contains(&Situation::Contention) {
+                4
+            } else {
+                1
+            },
+            next_drop: 0, busy_until: plan.rounds().map(|_| Nanos::MAX),
             last_rate: None,
             may_mix: plan.load.has_registers() && plan.load.cas_keys != CasKeys::Own,
         }
@@ -62,14 +78,20 @@ impl<'s, G> Steered<'s, G> {
             true => (4, AUDIT),
             false => (1, 0),
         };
-        let rate = (self.rate).map(|rate| {
+        let steering = self.steering;
+if let Some(until) = &mut self.busy_until {
+if steering.has_news.is_on() { steering.has_news.set(false); *until = now + EVENTFUL.0; }
+steering.idles.set(now > *until && factor == 1 && !steering.grows.is_on() && !steering.drains.is_on() && !steering.is_awaited());
+}
+let rate = (self.rate).map(|rate| { let rate = if steering.idles.is_on() { (rate / EVENTFUL.1).max(rate.min(4)) } else { rate };
             (rate.saturating_mul(factor).min(most).max(rate) * self.controller.percent)
                 .div_ceil(100)
         });
         self.counted.take_if(|_| rate != self.last_rate);
         self.last_rate = rate;
         let (rate, (from, count)) = rate.zip(self.counted.as_mut())?;
-        let offset = u128::from(*count) * u128::from(SECOND) / u128::from(rate);
+        let offset =
+            u128::from(*count / self.volley * self.volley) * u128::from(SECOND) / u128::from(rate);
         let due = from.saturating_add(offset.try_into().unwrap_or(Nanos::MAX));
         *from += now.saturating_sub(due).saturating_sub(self.backlog);
         Some(due)
@@ -79,7 +101,11 @@ impl<'s, G> Steered<'s, G> {
 impl<G: Generator> Generator for Steered<'_, G> {
     fn next(&mut self, ctx: &mut Context<'_>) -> Next {
         let until = self.due(ctx.now).filter(|due| ctx.now < *due);
-        let rests = self.steering.rests.is_on();
+        let steering = self.steering; let until = until.map(|due| if steering.idles.is_on() { due.min(ctx.now + REST_POLL * 4) } else { due }); let is_thin = steering.is_quiet.is_on()
+            || steering.trickles.is_on()
+                && (ctx.free.len() < ctx.total || ctx.now < self.next_drop);
+        let rests = steering.rests.is_on()
+            || is_thin && !steering.is_awaited();
         // A burst after it would overflow the server's queue of connections.
         self.counted.take_if(|_| rests);
         let until = until.or(rests.then_some(ctx.now + REST_POLL));
@@ -88,13 +114,16 @@ impl<G: Generator> Generator for Steered<'_, G> {
         }
         let mut next = self.operations.next(ctx);
         for _ in 0..MOST_SKIPPED {
-            let is_read = matches!(&next, Next::Invoke(_, op) if op.f == "read");
-            if !is_read || !self.steering.only_writes.is_on() {
+            let is = |f: &str| matches!(&next, Next::Invoke(_, op) if op.f == f);
+            if !(is("read") && steering.only_writes.is_on()
+                || is("enqueue") && steering.drains.is_on() && ctx.rng.random_ratio(19, 20))
+            {
                 break;
             }
             next = self.operations.next(ctx);
         }
         if let Next::Invoke(_, op) = &mut next {
+            self.next_drop = ctx.now + SECOND / 10;
             self.counted.get_or_insert((ctx.now, 0)).1 += 1;
             if self.may_mix
                 && self.steering.is_plain.is_on()

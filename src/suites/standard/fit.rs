@@ -60,9 +60,11 @@ pub(super) fn unused<'s>(trials: &[Scenario], speaks: &[&'s str]) -> Vec<&'s str
         "cas" | "create" => trial.load.cas_percent > 0,
         "delete" => trial.load.delete_percent > 0,
         "decrement" => trial.load.decrement_percent > 0,
-        _ => {
-            workloads::find(&trial.load.workload).is_some_and(|about| about.operations.contains(&f))
-        }
+        _ => trial
+            .load
+            .workloads()
+            .filter_map(|name| workloads::find(name))
+            .any(|about| about.operations.contains(&f)),
     };
     speaks
         .iter()

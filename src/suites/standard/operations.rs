@@ -76,7 +76,10 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
     {
         super::fit::lower_thresholds(trial);
     }
-    trial.faults[0].effect = Effect::Operations(fitted);
+    match trial.rounds_mut() {
+        Some(rounds) => rounds.quorum = fitted.quorum,
+        None => trial.faults[0].effect = Effect::Operations(fitted),
+    }
 }
 
 /// Why a system's file rules such a trial out.

@@ -74,7 +74,12 @@ fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran
     )
     .unwrap();
     // A simulated client cannot hang up, and 10,000 writes would be most of the work.
-    set.trials.retain(|trial| trial.load.abandon_percent == 0);
+    set.trials.retain(|trial| {
+        trial.load.abandon_percent == 0
+            && (trial.rounds().is_none()
+                || width > 4
+                || ["rounds-1", "rounds-2"].contains(&trial.short_name()))
+    });
     for fault in set.trials.iter_mut().flat_map(|trial| &mut trial.faults) {
         if let Effect::Crashes(crashes) = &mut fault.effect {
             crashes.behind = crashes.behind.map(|_| 200);
@@ -120,7 +125,11 @@ fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran
             if run.word().passes() {
                 String::new()
             } else {
-                crate::report::describe::headline(run)
+                format!(
+                    "{} {:?}",
+                    crate::report::describe::headline(run),
+                    (&run.why, run.outcome().symptoms)
+                )
             }
         );
         run.exit_code == 1

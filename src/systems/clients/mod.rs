@@ -41,6 +41,7 @@ use crate::systems::http::https;
 use crate::systems::notebook::Response;
 use crate::systems::operator::inspector::Inspector;
 use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
+use crate::systems::workload::Properties;
 
 /// Stands for the node of a final read that any node may have served.
 pub(crate) const ANY_NODE: &str = "cluster";
@@ -93,6 +94,8 @@ pub(super) struct Shared {
     pub(super) changed: Mutex<BTreeMap<Arc<str>, Chosen>>,
     /// None where the file describes the requests.
     pub(super) programs: Option<Arc<Programs>>,
+    /// The same for each further workload, since a client may depend on the one that it was told of.
+    pub(super) beside: OnceLock<Vec<Arc<Self>>>,
     /// The keys that may be there because of this run.
     pub(super) left: Left,
     /// By node: its last count of evicted keys, and how far that has risen during the run.
@@ -106,6 +109,18 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    pub(super) fn others(&self) -> impl Iterator<Item = &Arc<Self>> {
+        self.beside.get().into_iter().flatten()
+    }
+
+    /// Those of all workloads, the main one first.
+    pub(super) fn all_programs(&self) -> Vec<&Arc<Programs>> {
+        self.programs
+            .iter()
+            .chain(self.others().flat_map(|other| &other.programs))
+            .collect()
+    }
+
     pub(super) fn note_evictions(&self, node: &str, count: u64) {
         let mut all = self
             .evictions
@@ -300,6 +315,7 @@ impl Connect for Clients {
         OwnClient {
             router: self.routing.open(worker, process),
             link: self.shared.open(process),
+            main: Arc::clone(&self.shared),
             directory: Arc::clone(&self.directory),
             tokens: BTreeMap::new(),
             proxy: worker,
@@ -309,7 +325,11 @@ impl Connect for Clients {
     }
 
     fn trouble(&self) -> Option<&str> {
-        self.shared.trouble.get().map(String::as_str)
+        [&self.shared]
+            .into_iter()
+            .chain(self.shared.others())
+            .find_map(|shared| shared.trouble.get())
+            .map(String::as_str)
     }
 
     fn reads_locally(&self, f: &str) -> bool {
@@ -322,6 +342,7 @@ pub(super) struct OwnClient {
     process: u32,
     router: Router,
     abandoner: Arc<abandon::Abandoner>,
+    main: Arc<Shared>,
     link: Link,
     directory: Arc<Directory>,
     /// Of the locks that it holds, by key.
@@ -332,6 +353,14 @@ pub(super) struct OwnClient {
 
 impl Client for OwnClient {
     async fn invoke(&mut self, op: &Invocation, timeout: Duration) -> Reply {
+        let owner = self
+            .main
+            .others()
+            .find(|other| Properties::of(other.names.workload).owns(op.f.as_str(), op.key.as_ref()))
+            .unwrap_or(&self.main);
+        if !Arc::ptr_eq(owner, &self.link.shared) {
+            self.link = owner.open(self.process);
+        }
         let mut request = match self.link.shared.names.request(op) {
             Ok(request) => request,
             Err(reason) => return Reply::not_sent(op, reason),

@@ -391,10 +391,10 @@ impl Programs {
         }
     }
 
-    /// What each process wrote to standard error, by name.
-    pub(crate) fn logs(&self) -> Vec<(String, Vec<u8>)> {
+    /// What each process wrote to standard error, by name. Their numbers follow `last`.
+    pub(crate) fn logs(&self, last: usize) -> Vec<(String, Vec<u8>)> {
         let logs = lock(&self.logs);
-        let logs = (1..)
+        let logs = (last + 1..)
             .zip(&*logs)
             .map(|(number, log)| (number, lock(log).clone()));
         let logs = logs.filter(|(_, log)| !log.is_empty());

@@ -334,6 +334,7 @@ impl Operator {
                     // A slow step must leave the processor to the system under test.
                     let took = said.map_or(every, |_| asked.elapsed());
                     tokio::time::sleep(every.max(took)).await;
+for _ in 0..3 { if directory.steering.idles.is_on() && group.iter().any(is_leader) { tokio::time::sleep(EVERY).await; } }
                 }
             }));
         }
@@ -378,11 +379,17 @@ impl Db for Operator {
                 let cause = format!("the system file names it under env; write export {name}=…");
                 return refused(&format!("find the variable {name}"), cause);
             }
-            let Some(programs) = &self.shared.programs else {
+            let all = self.shared.all_programs();
+            if all.is_empty() {
                 return Ok(());
-            };
-            let speaks = match programs.begin().await {
-                Ok(speaks) => speaks,
+            }
+            let speaks = match futures_util::future::try_join_all(
+                all.into_iter()
+                    .map(super::clients::program::Programs::begin),
+            )
+            .await
+            {
+                Ok(mut all) => all.swap_remove(0),
                 Err(reason) => return refused("begin", format!("failed to {reason}")),
             };
             held(&self.speaks).clone_from(&speaks);
@@ -541,9 +548,9 @@ impl Db for Operator {
                 done = cleaned
                     .or_else(|error| self.shared.left.read(POSTPONED).map(drop).ok_or(error));
             }
-            if let Some(programs) = &self.shared.programs {
+            for (at, programs) in self.shared.all_programs().into_iter().enumerate() {
                 programs.end().await;
-                kept.extend(programs.logs());
+                kept.extend(programs.logs(at * 100));
             }
             if let Err(error) = done.and(self.note_other_copies()) {
                 tracing::warn!("failed to {error}");

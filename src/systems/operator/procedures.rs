@@ -206,7 +206,7 @@ impl Procedures for Operator {
     }
 
     fn renew_clients(&self) {
-        if let Some(programs) = &self.shared.programs {
+        for programs in self.shared.all_programs() {
             programs.renew();
         }
     }

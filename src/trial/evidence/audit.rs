@@ -92,7 +92,14 @@ pub(super) fn violations(
         cycle: Vec::new(),
     };
     let mut all = Vec::new();
-    let divergence = (observed.settling.as_ref()).and_then(|end| end.divergence.as_ref());
+    let divergence = (observed.settling.as_ref())
+        .and_then(|end| end.divergence.clone())
+        .or_else(|| {
+            Some(Divergence {
+                states: observed.seen.operations()?.conflict.clone()?,
+                unchanged_ms: None,
+            })
+        });
     if let Some(found) = divergence.filter(|_| !plan.may_differ()) {
         let states =
             (found.states.iter()).map(|(node, state)| format!("the state of {node} is “{state}”"));

@@ -5,6 +5,7 @@ use std::time::Duration;
 use checkers::calls::Calls;
 use checkers::compose::side_by_side;
 use checkers::history::{History, Nanos, Op};
+use checkers::history::{Process, Value};
 use checkers::queue::Redelivering;
 use checkers::{Availability, Budget, Checker, Report, Verdict};
 
@@ -33,6 +34,43 @@ impl Scenario {
     /// Checks the history of a run for the claims of its workload, those that it expects, and those
     /// of every run.
     pub(crate) fn check(&self, calls: &Calls, budget: &Budget) -> Vec<Report> {
+        if self.load.beside.is_empty() {
+            return self.check_workload(calls, budget);
+        }
+        let (all, mut reports) = (events(calls), Vec::<Report>::new());
+        for (at, plan) in self.each_workload().iter().enumerate() {
+            let is_own = |op: &&Op| {
+                op.process == Process::Nemesis
+                    || self.load.owner(op.f.as_str(), op.key.as_ref()) == at
+            };
+            let Ok(own) = History::new(all.iter().filter(is_own).cloned().collect()) else {
+                return self.check_workload(calls, budget);
+            };
+            let checkers = plan.checkers(true);
+            let is_of_workload = |report: &Report| {
+                at == 0
+                    || report.checker != Availability.name()
+                        && Claim::of_checker(&report.checker)
+                            .is_some_and(|claim| checkers.contains(&claim.checker()))
+            };
+            for report in plan
+                .check_workload(&Calls::of(&own), budget)
+                .into_iter()
+                .filter(is_of_workload)
+            {
+                match reports
+                    .iter_mut()
+                    .find(|other| other.checker == report.checker)
+                {
+                    Some(other) => merge(other, report),
+                    None => reports.push(report),
+                }
+            }
+        }
+        reports
+    }
+
+    fn check_workload(&self, calls: &Calls, budget: &Budget) -> Vec<Report> {
         let run = Checked {
             plan: self,
             calls,
@@ -131,6 +169,24 @@ impl Scenario {
         reports
             .iter()
             .any(|report| is_on(report, claim) && report.verdict == Verdict::Violated)
+    }
+}
+
+/// Two workloads have checked one claim. It gets the worse verdict.
+fn merge(report: &mut Report, mut other: Report) {
+    if report.verdict != Verdict::Violated && other.verdict != Verdict::Held {
+        std::mem::swap(report, &mut other);
+    }
+    other
+        .anomalies
+        .retain(|one| !report.anomalies.contains(one));
+    report.anomalies.append(&mut other.anomalies);
+    for name in ["acknowledged", "lost"] {
+        if let (Some(Value::Int(sum)), Some(Value::Int(more))) =
+            (report.figures.get_mut(name), other.figures.get(name))
+        {
+            *sum += more;
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use checkers::calls::functions::{Access, Function};
 use checkers::faults::{Event, Meaning};
 use checkers::history::{Kind, Nanos};
 
+use crate::nemesis::effects::Kind as Fault;
 use crate::nemesis::scheduler::record::Record;
 use crate::systems::error::ErrorKind;
 
@@ -92,8 +93,11 @@ impl<'c> Outcomes<'c> {
     ) -> Self {
         let (start, end) = load.unwrap_or((0, Nanos::MAX));
         let mut broken = broken(events);
-        let is_of_operator =
-            |event: &&Event<'_>| *event.f == crate::nemesis::effects::Kind::Operations.row().name;
+        let is_of_operator = |event: &&Event<'_>| {
+            [Fault::Operations, Fault::Rounds]
+                .iter()
+                .any(|kind| *event.f == kind.row().name)
+        };
         if let Some(all) = events.iter().find(is_of_operator).filter(|_| lacks_nodes) {
             broken.retain(|(from, _)| !(all.began..=all.ended).contains(from));
             let at = broken.partition_point(|(from, _)| *from < all.began);

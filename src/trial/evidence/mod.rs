@@ -351,7 +351,9 @@ impl Scenario {
     }
 
     pub(crate) fn checks_lost_appends(&self) -> bool {
-        self.load.objects() == Objects::Lists
+        self.load
+            .workloads()
+            .any(|workload| Objects::of(workload) == Objects::Lists)
             && self.system.described().is_some()
             && self.expect.contains_key(&Claim::NO_LOST_WRITES)
     }

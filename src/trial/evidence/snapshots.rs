@@ -37,8 +37,10 @@ pub(crate) struct Write {
     pub parts: Vec<(Value, Value)>,
     /// That of its invocation.
     pub index: usize,
+    /// Its function.
+    f: Option<F>,
     replaces: bool,
-    is_conditional: bool,
+
     pub began: Nanos,
     pub acknowledged: Option<Nanos>,
     has_failed: bool,
@@ -130,11 +132,14 @@ impl Writes {
     /// Whether these final reads lack writes that may still show.
     pub(crate) fn awaits_effects(&self, reads: &[Op], reads_at_leader: bool) -> bool {
         let lacks_some = || !self.missing(&Held::of(reads), Nanos::MAX).is_empty();
-        match reads.iter().any(|op| op.f == "txn") {
-            // Nothing compares the replicas of a list, so one that lags may have served it.
-            true => !reads_at_leader && lacks_some(),
-            false => self.has_late_effects && lacks_some() && !self.lacks_seen_write(reads),
-        }
+        // Nothing compares the replicas of a list, so one that lags may have served it.
+        let may_lag = !reads_at_leader && reads.iter().any(|op| op.f == "txn");
+        may_lag
+            && self
+                .missing(&Held::of(reads), Nanos::MAX)
+                .iter()
+                .any(|write| self.lists.contains(&write.parts[0].0))
+            || self.has_late_effects && lacks_some() && !self.lacks_seen_write(reads)
     }
 
     /// Whether these final reads lack a write that had taken effect.
@@ -195,7 +200,8 @@ impl Writes {
             self.list_of(op).push(Write {
                 parts,
                 index: op.index,
-                is_conditional: op.f == "cas",
+                f: Some(op.f.clone()),
+
                 replaces: matches!(op.f.as_str(), "write" | "cas" | "delete"),
                 began: op.time,
                 acknowledged: None,
@@ -206,11 +212,10 @@ impl Writes {
 
     /// The operations that read all of them at these nodes.
     pub(crate) fn reads(&self, nodes: &[Arc<str>]) -> Vec<Invocation> {
-        [
-            finals::final_ops(self.finals.keys(), nodes),
-            self.reads_of_clients(),
-        ]
-        .concat()
+        let mut reads = finals::final_ops(self.finals.keys(), nodes);
+        // Queues are not noted, and a drain would change them.
+        reads.retain(|read| read.node.is_some());
+        [reads, self.reads_of_clients()].concat()
     }
 
     /// The reads of lists and accounts, which name no node.
@@ -248,12 +253,12 @@ impl Writes {
             .count()
     }
 
-    /// The keys that had taken an unconditional write by then, each once.
-    pub(crate) fn plainly_written(&self, time: Nanos) -> impl Iterator<Item = &Value> {
+    /// The keys that had taken a write with this function by then, each once.
+    pub(crate) fn written_by(&self, f: F, time: Nanos) -> impl Iterator<Item = &Value> {
         let (mut seen, plain) = (
             BTreeSet::new(),
             self.acknowledged_before(time)
-                .filter(|write| !write.is_conditional),
+                .filter(move |write| write.f.as_ref() == Some(&f)),
         );
         plain
             .map(|write| &write.parts[0].0)

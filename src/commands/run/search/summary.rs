@@ -121,10 +121,9 @@ impl Summary {
         self.gross_seconds += progress.took.as_secs_f64();
         self.net_seconds += progress.tested.as_secs_f64();
         self.lab_seconds = self.gross_seconds;
-        *self
-            .workloads
-            .entry(plan.load.workload.clone())
-            .or_default() += 1;
+        for workload in plan.load.workloads() {
+            *self.workloads.entry(workload.clone()).or_default() += 1;
+        }
         self.checklist.add(Checklist::read(campaign.directory));
         self.checklist.learn(verdict);
         self.add_figures(verdict);

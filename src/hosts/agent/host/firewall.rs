@@ -1,5 +1,6 @@
 //! The agent's tables of nftables. Each ends with its lease, or with the agent.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};

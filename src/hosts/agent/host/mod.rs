@@ -243,7 +243,7 @@ impl Server {
                 chains,
                 lease,
             } => self.tables().install(&table, &chains, lease)?.into(),
-            Reset(table) => self.tables().reset(&table).into(),
+            Reset(table) => { self.tables().reset(&table); serde_json::Value::Null }
             Count { table, removes } => {
                 let counters = self.tables().count(&table)?;
                 if removes {

@@ -1,5 +1,6 @@
 //! Finds, observes and kills processes, as `processes.sh` and `signals.sh` do on other hosts.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, io};

@@ -1,11 +1,13 @@
 //! The firewall of a host, which its agent operates.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use super::shell::Shell;
 use super::{DISCARD, Firewall, Listing, Pending, Table, bare};
 use crate::hosts::Node;
 use crate::hosts::agent::direct::{self, Order};
+use crate::nemesis::NemesisError;
 use crate::nemesis::addresses::Addresses;
 
 pub(super) struct Agent<'n>(pub Shell<'n>);

@@ -4,10 +4,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::bare;
-use super::{COUNTS, DISCARD, Firewall, Listing, Pending, Table, priority};
+use super::{DISCARD, Firewall, Listing, Pending, Table};
 use crate::hosts::Node;
 use crate::hosts::docker::Container;
-use crate::hosts::docker::sidecar::Chain;
 use crate::hosts::remote::on_all;
 use crate::nemesis::NemesisError;
 use crate::nemesis::addresses::Addresses;

@@ -73,6 +73,8 @@ struct Rank {
 pub(super) struct Aim<'a> {
     crashes: &'a Crashes,
     pub points: Points,
+    /// What the next crash does.
+    pub by: Harm,
     passes: BTreeMap<Moment, Pass>,
     /// The sites that the last traps waited for.
     awaited: BTreeSet<Site>,
@@ -89,6 +91,7 @@ impl<'a> Aim<'a> {
         Self {
             crashes,
             points: Points::default(),
+            by: crashes.by,
             passes: BTreeMap::new(),
             awaited: BTreeSet::new(),
             started: Started::Nobody,
@@ -245,7 +248,7 @@ impl<'a> Aim<'a> {
     }
 
     fn trap(&mut self, moment: Moment, leads: bool, chain: Option<usize>) -> Trap {
-        let fails = self.crashes.by == Harm::DiskError;
+        let fails = self.by == Harm::DiskError;
         let needs_tear = moment == Moment::TornWrite;
         let trap = Trap {
             linger: if fails || needs_tear {

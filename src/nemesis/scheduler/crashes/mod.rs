@@ -34,6 +34,7 @@ use crate::nemesis::effects::Effect;
 use crate::nemesis::effects::crashes::{Crashes, Moment, Tally};
 use crate::nemesis::effects::disk::PowerLoss;
 use crate::nemesis::effects::process::Kill;
+use crate::nemesis::effects::rounds::Blow;
 use crate::nemesis::fault::{Fault, Reaction};
 use crate::nemesis::on_hosts::offered;
 use crate::nemesis::servers::Servers;
@@ -71,7 +72,7 @@ impl Audit {
     }
 }
 
-/// The faults that episodes are made of. They stand after those of the trial, in the order of [`Part`].
+/// The faults that episodes are made of. They stand after those of the trial and of rounds, in the order of [`Part`].
 pub(super) fn parts(faults: &[Fault], load: Duration) -> Vec<Fault> {
     let kill = Kill {
         process: Some(ALL.to_owned()),
@@ -95,7 +96,12 @@ pub(super) fn parts(faults: &[Fault], load: Duration) -> Vec<Fault> {
             ..first?.clone()
         })
     };
-    effects.into_iter().filter_map(part).collect()
+    Blow::ALL
+        .into_iter()
+        .filter_map(|blow| blow.effect(true))
+        .chain(effects)
+        .filter_map(part)
+        .collect()
 }
 
 #[derive(Clone, Copy)]
@@ -151,6 +157,7 @@ impl<B: Backend> Life<'_, B> {
             quorum_patience: crashes.patience(),
             may_reset: false,
             has_lagged: false,
+            downtime: Duration::ZERO,
             tally: Tally::default(),
         })
     }
@@ -204,6 +211,8 @@ struct Director<'a, B: Backend> {
     may_reset: bool,
     /// Whether a victim has missed as many writes as `behind` says.
     has_lagged: bool,
+    /// How long a victim stays down.
+    downtime: Duration,
     tally: Tally,
 }
 

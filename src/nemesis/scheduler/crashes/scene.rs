@@ -264,6 +264,7 @@ impl<'a, B: Backend> Scene<'a, B> {
             near,
         ) = (self.life, self.others(cut));
         let (since, is_over) = (board.now(), Cell::new(false));
+        let _awaited = std::sync::Arc::clone(&shared.directory.steering.awaits_writes);
         // Only a bare quorum must collect writes that the others lack.
         let wanted = if cut.is_empty() { 3 } else { WRITES };
         let writes = async {
@@ -281,8 +282,7 @@ impl<'a, B: Backend> Scene<'a, B> {
         };
         let find = async {
             *leader = None;
-            while leader.is_none() && !is_over.get() {
-                self.within(LEADER_POLL, |_| is_over.get()).await;
+            while leader.is_none() && !is_over.get() { self.within(LEADER_POLL + ((board.now() - since) / 3).min(LEADER_POLL * 3), |_| is_over.get()).await;
                 // A system without a leader refuses the question.
                 let Ok(found) = backend.leader(&near).await else {
                     break;

@@ -212,7 +212,7 @@ impl<B: Backend> Director<'_, B> {
         then: Then,
     ) -> Result<(), End> {
         let scene = &self.scene.again();
-        let (life, node, by) = (scene.life, &scene.hosts.nodes()[victim], self.crashes.by);
+        let (life, node, by) = (scene.life, &scene.hosts.nodes()[victim], self.aim.by);
         // No call can fail without a point, and nothing can be undone without a file.
         let has_no_files = self.aim.points.sites().is_empty();
         let by = if hit.is_none() && (by == Harm::DiskError || has_no_files) {
@@ -283,7 +283,9 @@ impl<B: Backend> Director<'_, B> {
             }
         };
         let is_moved = old.is_some() || then.quorum == Quorum::HasMoved;
+        let downtime = std::mem::take(&mut self.downtime);
         let start = async {
+            scene.within(downtime, |_| false).await;
             let begun = life.board.now();
             tokio::join!(scene.heal(old.map(|(cut, _)| cut)), scene.end(&down));
             life.board.now() - begun

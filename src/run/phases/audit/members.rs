@@ -133,13 +133,8 @@ impl<T: Observable> Phases<'_, T> {
             return Ok(());
         };
         let health = steps.health(nodes, "end").await?;
-        if let Some(pair) = health.conflict().filter(|_| members.conflict.is_none()) {
-            // A step may read the position and the data at two moments, so only a repeated output counts.
-            let again = steps.health(nodes, "end").await?;
-            members.conflict = pair
-                .iter()
-                .all(|one| again.0.contains(one))
-                .then(|| pair.map(Member::clone));
+        if members.conflict.is_none() {
+            members.conflict = health.proven_conflict(steps, nodes).await?;
         }
         for one in health
             .0

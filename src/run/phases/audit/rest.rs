@@ -206,16 +206,7 @@ impl<T: Observable> Phases<'_, T> {
 
 fn divergence(pair: [&Member; 2], stalled: Option<&Wait>) -> Divergence {
     Divergence {
-        states: pair.map(|one| {
-            (
-                one.name.clone(),
-                one.printed()
-                    .unwrap_or_default()
-                    .chars()
-                    .take(200)
-                    .collect(),
-            )
-        }),
+        states: pair.map(Member::excerpt),
         unchanged_ms: stalled.map(|wait| ms(wait.quiet())),
     }
 }

@@ -102,7 +102,9 @@ impl<T: Observable> Phases<'_, T> {
                 .get_or_insert(format!("no backup was restored, since {why}"));
             return Ok(());
         }
-        for (at, backup) in results.backups.iter().copied().enumerate() {
+        // Rounds take many, and each restore costs a new cluster.
+        let skipped = self.plan.rounds().map_or(0, |_| results.backups.len() - 1);
+        for (at, backup) in results.backups.iter().copied().enumerate().skip(skipped) {
             let (result, under) = (
                 self.restore(interpreter, audit, (at, backup), &source)
                     .await,
@@ -134,6 +136,7 @@ impl<T: Observable> Phases<'_, T> {
             return Ok(());
         }
         results.proved.push(match source.total {
+            _ if self.plan.rounds().is_some() => "restored the last backup".to_owned(),
             Some(_) => "restored each, with the right total".to_owned(),
             None => format!(
                 "restored each, and none of {} was missing",
@@ -217,7 +220,10 @@ impl<T: Observable> Phases<'_, T> {
         let (Some(probe), mut new) = (Probe::of(&self.plan.load), Writes::default()) else {
             return Ok(());
         };
-        let keys = audit.ledger.plainly_written(time).take(OVERWRITES);
+        let keys = audit
+            .ledger
+            .written_by(probe.write(&Value::Nil, Value::Nil).f, time)
+            .take(OVERWRITES);
         let writes = keys
             .zip(NEW_VALUES..)
             .map(|(key, value)| probe.write(key, Value::Int(value)));

@@ -102,7 +102,7 @@ impl<B: Backend> Operator<'_, B> {
     }
 
     /// At the leader, since a follower may lag. Without one, each node has its own backup.
-    async fn backup(&mut self, under: Condition) -> Result<Result<(), String>, End> {
+    pub(super) async fn backup(&mut self, under: Condition) -> Result<Result<(), String>, End> {
         let (scene, system) = (self.scene(), self.system);
         self.director.settle().await?;
         let leader = self.leader();

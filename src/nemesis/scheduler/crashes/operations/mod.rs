@@ -13,6 +13,7 @@ mod deck;
 mod maintenance;
 mod members;
 mod restarts;
+mod rounds;
 mod upgrades;
 
 use std::collections::BTreeMap;
@@ -61,6 +62,8 @@ struct Round {
     met: BTreeMap<Condition, usize>,
     /// What did not go as planned, though the procedure went on.
     shortfall: Option<String>,
+    /// The longest failover so far.
+    failover: Option<Duration>,
 }
 
 impl<B: Backend> Life<'_, B> {
@@ -89,6 +92,7 @@ impl<B: Backend> Life<'_, B> {
         } = operator;
         let healed = director.cut(Vec::new()).await;
         if ended.is_err() && results.breaches.is_empty() {
+            results.is_unfinished |= self.board.state().is_ending && plan.takes_nodes_out();
             results
                 .untested
                 .get_or_insert("the procedures did not come to their end".to_owned());
@@ -106,6 +110,9 @@ impl<B: Backend> Life<'_, B> {
 impl<'a, B: Backend> Operator<'a, B> {
     async fn run(&mut self) -> Result<(), End> {
         self.director.count().await?;
+        if !self.plan.round.is_empty() {
+            return Box::pin(self.rounds()).await;
+        }
         self.director.settle().await?;
         self.sleep(SURVEY).await?;
         self.director.turn_to(Moment::Compaction).await?;
@@ -210,12 +217,19 @@ impl<'a, B: Backend> Operator<'a, B> {
     }
 
     fn has_time(&self) -> bool {
-        !self.round.is_prelude && self.now() - self.round.begun < self.plan.time()
+        !self.is_short_of_time()
+            && !self.round.is_prelude
+            && self.now() - self.round.begun < self.plan.time()
     }
 
     /// A slow system then does without the faults that its steps have not met yet.
     fn is_overdue(&self) -> bool {
-        self.now() - self.round.begun >= self.plan.time() * OVERRUN
+        self.now() - self.round.begun >= self.plan.time() * OVERRUN || self.is_short_of_time()
+    }
+
+    /// Whether the budget may end the load in the middle of another procedure.
+    fn is_short_of_time(&self) -> bool {
+        self.now() + self.patience() * 2 > self.director.scene.life.shared.limit()
     }
 
     /// The leader if it can be, or else any other member.

@@ -99,6 +99,11 @@ impl<B: Backend> Operator<'_, B> {
                 turn == 1,
             )
             .await?;
+            for (name, _) in self.system.actions().into_iter().filter(|_| !is_last) {
+                // Each version must understand the other's maintenance. A server may also refuse that meanwhile.
+                self.step(&Act::Action(name), self.leader(), Condition::Nothing)
+                    .await?;
+            }
             if !is_last && self.allows(Condition::Failover) {
                 // A node of each version leads the mixed cluster.
                 let (leader, next) = (

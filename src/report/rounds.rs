@@ -1,0 +1,128 @@
+//! What rounds have covered: the pairs of ingredients that occurred together, of those that can.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::verdict::RunVerdict;
+use super::words::many;
+use crate::nemesis::effects::rounds::{Ingredient, Menu, Round};
+use crate::nemesis::witness::Seen;
+use crate::trial::Scenario;
+
+/// The rounds of one run, or of several.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Played {
+    pub menu: Menu,
+    /// As they really went.
+    pub rounds: Vec<Round>,
+    workloads: BTreeSet<String>,
+    /// The addition to the system file that would test most.
+    advice: Option<String>,
+}
+
+impl RunVerdict {
+    pub(crate) fn rounds(&self) -> Option<Played> {
+        self.exposure().played
+    }
+}
+
+fn advice(plan: &Scenario) -> Option<&'static str> {
+    let (system, has_peers) = (plan.system.described()?, plan.data_count() > 1);
+    let all = [
+        (
+            has_peers && system.steps.state.is_none() && !plan.may_differ(),
+            "the step state, to compare the replicas after each round",
+        ),
+        (
+            system.explore.vary.is_empty(),
+            "low thresholds in explore.vary, so that logs are compacted",
+        ),
+        (
+            system.explore.actions.is_empty(),
+            "maintenance commands in explore.actions",
+        ),
+        (
+            plan.load.beside.is_empty(),
+            "more data types in the client, such as txn",
+        ),
+        (
+            has_peers && system.steps.leave.is_none(),
+            "the steps leave and join",
+        ),
+    ];
+    all.into_iter()
+        .find_map(|(is_missing, words)| is_missing.then_some(words))
+}
+
+impl Played {
+    pub(super) fn of(plan: &Scenario, seen: &Seen) -> Option<Self> {
+        Some(Self {
+            menu: plan.menu()?,
+            rounds: seen.operations()?.rounds.clone(),
+            workloads: plan.load.workloads().cloned().collect(),
+            advice: advice(plan).map(str::to_owned),
+        })
+    }
+
+    pub(crate) fn of_all(runs: &[RunVerdict]) -> Option<Self> {
+        runs.iter()
+            .filter_map(RunVerdict::rounds)
+            .reduce(|mut all, one| {
+                all.menu.0.extend(one.menu.0);
+                all.rounds.extend(one.rounds);
+                all.workloads.extend(one.workloads);
+                all
+            })
+    }
+
+    /// Each possible pair, with the number of rounds that had it.
+    pub(crate) fn pairs(&self) -> BTreeMap<[&Ingredient; 2], usize> {
+        let (menu, rounds) = (
+            &self.menu,
+            Vec::from_iter(
+                self.rounds
+                    .iter()
+                    .map(|round| BTreeSet::from_iter(round.ingredients())),
+            ),
+        );
+        let pairs = menu.0.iter().flat_map(|one| {
+            menu.0
+                .iter()
+                .filter(|later| menu.allows(one, later))
+                .map(move |later| [one, later])
+        });
+        pairs
+            .map(|pair| {
+                (
+                    pair,
+                    rounds
+                        .iter()
+                        .filter(|round| pair.iter().all(|one| round.contains(one)))
+                        .count(),
+                )
+            })
+            .collect()
+    }
+
+    pub(crate) fn sentences(&self) -> String {
+        let (pairs, workloads) = (
+            self.pairs(),
+            Vec::from_iter(self.workloads.iter().cloned()).join(", "),
+        );
+        let (covered, rounds) = (
+            pairs.values().filter(|count| **count > 0).count(),
+            many(self.rounds.len(), "round"),
+        );
+        let advice = String::from_iter(
+            self.advice
+                .iter()
+                .map(|words| format!(" To test more, add {words}.")),
+        );
+        format!(
+            "{rounds} of {workloads} covered {covered} of {} pairs of ingredients.{advice}",
+            pairs.len()
+        )
+    }
+}

@@ -1,0 +1,71 @@
+//! The clusters on which the default run plays rounds.
+
+use crate::nemesis::effects::crashes::Harm;
+use crate::systems::description::survival::After;
+use crate::trial::Scenario;
+
+/// The name of all of them.
+pub(super) const ALL: &str = "rounds";
+/// One node has fewer combinations.
+const CLUSTERS: (usize, usize) = (4, 16);
+
+/// Settings are dealt and not drawn, since each kind has bugs of its own.
+pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
+    let Some(system) = trial.system.described() else {
+        return Vec::new();
+    };
+    let count = if trial.data_count() == 1 {
+        CLUSTERS.0
+    } else {
+        CLUSTERS.1
+    };
+    Vec::from_iter((0..count).map(|at| {
+        let mut cluster = trial.clone();
+        let options = system
+            .explore
+            .vary
+            .iter()
+            .enumerate()
+            .filter_map(|(nth, (name, values))| {
+                let turn = match at % 4 {
+                    // The low thresholds, the makers' defaults, and then the other values in changing company.
+                    0 => 0,
+                    1 => return None,
+                    2 => 1 + at / 4 * (nth + 1),
+                    _ => at / 4 + nth,
+                };
+                Some((
+                    name.clone(),
+                    values.get(turn.checked_rem(values.len())?)?.clone(),
+                ))
+            });
+        cluster
+            .choose(options.collect())
+            .expect("the system file was checked");
+        let rounds = cluster.rounds_mut().expect("it is their trial");
+        // An excuse would cover much of a cluster's life, so what has one gets clusters of its own.
+        let may_have_excuse = at % 4 == 3;
+        let is_undeclared = |harm: &Harm| {
+            may_have_excuse
+                && system.explore.survives.is_none()
+                && !system.explore.in_memory
+                && !system.survives_on_one(harm.kind().row().name)
+        };
+        rounds.by = Some([Harm::PowerLoss, Harm::DiskError][at / 4 % 2])
+            .filter(is_undeclared)
+            .unwrap_or_default();
+        let excused = system
+            .exceptions()
+            .filter(|_| !may_have_excuse)
+            .flat_map(|(_, after)| match after {
+                After::KillAll if trial.data_count() > 1 => &["kill-all", "power-off-all"][..],
+                After::Kill | After::KillAll => &["kill", "power-loss", "disk-error"],
+                After::TornWrite | After::Failover => &[],
+            });
+        rounds.without = std::collections::BTreeSet::from_iter(excused)
+            .into_iter()
+            .map(|name| (*name).to_owned())
+            .collect();
+        (format!("{ALL}-{}", at + 1), cluster)
+    }))
+}

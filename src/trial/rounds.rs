@@ -1,0 +1,215 @@
+//! Which ingredients the rounds of a trial can have, and their draw.
+
+use std::collections::BTreeSet;
+
+use rand::rngs::ChaCha8Rng;
+
+use super::Scenario;
+use super::operations::lacks;
+use super::undeclared::HARSH;
+use crate::nemesis::effects::operations::Operations;
+use crate::nemesis::effects::rounds::{
+    Aftermath, Blow, Ingredient, Length, Menu, Missed, Pressure, Task, When, Who,
+};
+use crate::nemesis::effects::{Effect, Kind};
+use crate::systems::description::SystemFile;
+use crate::systems::workload::Properties;
+
+/// Some bugs need a young cluster, and others an old one.
+const OF_ONE_CLUSTER: usize = 20;
+
+impl Scenario {
+    pub(crate) fn rounds(&self) -> Option<&Operations> {
+        self.faults.iter().find_map(|fault| match &fault.effect {
+            Effect::Rounds(rounds) => Some(&rounds.0),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn rounds_mut(&mut self) -> Option<&mut Operations> {
+        self.faults
+            .iter_mut()
+            .find_map(|fault| match &mut fault.effect {
+                Effect::Rounds(rounds) => Some(&mut rounds.0),
+                _ => None,
+            })
+    }
+
+    /// All that its cluster and its client allow.
+    fn possible(&self) -> Option<Menu> {
+        let (rounds, system, nodes) = (self.rounds()?, self.system.described()?, self.data_count());
+        let (facts, has_leader) = (&system.explore, self.system.has_leader() && nodes > 1);
+        let has_quorums = rounds.quorum != Some(false)
+            && nodes >= 3
+            && !self.has_fixed_primary()
+            && !self.system.is_promoted();
+        let is_possible = |one: &Ingredient| match one {
+            Ingredient::Load(Pressure::Large) => self.load.large_kb > 0,
+            Ingredient::Load(Pressure::Drain) => self
+                .load
+                .workloads()
+                .any(|workload| Properties::of(workload).owns("dequeue", None)),
+            Ingredient::Victim(Who::Leader) | Ingredient::On(Who::Leader) => has_leader,
+            Ingredient::Victim(Who::OtherRole) => self.node_count() > nodes,
+            Ingredient::On(Who::OtherRole) => false,
+            Ingredient::Missed(Missed::Writes | Missed::Snapshot)
+            | Ingredient::Moment(When::CatchUp) => nodes > 1,
+            Ingredient::Missed(Missed::Election | Missed::Everything) => {
+                has_quorums && has_leader && !facts.in_memory
+            }
+            Ingredient::Moment(When::Election) => has_quorums && has_leader,
+            Ingredient::Procedure(Task::Replace)
+                if nodes < 3 || system.steps.changes_by_restart() =>
+            {
+                false
+            }
+            Ingredient::Procedure(Task::Promotion) if nodes < 2 => false,
+            Ingredient::Procedure(Task::Backup)
+                if system.steps.shard.is_some() || !self.is_accounted() =>
+            {
+                false
+            }
+            Ingredient::Procedure(task) => task
+                .procedure()
+                .is_none_or(|one| lacks(system, one).is_none()),
+            Ingredient::Fault(Blow::StalledDisk) => !facts.in_memory,
+            Ingredient::Fault(blow)
+                if blow.kind().is_some_and(|kind| kind.nature().needs_peers) =>
+            {
+                self.node_count() > 1
+            }
+            Ingredient::Aftermath(Aftermath::VictimServes) => has_quorums,
+            Ingredient::Aftermath(
+                Aftermath::StopAll | Aftermath::KillAll | Aftermath::PowerOffAll,
+            ) if facts.needs_majority => false,
+            _ => {
+                !(facts.in_memory
+                    && matches!(
+                        kind_of(one),
+                        Some(Kind::Stop | Kind::Kill | Kind::PowerLoss | Kind::DiskError)
+                    ))
+            }
+        };
+        Some(Menu(all(system).into_iter().filter(is_possible).collect()))
+    }
+
+    /// What is drawn: of the harsh faults only those that the file declares, and that of `by`.
+    pub(crate) fn menu(&self) -> Option<Menu> {
+        let (mut menu, rounds, system) =
+            (self.possible()?, self.rounds()?, self.system.described()?);
+        menu.0.retain(|one| {
+            let is_allowed = kind_of(one)
+                .filter(|kind| HARSH.contains(kind) && *kind != rounds.by.kind())
+                .is_none_or(|kind| match one {
+                    Ingredient::Fault(_) if self.data_count() > 1 => {
+                        system.survives_on_one(kind.row().name)
+                    }
+                    _ => system.survives(kind.row().name),
+                });
+            is_allowed && !names(one).iter().any(|name| rounds.without.contains(name))
+        });
+        let whole = menu.clone();
+        // Such as a moment inside an action, without any action.
+        let needs = |later: &Ingredient, is_earlier: fn(&Ingredient) -> bool| {
+            whole.0.iter().any(|one| {
+                is_earlier(one) && (one >= later || is_earlier(later) || whole.allows(one, later))
+            })
+        };
+        menu.0
+            .retain(|one| needs(one, |one| matches!(one, Ingredient::Procedure(_))));
+        Some(menu)
+    }
+
+    /// Unless the trial lists them.
+    pub(crate) fn draw_rounds(&mut self, rng: &mut ChaCha8Rng) {
+        if let Some((menu, rounds)) = self
+            .menu()
+            .zip(self.rounds_mut())
+            .filter(|(_, rounds)| rounds.round.is_empty())
+        {
+            rounds.round = (0..OF_ONE_CLUSTER).map(|_| menu.draw(rng)).collect();
+        }
+    }
+
+    /// The words that `without` takes.
+    pub(crate) fn ingredient_names(&self) -> BTreeSet<String> {
+        self.system
+            .described()
+            .map(all)
+            .unwrap_or_default()
+            .iter()
+            .flat_map(names)
+            .collect()
+    }
+
+    pub(super) fn validate_rounds(&self) -> Result<(), String> {
+        let Some((menu, rounds)) = self.possible().zip(self.rounds()) else {
+            return Ok(());
+        };
+        if let Some(word) = rounds
+            .without
+            .iter()
+            .find(|word| !self.ingredient_names().contains(*word))
+        {
+            return Err(crate::suggest::unknown(
+                "value of without",
+                word,
+                self.ingredient_names().iter().map(String::as_str),
+            ));
+        }
+        (1..).zip(&rounds.round).try_for_each(|(number, round)| menu.misfit(round).map_or(Ok(()), |one| Err(format!("round {number} cannot have {one} with this system and its other keys; remove it"))))
+    }
+}
+
+fn all(system: &SystemFile) -> Vec<Ingredient> {
+    let tasks = [Task::None, Task::Replace, Task::Backup, Task::Promotion]
+        .into_iter()
+        .chain(system.explore.actions.keys().cloned().map(Task::Action));
+    [
+        &Vec::from_iter(tasks.map(Ingredient::Procedure))[..],
+        &[false, true].map(Ingredient::Thrice),
+        &Pressure::ALL.map(Ingredient::Load),
+        &Who::ALL.map(Ingredient::Victim),
+        &Missed::ALL.map(Ingredient::Missed),
+        &Who::ALL.map(Ingredient::On),
+        &Blow::ALL.map(Ingredient::Fault),
+        &When::ALL.map(Ingredient::Moment),
+        &Length::ALL.map(Ingredient::Length),
+        &Aftermath::ALL.map(Ingredient::Aftermath),
+    ]
+    .concat()
+}
+
+/// The fault that it brings.
+fn kind_of(one: &Ingredient) -> Option<Kind> {
+    match one {
+        Ingredient::Fault(blow) => blow.kind(),
+        Ingredient::Moment(When::Start)
+        | Ingredient::Missed(Missed::Election | Missed::Everything)
+        | Ingredient::Aftermath(Aftermath::RestartVictim | Aftermath::KillAll) => Some(Kind::Kill),
+        Ingredient::Moment(When::Election)
+        | Ingredient::Missed(Missed::Writes | Missed::Snapshot)
+        | Ingredient::Aftermath(Aftermath::VictimServes) => Some(Kind::Partition),
+        Ingredient::Aftermath(Aftermath::StopAll) => Some(Kind::Stop),
+        Ingredient::Aftermath(Aftermath::PowerOffAll) => Some(Kind::PowerLoss),
+        _ => None,
+    }
+}
+
+fn names(one: &Ingredient) -> Vec<String> {
+    let groups: &[&str] = match one {
+        Ingredient::Procedure(Task::None) => return Vec::new(),
+        Ingredient::Procedure(Task::Action(_)) => &["operations", "actions", "action"],
+        Ingredient::Procedure(_) => &["operations"],
+        Ingredient::Missed(Missed::Election | Missed::Everything) => &["partition"],
+        Ingredient::Fault(blow) if blow.is_at_call() => &["crashes"],
+        _ => &[],
+    };
+    groups
+        .iter()
+        .copied()
+        .chain(kind_of(one).map(|kind| kind.row().name))
+        .map(str::to_owned)
+        .chain([one.words().1])
+        .collect()
+}
