@@ -151,7 +151,7 @@ fn execute() -> u8 {
     }
     let log_to =
         |level, log: station::Log| log_with(level, BoxMakeWriter::new(move || log.clone()));
-    if let Some(code) = station::main(log_to) {
+    if let Some(code) = station::main(log_to).or_else(crate::systems::recognize::in_lab::main) {
         return code;
     }
     // clap's own command `help` takes no flags.

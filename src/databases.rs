@@ -95,6 +95,8 @@ impl Remedy {
 #[derive(Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Urls {
+    /// How a driver names a deployed cluster, with `{endpoints}`.
+    pub deployed: Option<String>,
     pub schemes: Vec<String>,
     /// Those that ask for TLS.
     pub tls_schemes: Vec<String>,

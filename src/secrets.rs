@@ -56,6 +56,8 @@ pub(crate) struct Vault {
     all: BTreeSet<String>,
     /// What is scrubbed: the forms of those, and of the secrets that were only in the environment.
     forms: BTreeSet<String>,
+    /// Settings that may have any secret.
+    kept: BTreeMap<String, Data>,
 }
 
 fn vault() -> MutexGuard<'static, Vault> {
@@ -66,6 +68,14 @@ fn vault() -> MutexGuard<'static, Vault> {
 /// All secrets, for another process of this program to [`import`].
 pub(crate) fn export() -> Vault {
     vault().clone()
+}
+
+pub(crate) fn keep(name: &str, settings: Data) {
+    vault().kept.insert(name.to_owned(), settings);
+}
+
+pub(crate) fn kept(name: &str) -> Option<Data> {
+    vault().kept.get(name).cloned()
 }
 
 pub(crate) fn import(secrets: Vault) {

@@ -4,6 +4,8 @@
 #   consistency:
 #     extends: .schism
 #     variables: { SCHISM_SOURCE: GIT_URL, SCHISM_TRIALS: trials/*.toml }
+#   search:
+#     extends: [consistency, .schism-nightly]
 .schism:
   stage: test
   timeout: 90m
@@ -12,7 +14,7 @@
     SCHISM_SOURCE: "" # the git URL of schism; not needed if your image has it
     SCHISM_REVISION: HEAD # a branch, tag or commit
     SCHISM_TRIALS: trials/*.toml
-    SCHISM_TIME: 40m # well below the timeout, after which GitLab uploads no artifacts
+    SCHISM_TIME: 10m # well below the timeout, after which GitLab uploads no artifacts
     SCHISM_KNOWN: ""
     SCHISM_ATTACHED: "false" # true agrees that trials test attached clusters
     SCHISM_IMAGES: $CI_PROJECT_DIR/.schism/images
@@ -45,10 +47,11 @@
   script:
     - rm -rf runs/latest schism-run
     - code=0 agrees= share="${SCHISM_TIME:+--time $SCHISM_TIME}"
-    - if [ "${CI_NODE_TOTAL:-1}" != 1 ]; then share="--part $CI_NODE_INDEX/$CI_NODE_TOTAL"; fi
+    - if [ "${CI_NODE_TOTAL:-1}" != 1 ]; then share="$share --part $CI_NODE_INDEX/$CI_NODE_TOTAL"; fi
     - if [ "$SCHISM_ATTACHED" = true ]; then agrees=--yes; fi
-    - schism run --progress plain $share $agrees $SCHISM_TRIALS || code=$?
+    - schism run --progress plain $share ${SCHISM_AFTER:+--after "$SCHISM_AFTER"} $agrees $SCHISM_TRIALS || code=$?
     - case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit $code ;; esac
+    - if [ -n "${SCHISM_AFTER:-}" ]; then install -D -m 644 -t "$SCHISM_AFTER" runs/latest/verdict.json; fi
     - cp -rL runs/latest schism-run
     - schism ci schism-run ${SCHISM_KNOWN:+--known "$SCHISM_KNOWN"}
   artifacts:
@@ -57,3 +60,14 @@
       - schism-run
     reports:
       junit: schism-run/junit.xml
+
+# It goes on with the seeds and crash points that its last run left.
+.schism-nightly:
+  timeout: 3h
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "schedule"
+  variables:
+    SCHISM_TIME: 2h
+    SCHISM_AFTER: .schism/last
+  cache:
+    key: schism-nightly

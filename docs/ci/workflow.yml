@@ -1,8 +1,11 @@
 # Copy it to .github/workflows, and set the repository variable SCHISM_SOURCE to schism's git URL.
 name: consistency
-on: [push]
+on:
+  push:
+  schedule: [{ cron: '17 2 * * *' }]
 jobs:
   schism:
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v7
@@ -17,3 +20,14 @@ jobs:
             ${{ steps.schism.outputs.verdict }}, exit ${{ steps.schism.outputs.exit-code }},
             ${{ steps.schism.outputs.findings }} findings in ${{ steps.schism.outputs.run-dir }}
         run: echo "$RESULT"
+  nightly:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/schism
+        with:
+          source: ${{ vars.SCHISM_SOURCE }}
+          trials: semi-sync
+          time: 2h
+          continues: true

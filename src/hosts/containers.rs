@@ -24,6 +24,12 @@ pub(crate) struct Workload {
     /// Its services that must end before the load. Default: those that are seen to end.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<String>,
+    /// Where its containers run. Default: `SCHISM_COMPOSE_ON`, or else in a lab if that can express the file.
+    pub on: Option<Runtime>,
+    /// Set by schism: its nodes, if they run in a lab.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<serde_json::Value>")]
+    pub in_lab: Vec<Service>,
     /// The name of its project, if that is attached.
     pub project: Option<String>,
     /// The StatefulSet whose pods are the nodes.
@@ -39,6 +45,26 @@ pub(crate) struct Workload {
     /// An image with `nft` and `bash`, for partitions of pods.
     #[serde(alias = "net_image")]
     net_image: Option<String>,
+}
+
+/// What runs the containers of a Compose file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Runtime {
+    /// A lab, with every fault.
+    Lab,
+    /// Docker.
+    Engine,
+}
+
+/// A node that is a container of a Compose file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Service {
+    pub node: String,
+    pub container: String,
+    pub port: Option<u16>,
+    /// The database on it, if that is not the one under test.
+    pub untested: Option<String>,
 }
 
 /// The exit status of a container that got SIGKILL.

@@ -20,6 +20,7 @@ pub mod image;
 pub mod inventory;
 pub mod lab;
 pub(crate) mod local;
+pub(crate) mod oci;
 pub(crate) mod pods;
 pub(crate) mod procedures;
 #[cfg(target_os = "linux")]

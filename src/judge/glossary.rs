@@ -27,7 +27,7 @@ pub(crate) fn explain(word: &str, width: usize) -> Result<String, String> {
         parts.push(of_level(level, width));
     }
     let checker = claim.map_or(word, |claim| claim.checker());
-    match About::find(checker) {
+    match crate::trial::claim::checkers().find(|about| about.name == checker) {
         Some(page) if level.is_some_and(|level| level.checker() == page.name) => {
             parts.push(wrapped(
                 page.page

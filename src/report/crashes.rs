@@ -47,6 +47,8 @@ pub(crate) struct Exposure {
     pub lost_keys: usize,
     #[serde(skip_serializing_if = "is_default")]
     pub played: Option<super::rounds::Played>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub jobs: Option<super::jobs::Jobs>,
 }
 
 impl Exposure {
@@ -134,6 +136,7 @@ impl Exposure {
                 .len(),
             },
             proved: seen.proved(),
+            jobs: super::jobs::Jobs::of(plan, calls, verdict),
             played: super::rounds::Played::of(plan, &seen),
             // A new version that does not start cannot name itself.
             upgraded_to: (seen.builds.values())

@@ -68,6 +68,13 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
         );
     }
     let mut sentences = conditions::remarks(verdict);
+    sentences.extend(super::jobs::Jobs::sentences(std::slice::from_ref(verdict)));
+    sentences.extend(
+        verdict
+            .rounds()
+            .filter(|_| verdict.word().passes())
+            .map(|played| played.sentences()),
+    );
     if verdict.word().passes() {
         let coverage = verdict.exposure().coverage.filter(|all| {
             !verdict.has_symptoms() && (!all.hit.is_empty() || all.elections > Some(0))
@@ -215,6 +222,8 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             let noun = if nodes.len() > 1 { "nodes" } else { "node" };
             format!("{noun} {} crashed", Vec::from_iter(nodes).join(", "))
         }
+        _ if shows("repeated-job") => "a job ran twice".into(),
+        _ if shows("late-job") => "a job waited too long".into(),
         "invariants" => "an invariant was broken".into(),
         "assertions" => "an assertion in the server failed".into(),
         "procedures" => {

@@ -27,7 +27,6 @@ metrics! {
     "availability" {
         AnsweredPermille = "answered_permille",
         LoadMs = "load_ms",
-        LongestWriteGapMs = "longest_write_gap_ms",
         ReadP50Us = "read_p50_us",
         ReadP99Us = "read_p99_us",
         WritableAfterPermille = "writable_after_permille",

@@ -22,6 +22,7 @@ pub(crate) mod fingerprint;
 pub(crate) mod guesses;
 pub mod html;
 pub(crate) mod isolation;
+mod jobs;
 pub(crate) mod junit;
 pub(crate) mod known;
 pub(crate) mod ledger;

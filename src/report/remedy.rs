@@ -36,7 +36,7 @@ impl Remedy {
         let events = events(plan, &observed.settling.unwrap_or_default());
         Some(Self {
             prevention: match Losses::of(verdict).is_some() {
-                true => explained(advice(&durability, &events), &durability.unknown, &events),
+                true if plan.hits_only_workers() => vec!["Only the workers had faults, so the application lost this work. Complete a job only after its effect is stored.".to_owned()], true => explained(advice(&durability, &events), &durability.unknown, &events),
                 false => Vec::new(),
             },
             product: durability.product,

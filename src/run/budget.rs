@@ -74,7 +74,11 @@ pub(crate) struct Budget {
 pub(crate) fn rank(plan: &Scenario) -> usize {
     let label = plan.label.as_ref().filter(|_| plan.policy().is_of_set);
     let at = label.and_then(|label| FIRST.iter().position(|name| *name == label.fault));
-    at.unwrap_or(FIRST.len())
+    if plan.hits_only_workers() {
+        0
+    } else {
+        1 + at.unwrap_or(FIRST.len())
+    }
 }
 
 impl Pace {
@@ -195,7 +199,10 @@ impl Budget {
                 Some(crashes) if start >= SLOW_START => crashes.longest() + start * 2,
                 Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
                 None if plan.rounds().is_some() => plan.rounds().map_or(start, |all| {
-                    all.time().min(Duration::from_secs(90) + start * 20) + start
+                    all.time().min(
+                        Duration::from_secs(50) * u32::try_from(plan.data_count()).unwrap_or(1)
+                            + start * 20,
+                    ) + start
                 }),
                 None if fault.effect.is_directed() => Duration::from_secs(30) + start * 6,
                 None if fault.effect.nature().outage == Outage::Down => {

@@ -123,7 +123,9 @@ async fn record(
     let (mut version, mut hosts) = (None, BTreeMap::new());
     let (mut tested, mut taken) = (Duration::ZERO, None);
     let routes = Arc::<Directory>::default();
-    let opened = match tenure.is_new() && (plan.in_docker() || plan.in_pods()) {
+    let opened = match tenure.is_new() && (plan.in_docker() || plan.in_pods())
+        || plan.uses_lab() && !plan.can_resize()
+    {
         true => {
             display.phase("containers");
             plan.open_containers(nodes).await

@@ -152,7 +152,7 @@ fn fault_without_promotion(plan: &Scenario, place: usize) -> Option<Scenario> {
 
 fn fewer_nodes(plan: &Scenario, place: usize) -> Option<Scenario> {
     // Those that switches name may be needed.
-    let nodes = (2..plan.lab_size()?).nth(place)?;
+    let nodes = (2..plan.lab_size().filter(|_| plan.can_resize())?).nth(place)?;
     Some(changed(plan, |smaller| smaller.resize(nodes)))
 }
 

@@ -331,7 +331,19 @@ impl Standard {
                 only.contains(&name),
                 files.iter().any(|file| file.name == name),
             );
-            let obstacle = obstacle(&trial, base, needs_lab, is_file && !is_named);
+            let size = files
+                .iter()
+                .find(|file| file.name == name)
+                .and_then(Scenario::lab_size);
+            let size = size.filter(|size| {
+                base.can_watch_files()
+                    && !base.can_resize()
+                    && (*size == 1 && base.data_count() > 1
+                        || usize::from(*size) > base.data_count().max(3))
+            });
+            let obstacle = size
+                .map(|size| Obstacle::Key(format!("it needs a cluster of {size}")))
+                .or_else(|| obstacle(&trial, base, needs_lab, is_file && !is_named));
             let why = obstacle
                 .as_ref()
                 .map(|(Obstacle::Key(why) | Obstacle::Limit(why))| why.clone());
@@ -378,7 +390,7 @@ impl Standard {
                 )
             }));
         lacking.dedup();
-        if only.is_empty() && base.uses_lab() && !lacking.is_empty() {
+        if only.is_empty() && base.can_watch_files() && !lacking.is_empty() {
             set.left_out.push(format!(
                 "more operations would be tested with: {}",
                 lacking.join("; ")
@@ -402,8 +414,11 @@ fn obstacle(
     is_optional: bool,
 ) -> Option<Obstacle> {
     let limit = |why: &str| Some(Obstacle::Limit(why.to_owned()));
-    if needs_lab && !base.uses_lab() {
-        return limit("only a lab gets that");
+    if needs_lab && !base.uses_lab() && !base.can_watch_files() {
+        return limit("it needs a lab, or servers that schism starts over SSH");
+    }
+    if trial.needs_disks() && !base.uses_lab() {
+        return limit("only a lab has disks that schism may break");
     }
     if trial.needs_disks()
         && base.system.described().is_some()
@@ -438,7 +453,8 @@ fn waive_foreign(checklist: &mut Checklist, base: &Scenario) {
         return;
     };
     let (facts, is_attached) = (&system.explore, base.is_attached());
-    let is_recognized = system.known_database().is_some() && (is_attached || base.in_docker());
+    let is_recognized = system.known_database().is_some()
+        && (is_attached || system.compose_file().is_some() || base.in_docker());
     let is_own = |name: &str| {
         facts
             .claims
@@ -493,7 +509,7 @@ fn fitted(
     fit::faults(&mut trial);
     if let Some(size) = file
         .lab_size()
-        .filter(|size| *size > 3 && Some(*size) > base.lab_size())
+        .filter(|size| *size > 3 && Some(*size) > base.lab_size() && base.can_resize())
     {
         trial.resize(size);
         // Random minorities may all miss the leader. These have every node once.

@@ -150,7 +150,9 @@ impl SystemFile {
     pub(crate) fn is_equipped(&self) -> bool {
         !self.directory.as_os_str().is_empty()
             && self.client.drivers.is_empty()
+            && self.extends.is_none()
             && self.shipped_program().is_none()
+            && self.project_in_lab().len() >= self.services_in_lab().len()
     }
 
     /// Whether its directory is where some machine unpacked a shipped database.
@@ -171,6 +173,15 @@ impl SystemFile {
         if self.directory.as_os_str().is_empty() {
             self.directory = shipped::unpack(&self.name, images)?;
         }
+        if let Some(file) = self
+            .compose_file()
+            .filter(|_| self.project_in_lab().len() < self.services_in_lab().len())
+        {
+            self.find_project(&file).map_err(|cause| ImageError::Step {
+                what: format!("read {}", file.display()),
+                cause,
+            })?;
+        }
         if let Some(like) = self.shipped_program() {
             self.client.directory = Some(shipped::unpack(like, images)?);
         }
@@ -178,6 +189,16 @@ impl SystemFile {
         if !drivers.is_empty() {
             let layer = images.of_clients().provide(&drivers, progress)?;
             self.client.environment = drivers.environment(&layer);
+        }
+        if let Some(base) = self
+            .extends
+            .as_ref()
+            .filter(|name| shipped::files(name).is_some())
+        {
+            self.client.environment.insert(
+                shipped::BASE.to_owned(),
+                shipped::unpack(base, images)?.display().to_string(),
+            );
         }
         if !drivers.npm.is_empty() {
             self.client
@@ -421,6 +442,12 @@ impl SystemFile {
                 .map(|(name, value)| (name.clone(), secrets::reveal(value)))
                 .collect(),
         };
+        if let Some(service) = self.service_of(&node.name) {
+            target.vars.insert(
+                ALIASES.to_owned(),
+                Vec::from_iter(service.names.iter().map(|name| format!("{name}:{port}"))).join(" "),
+            );
+        }
         if let Some(container) = node.container() {
             let aliases = container
                 .names()

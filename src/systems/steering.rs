@@ -17,10 +17,10 @@ pub(crate) struct Steering {
     /// Nothing is invoked, or one operation at a time and slowly. Both give way while a fault waits for writes.
     pub is_quiet: Switch,
     pub trickles: Switch,
-/// A fault has begun or ended, or a round has gone on. The load turns it off again.
-pub has_news: Switch,
-/// Rounds only wait, so the load and the polls are sparse.
-pub idles: Switch,
+    /// A fault has begun or ended, or a round has gone on. The load turns it off again.
+    pub has_news: Switch,
+    /// Rounds only wait, so the load and the polls are sparse.
+    pub idles: Switch,
     /// Each such wait holds a clone.
     pub awaits_writes: std::sync::Arc<()>,
     /// Hardly anything is enqueued, so that queues run empty.
@@ -35,7 +35,11 @@ pub idles: Switch,
     pub large_written: Number,
 }
 
-impl Steering { pub(crate) fn is_awaited(&self) -> bool { std::sync::Arc::strong_count(&self.awaits_writes) > 1 } }
+impl Steering {
+    pub(crate) fn is_awaited(&self) -> bool {
+        std::sync::Arc::strong_count(&self.awaits_writes) > 1
+    }
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Switch(AtomicBool);

@@ -87,7 +87,14 @@ impl Scenario {
                 .then_some(Claim::READ_AFTER_WRITE),
         );
         claims.extend(objects.show_convergence().then_some(Claim::CONVERGENCE));
-        claims.into_iter().map(Claim::checker).collect()
+        let of_jobs = [super::jobs::RUNS_ONCE, super::jobs::RUNS_SOON]
+            .into_iter()
+            .filter(|_| objects == Objects::Sets);
+        claims
+            .into_iter()
+            .map(Claim::checker)
+            .chain(of_jobs)
+            .collect()
     }
 
     pub(super) fn validate_beside(&self) -> Result<(), String> {

@@ -29,6 +29,13 @@ pub struct Claim {
     settings: Settings,
 }
 
+/// Those of the library, and those of jobs.
+pub(crate) fn checkers() -> impl Iterator<Item = &'static About> + Clone {
+    static OF_JOBS: std::sync::LazyLock<[About; 2]> =
+        std::sync::LazyLock::new(super::jobs::checkers);
+    CHECKERS.iter().chain(&*OF_JOBS)
+}
+
 /// The claims whose words are not their checkers' names.
 const WORDS: [(&str, &str); 2] = [("no-lost-writes", "loss"), ("no-stale-reads", "stale")];
 
@@ -103,8 +110,7 @@ impl Claim {
 
     /// All claims without a bound, in the order of the tables.
     pub(crate) fn all() -> impl Iterator<Item = Self> {
-        CHECKERS
-            .iter()
+        checkers()
             .filter(|about| !about.names.is_empty())
             .map(|about| Self::of(about.name))
     }
@@ -162,7 +168,7 @@ impl Claim {
 
     /// What is known of its checker.
     pub(crate) fn about(self) -> &'static About {
-        let about = CHECKERS.iter().find(|about| about.name == self.checker);
+        let about = checkers().find(|about| about.name == self.checker);
         about.expect("claims are made of checkers")
     }
 
@@ -203,6 +209,8 @@ impl Claim {
 
 /// What a checker had to judge: its name, a figure of its, and what that counts.
 const MEASURES: &[(&str, &str, &str)] = &[
+    ("runs-once", "jobs", "job"),
+    ("runs-soon", "jobs", "job"),
     ("leases", "renewals", "renewal"),
     ("watch", "events", "delivered event"),
     ("invariants", "answers", "answer"),

@@ -33,7 +33,15 @@ impl Scenario {
     }
 
     /// The nodes with their containers in reach, until [`docker::release`]. It starts those of a Compose file.
-    pub(crate) async fn open_containers(&self, nodes: Vec<Node>) -> Result<Vec<Node>, String> {
+    pub(crate) async fn open_containers(&self, mut nodes: Vec<Node>) -> Result<Vec<Node>, String> {
+        if let Some(system) = self.system.described().filter(|_| self.uses_lab()) {
+            let addresses = Vec::from_iter(
+                nodes
+                    .iter()
+                    .filter_map(|node| system.service_of(&node.name)?.address),
+            );
+            crate::hosts::oci::launch::readdress(&mut nodes, &addresses).await?;
+        }
         let pods = Vec::from_iter(
             nodes
                 .iter()
@@ -58,12 +66,31 @@ impl Scenario {
     /// The role of each container, if runs start them.
     pub(crate) fn project(&self) -> Option<String> {
         let system = self.system.described()?;
-        let (file, hosts) = (system.compose_file()?, self.hosts(&[]));
+        let (file, hosts) = (
+            system.compose_file()?,
+            self.hosts(&Vec::from_iter(system.services_in_lab().iter().map(
+                |one| {
+                    crate::hosts::inventory::Host {
+                        vars: one
+                            .untested
+                            .iter()
+                            .map(|title| (UNTESTED.to_owned(), title.clone()))
+                            .collect(),
+                        ..crate::hosts::inventory::Host::local(&one.node)
+                    }
+                },
+            ))),
+        );
         let mut roles = system.roles();
         roles.sort_by_key(|role| role.name != system.data_role());
         let mut lines = vec![format!(
-            "Each run starts {} as a project of its own, and removes it.",
-            file.file_name()?.display()
+            "Each run starts {} {} of its own, and removes it.",
+            file.file_name()?.display(),
+            if self.uses_lab() {
+                "in a lab"
+            } else {
+                "as a project"
+            }
         )];
         for role in roles {
             let names = Vec::from_iter(

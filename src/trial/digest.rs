@@ -20,6 +20,7 @@ const SOURCES: [&str; 15] = [
 /// `node` is the program of the reference nodes.
 pub(crate) fn of(plans: &[Scenario], node: &Path) -> String {
     let (mut digest, mut names, mut files) = (Sha256::new(), BTreeSet::new(), Vec::new());
+    let mut images = BTreeSet::new();
     for plan in plans.iter().filter(|plan| names.insert(&plan.name)) {
         let mut portable = Scenario {
             seed: 0,
@@ -31,6 +32,18 @@ pub(crate) fn of(plans: &[Scenario], node: &Path) -> String {
             .into_iter()
             .for_each(|system| system.directory.clear());
         digest.update(portable.to_toml());
+        for image in plan
+            .images()
+            .iter()
+            .filter_map(|recipe| recipe.container())
+            .filter(|image| images.insert((*image).to_owned()))
+        {
+            digest.update(
+                crate::hosts::oci::Source::find(image)
+                    .and_then(|source| source.version())
+                    .unwrap_or_default(),
+            );
+        }
         for file in plan.files(node) {
             if !files.contains(&file) {
                 files.push(file);

@@ -3,7 +3,7 @@
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
 
-use checkers::{About, CHECKERS};
+use checkers::About;
 
 use crate::suggest;
 use crate::trial::claim::Claim;
@@ -24,9 +24,8 @@ impl FromStr for Wanted {
         if let Ok(claim) = name.parse::<Claim>() {
             return Ok(Self::Held(claim.to_string()));
         }
-        let anomalies = CHECKERS
-            .iter()
-            .flat_map(|checker| checker.names.iter().copied());
+        let anomalies =
+            crate::trial::claim::checkers().flat_map(|checker| checker.names.iter().copied());
         if anomalies.clone().any(|anomaly| anomaly == name) {
             return Ok(Self::Found(name.to_owned()));
         }
@@ -50,7 +49,7 @@ impl Wanted {
             Self::Held(claim) => claim.parse().into_iter().collect(),
             Self::Found(anomaly) => {
                 let can_name = |checker: &&About| checker.names.contains(&anomaly.as_str());
-                let checkers = CHECKERS.iter().filter(can_name);
+                let checkers = crate::trial::claim::checkers().filter(can_name);
                 let claims = checkers.filter_map(|checker| Claim::of_checker(checker.name));
                 claims.collect()
             }

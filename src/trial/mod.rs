@@ -16,6 +16,7 @@ pub(crate) mod expect;
 pub(crate) mod failover;
 mod faults;
 pub(crate) mod file;
+pub(crate) mod jobs;
 pub(crate) mod load;
 pub(crate) mod operations;
 mod own;

@@ -17,6 +17,23 @@ impl Scenario {
             .filter(|_| self.load.workload == COMMAND)
     }
 
+    pub(crate) fn has_late_effects(&self) -> bool {
+        self.system.is(|system| system.has_late_effects())
+    }
+
+    pub(crate) fn hits_only_workers(&self) -> bool {
+        let is_worker = |name: &String| {
+            self.system
+                .is(|system| system.workers().any(|role| role.name == *name))
+        };
+        self.has_late_effects()
+            && !self.faults.is_empty()
+            && self
+                .faults
+                .iter()
+                .all(|fault| fault.role.as_ref().is_some_and(is_worker))
+    }
+
     /// What judges such a load.
     pub(super) fn claim_of_batches(&self) -> Option<Claim> {
         self.batches()?;

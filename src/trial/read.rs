@@ -1,5 +1,7 @@
 //! Reads trial files and system files, also those of earlier releases.
 
+mod extends;
+
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
@@ -94,6 +96,13 @@ pub(super) fn system(path: &Path) -> Result<SystemFile, PlanError> {
         return text(path).map(|_| SystemFile::of_compose(path));
     }
     let mut system = ordered(&text(path)?, path)?;
+    if system.extends.is_some() {
+        let is_application = system.has_client();
+        system = ordered(&extends::whole(path, 0)?.to_string(), path)?;
+        if is_application && system.workers().next().is_some() {
+            system.client.late_effects.get_or_insert(true);
+        }
+    }
     system.group.iter_mut().for_each(older::separate);
     Ok(system)
 }
@@ -127,9 +136,11 @@ pub(crate) fn is_system_file(path: &Path) -> bool {
     };
     compose::is_file(path)
         || !file.contains_key("system")
-            && ["client", "hosts", "port", "process", "role", "steps"]
-                .iter()
-                .any(|key| file.contains_key(*key))
+            && [
+                "client", "extends", "hosts", "port", "process", "role", "steps",
+            ]
+            .iter()
+            .any(|key| file.contains_key(*key))
 }
 
 /// An error names the line, and what was probably meant.

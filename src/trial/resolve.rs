@@ -12,6 +12,7 @@ use super::scenario::{Control, Member, Purpose, Subject};
 use super::{PlanError, Scenario, SystemName, read};
 use crate::hosts::image::Recipe;
 use crate::hosts::inventory::{self, Host, Via};
+use crate::nemesis::effects::Kind;
 use crate::secrets;
 use crate::settings::{self, Span, is_default};
 use crate::systems::description::own::COMMAND;
@@ -54,6 +55,16 @@ impl Scenario {
             }
             SystemWord::File(name) => {
                 let mut system = read::system(&beside(name))?;
+                // Their commands may use the engine.
+                if let Some(group) = system.group.as_mut().filter(|_| {
+                    file.faults
+                        .iter()
+                        .any(|fault| matches!(fault.effect.kind(), Kind::Command | Kind::Failover))
+                }) {
+                    group
+                        .on
+                        .get_or_insert(crate::hosts::containers::Runtime::Engine);
+                }
                 let hosts = locate(&mut system, &beside(name))
                     .map_err(|reason| PlanError::meaning(beside(name), reason))?;
                 if !hosts.is_empty() {

@@ -45,6 +45,16 @@ impl Scenario {
     }
 
     pub(super) fn validate_roles(&self) -> Result<(), String> {
+        if !self.uses_lab()
+            && self
+                .system
+                .is(|system| system.roles().iter().any(|role| role.contained().is_some()))
+        {
+            return Err(
+                "process.image runs only in a lab; remove the hosts, or write process.run"
+                    .to_owned(),
+            );
+        }
         if let Some(count @ 1..) = self.system.described().map(|system| system.localhost.len())
             && !(self.uses_lab() && count == self.data_count())
         {

@@ -16,7 +16,7 @@ use crate::systems::description::SystemFile;
 use crate::systems::workload::Properties;
 
 /// Some bugs need a young cluster, and others an old one.
-const OF_ONE_CLUSTER: usize = 20;
+const OF_ONE_CLUSTER: usize = 40;
 
 impl Scenario {
     pub(crate) fn rounds(&self) -> Option<&Operations> {
@@ -122,12 +122,13 @@ impl Scenario {
 
     /// Unless the trial lists them.
     pub(crate) fn draw_rounds(&mut self, rng: &mut ChaCha8Rng) {
+        let count = OF_ONE_CLUSTER / if self.data_count() == 1 { 2 } else { 1 };
         if let Some((menu, rounds)) = self
             .menu()
             .zip(self.rounds_mut())
             .filter(|(_, rounds)| rounds.round.is_empty())
         {
-            rounds.round = (0..OF_ONE_CLUSTER).map(|_| menu.draw(rng)).collect();
+            rounds.round = (0..count).map(|_| menu.draw(rng)).collect();
         }
     }
 

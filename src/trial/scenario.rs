@@ -262,7 +262,7 @@ impl Scenario {
             if system.choose(options).is_ok() {
                 let of_roles = system.roles.iter().map(|role| system.fill_in(&role.image));
                 all.extend(Some(system.chosen_image()).filter(|image| !all.contains(image)));
-                all.extend(of_roles);
+                all.extend(of_roles.chain(system.container_images()));
             }
         }
         all
@@ -341,6 +341,14 @@ impl Scenario {
     /// Whether the run brings its own hosts.
     pub(crate) fn uses_lab(&self) -> bool {
         self.nodes.iter().all(|node| node.control == Control::Lab)
+    }
+
+    /// Whether it can have any number of nodes.
+    pub(crate) fn can_resize(&self) -> bool {
+        self.uses_lab()
+            && !self
+                .system
+                .is(|system| !system.services_in_lab().is_empty())
     }
 
     /// How many hosts it brings for the data.

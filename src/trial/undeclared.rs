@@ -65,7 +65,11 @@ impl Scenario {
         let fault = self.faults.iter().find(|fault| self.is_undeclared(fault));
         fault
             .map(|fault| Unpromised::Fault(fault.effect.harm()))
-            .or(self.lab_size().filter(is_new).map(Unpromised::Nodes))
+            .or(self
+                .lab_size()
+                .filter(|_| self.can_resize())
+                .filter(is_new)
+                .map(Unpromised::Nodes))
     }
 
     fn is_undeclared(&self, fault: &Fault) -> bool {

@@ -3,6 +3,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod applications;
 mod audit;
 mod conformance;
 mod crashes;
@@ -12,6 +13,7 @@ mod faults;
 mod findings;
 mod fresh;
 mod http;
+mod images;
 mod installed;
 mod lab;
 mod libraries;
@@ -22,6 +24,7 @@ mod own_rules;
 mod own_system;
 mod parallel;
 mod places;
+mod rounds;
 mod secrets;
 mod server;
 mod slurm;

@@ -22,8 +22,11 @@ inputs:
     description: Which part of the runs, as 2/3 for the second of three machines
     default: 1/1
   time:
-    description: The budget of the run, or "" for none. A part of several machines has none
-    default: 40m
+    description: The budget of the run, or "" for none
+    default: 10m
+  continues:
+    description: Set to true to go on with the seeds and crash points that this job's last run left
+    default: "false"
   attached:
     description: Set to true to agree that trials test attached clusters
     default: "false"
@@ -113,15 +116,18 @@ runs:
         TRIALS: ${{ inputs.trials }}
         PARTITION: ${{ inputs.partition }}
         BUDGET: ${{ inputs.time }}
+        CONTINUES: ${{ inputs.continues == 'true' && 'yes' || '' }}
         AGREES: ${{ inputs.attached == 'true' && 'yes' || '' }}
       # The next step reports the result, and takes known findings into account.
       run: |
         rm -f runs/latest
         code=0 share=(--part "$PARTITION")
-        if [ "$PARTITION" = 1/1 ]; then share=(${BUDGET:+--time "$BUDGET"}); fi
+        if [ "$PARTITION" = 1/1 ]; then share=(); fi
+        last=~/.cache/schism/last
         # shellcheck disable=SC2086 # a pattern may name several files
-        schism run --progress plain "${share[@]}" ${AGREES:+--yes} $TRIALS || code=$?
+        schism run --progress plain "${share[@]}" ${BUDGET:+--time "$BUDGET"} ${CONTINUES:+--after "$last"} ${AGREES:+--yes} $TRIALS || code=$?
         case $code in 0 | 1 | 2 | 3 | 4) ;; *) exit "$code" ;; esac
+        if [ -n "$CONTINUES" ]; then install -D -m 644 -t "$last" runs/latest/verdict.json; fi
     - uses: actions/cache/save@v6
       with:
         path: ~/.cache/schism

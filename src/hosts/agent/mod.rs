@@ -238,7 +238,7 @@ pub(crate) async fn install(node: &Node) -> Result<(), DbError> {
     }
 }
 
-pub(super) fn binary() -> PathBuf {
+pub(crate) fn binary() -> PathBuf {
     let on_path = || {
         let path = std::env::var_os("PATH")?;
         std::env::split_paths(&path)

@@ -23,7 +23,7 @@ pub(super) fn command(words: &[&str]) -> Command {
 }
 
 /// What `docker` prints.
-pub(super) fn call(words: &[&str]) -> Result<String, String> {
+pub(crate) fn call(words: &[&str]) -> Result<String, String> {
     printed(words[0], command(words).output())
 }
 
@@ -151,6 +151,34 @@ struct Network {
 }
 
 impl Inspected {
+    /// What an engine would say of it.
+    pub(crate) fn in_lab(own: &crate::hosts::oci::Container, is_done: bool) -> Self {
+        let mut words = own.words().into_iter();
+        Self {
+            path: words.next().unwrap_or_default(),
+            args: words.collect(),
+            state: State {
+                status: if is_done { "exited" } else { "running" }.to_owned(),
+                ..State::default()
+            },
+            config: Config {
+                image: own.image.clone(),
+                env: own
+                    .env
+                    .iter()
+                    .map(|(name, value)| format!("{name}={value}"))
+                    .collect(),
+                exposed_ports: own
+                    .ports
+                    .iter()
+                    .map(|port| (format!("{port}/tcp"), Data::Null))
+                    .collect(),
+                ..Config::default()
+            },
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn name(&self) -> &str {
         self.name.trim_start_matches('/')
     }

@@ -3,7 +3,7 @@
 //! Each container becomes a service of its own. Its network namespace belongs to a *holder*, so that its address, its
 //! names and its partitions outlast a kill.
 
-mod mounts;
+pub(super) mod mounts;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,7 +28,7 @@ const OF_NETWORK: [&str; 8] = [
 ];
 
 /// One container of the file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Unit {
     /// That of its service, with a number if there are replicas.
     pub name: String,
@@ -54,7 +54,7 @@ pub(super) fn holder(unit: &str) -> String {
     format!("{unit}-schism-network")
 }
 
-fn services(model: &Data) -> impl Iterator<Item = (&String, &Data)> + Clone {
+pub(super) fn services(model: &Data) -> impl Iterator<Item = (&String, &Data)> + Clone {
     model["services"].as_object().into_iter().flatten()
 }
 
@@ -264,7 +264,7 @@ pub(super) fn isolated(model: &Data, volumes: &Volumes, place: &Place<'_>) -> Re
 }
 
 /// The names by which the others know a container.
-fn aliases(model: &Data, unit: &Unit, project: &str) -> Vec<String> {
+pub(super) fn aliases(model: &Data, unit: &Unit, project: &str) -> Vec<String> {
     let Unit {
         service, number, ..
     } = unit;
@@ -302,7 +302,7 @@ fn name_on_networks(service: &mut Map<String, Data>, aliases: &[String]) {
 }
 
 /// Has what names a service name its containers.
-fn follow_units(service: &mut Map<String, Data>, units: &[Unit]) {
+pub(super) fn follow_units(service: &mut Map<String, Data>, units: &[Unit]) {
     let of = |name: &str| Vec::from_iter(units.iter().filter(|unit| unit.service == name));
     let started = json!({"condition": "service_started"});
     let plain = ["links", "depends_on"]

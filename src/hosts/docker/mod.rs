@@ -11,11 +11,12 @@ mod events;
 mod fleet;
 mod guardian;
 pub(crate) mod heal;
+pub(crate) mod in_lab;
 mod isolate;
 mod network;
 pub(crate) mod project;
 mod relay;
-mod settings;
+pub(crate) mod settings;
 pub(crate) mod sidecar;
 pub(crate) mod waiting;
 

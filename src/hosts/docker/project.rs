@@ -45,16 +45,7 @@ impl File {
             return Ok(Arc::clone(file));
         }
         engine::call(&["version"])?;
-        let model = compose::model(path)?;
-        isolate::check(&model)?;
-        if isolate::units(&model)
-            .iter()
-            .filter(|unit| unit.can_be_node)
-            .count()
-            < 2
-        {
-            return Err("it has fewer than two containers that could be nodes, so nothing is replicated; add the replicas as services".into());
-        }
+        let model = model(path)?;
         let mut file = Self {
             path: path.to_owned(),
             model,
@@ -204,28 +195,47 @@ impl File {
         };
         run().map_err(|error| format!("cannot run Compose: {error}"))?
     }
-
-    /// What Compose calls the project.
-    fn name(&self) -> String {
-        let of_directory = self
-            .path
-            .parent()
-            .and_then(Path::file_name)
-            .unwrap_or_default()
-            .to_string_lossy()
-            .to_lowercase();
-        let name = self.model["name"]
-            .as_str()
-            .map(str::to_owned)
-            .or_else(|| std::env::var("COMPOSE_PROJECT_NAME").ok());
-        name.unwrap_or(of_directory.replace(
-            |c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c),
-            "",
-        ))
-    }
 }
 
-pub(super) fn short_hash(bytes: &[u8]) -> String {
+/// What Compose calls the project.
+pub(super) fn name(path: &Path, model: &Data) -> String {
+    let of_directory = path
+        .parent()
+        .and_then(Path::file_name)
+        .unwrap_or_default()
+        .to_string_lossy()
+        .to_lowercase();
+    let name = model["name"]
+        .as_str()
+        .map(str::to_owned)
+        .or_else(|| std::env::var("COMPOSE_PROJECT_NAME").ok());
+    name.unwrap_or(of_directory.replace(
+        |c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c),
+        "",
+    ))
+}
+
+/// What Compose makes of a file that can be tested.
+pub(super) fn model(path: &Path) -> Result<Data, String> {
+    let model = compose::model(path)?;
+    isolate::check(&model)?;
+    if isolate::units(&model)
+        .iter()
+        .filter(|unit| unit.can_be_node)
+        .count()
+        < 2
+    {
+        return Err("it has fewer than two containers that could be nodes, so nothing is replicated; add the replicas as services".into());
+    }
+    Ok(model)
+}
+
+/// The same, once the engine has built and pulled its images.
+pub(super) fn with_images(path: &Path) -> Result<Data, String> {
+    Ok(File::read(path)?.model.clone())
+}
+
+pub(crate) fn short_hash(bytes: &[u8]) -> String {
     String::from_iter(
         Sha256::digest(bytes)[..4]
             .iter()
@@ -299,7 +309,7 @@ impl Project {
         made.map_err(|error| format!("cannot make {}: {error}", copies.display()))?;
         let place = Place {
             project: name,
-            original: &file.name(),
+            original: &self::name(&file.path, &file.model),
             sidecar_image: &image,
             copies: &copies,
         };

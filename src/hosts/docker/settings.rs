@@ -13,6 +13,33 @@ const MOST_BYTES: u64 = 1 << 20;
 /// Its variables, also those that a `NAME_FILE` stands for, and its flags. From now on their secrets are known, and that
 /// of its command or configuration file.
 pub(super) fn learn(node: &str, container: &Inspected) -> BTreeMap<String, String> {
+    learn_by(node, container, &|file| read(container, file))
+}
+
+pub(crate) async fn learn_in_lab(
+    launch: &crate::hosts::oci::launch::Launch<'_>,
+) -> BTreeMap<String, String> {
+    let (name, state) = (
+        &launch.container.name,
+        Inspected::in_lab(&launch.container, false),
+    );
+    let wanted = std::sync::Mutex::new(Vec::new());
+    learn_by(name, &state, &|file| {
+        super::fleet::held(&wanted).push(file.to_owned());
+        None
+    });
+    let mut files = BTreeMap::new();
+    for file in wanted.into_inner().unwrap_or_default() {
+        files.extend(launch.read(&file).await.map(|text| (file, text)));
+    }
+    learn_by(name, &state, &|file| files.get(file).cloned())
+}
+
+fn learn_by(
+    node: &str,
+    container: &Inspected,
+    read: &dyn Fn(&str) -> Option<String>,
+) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     for (name, value) in container
         .environment()
@@ -25,7 +52,7 @@ pub(super) fn learn(node: &str, container: &Inspected) -> BTreeMap<String, Strin
                 .any(|word| name.contains(word))
         };
         if let Some(name) = name.strip_suffix("_FILE").filter(is_for_login)
-            && let Some(text) = read(container, value)
+            && let Some(text) = read(value)
         {
             all.insert(name.to_owned(), text.trim_end_matches('\n').to_owned());
         }
@@ -40,7 +67,7 @@ pub(super) fn learn(node: &str, container: &Inspected) -> BTreeMap<String, Strin
         words
             .iter()
             .filter(move |word| is_wanted(word))
-            .filter_map(|file| read(container, file))
+            .filter_map(|file| read(file))
     };
     if let Some(secret) = files(|word| word.starts_with("/run/secrets/")).next() {
         all.insert(

@@ -38,6 +38,12 @@ impl Builder<'_> {
     /// Returns the names of the Debian packages that the layer holds or depends on.
     pub(super) fn build(&mut self, recipe: &Recipe) -> Result<String, ImageError> {
         let mut related = String::new();
+        if let Some(image) = recipe.container() {
+            (self.progress)(&format!("unpacking {image}"));
+            return crate::hosts::oci::unpack(image, self.files)
+                .map(|()| related)
+                .map_err(|error| ImageError::step(format!("unpack {image}"), error));
+        }
         if !recipe.packages.is_empty() {
             related = self.packages(&recipe.packages)?;
         }

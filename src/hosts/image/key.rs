@@ -53,7 +53,19 @@ pub(super) fn of(recipe: &Recipe, related: &str, python: Python) -> Result<Strin
     }
     for place in [&recipe.directory, &recipe.program].into_iter().flatten() {
         let failed = |error| ImageError::step(format!("read {}", place.display()), error);
-        contents(&mut hash, place).map_err(failed)?;
+        match recipe.container() {
+            Some(image) => put(
+                &mut hash,
+                format!(
+                    "{image} {}",
+                    crate::hosts::oci::Source::find(image)
+                        .and_then(|source| source.version())
+                        .map_err(failed)?
+                )
+                .as_bytes(),
+            ),
+            None => contents(&mut hash, place).map_err(failed)?,
+        }
     }
     let digest = hash.finalize();
     Ok(digest

@@ -28,6 +28,13 @@ pub(super) fn make_bridge() -> Result<(), LabError> {
     .map_err(|error| error.advise(&place::modules("bridge veth")))
 }
 
+/// Lets the control host reach a further address of a node. Call it only in a lab.
+pub(crate) fn route(address: std::net::IpAddr) -> Result<(), LabError> {
+    batch(&format!(
+        "route replace {address} dev {BRIDGE} src {CONTROL}\n"
+    ))
+}
+
 /// Every run begins by listing the rules of its hosts.
 pub(super) fn try_firewall() -> Result<(), LabError> {
     let listed =

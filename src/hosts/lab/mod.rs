@@ -53,7 +53,14 @@ mod union;
 
 #[cfg(not(target_os = "linux"))]
 pub use command::enter;
+#[cfg(target_os = "linux")]
+pub(crate) use link::route;
 pub(crate) use tools::find_tool;
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn route(_: std::net::IpAddr) -> Result<(), LabError> {
+    Err(LabError::step("add a route", "only Linux has labs"))
+}
 
 use std::fmt;
 use std::io::{BufRead, BufReader, Write};

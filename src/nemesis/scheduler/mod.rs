@@ -327,7 +327,10 @@ impl Scheduler {
         }
         let (stepped, mut state) = (shared.stepped.take(), board.state());
         let cut_off = state.cut_off();
-        shared.directory.cut_off(&cut_off); if stepped.has_ordered { shared.directory.steering.has_news.set(true); }
+        shared.directory.cut_off(&cut_off);
+        if stepped.has_ordered {
+            shared.directory.steering.has_news.set(true);
+        }
         shared.directory.steering.has_faults.set(
             state.faults.values().any(|live| live.partition.is_some())
                 || state.nodes.iter().any(|node| !node.layers.is_empty()),

@@ -162,6 +162,60 @@ impl<'r> Faults<'r> {
         }
     }
 
+    /// The first new leader that a fault had kept from a lost write: a sentence after a blank, and the steps that show it.
+    pub(super) fn promotion(
+        &self,
+        write: &Operation,
+        missed: Nanos,
+    ) -> Option<(String, Vec<Step>)> {
+        let (old, all) = (
+            write.node.as_ref()?,
+            crate::report::html::leaders::leads(&self.run.calls),
+        );
+        let own = all
+            .iter()
+            .rfind(|lead| lead.node == *old && lead.from <= write.ended)?;
+        let next = all.iter().find(|lead| {
+            lead.node != *old
+                && lead.from > own.from
+                && lead.to >= write.ended
+                && lead.from <= missed + JUST_AFTER
+        })?;
+        let separates = |window: &&Window| match [old, &next.node]
+            .map(|node| window.nodes.contains(node))
+        {
+            [true, false] => window.fault == "partition",
+            [false, true] => restarts(window) || ["partition", "pause"].contains(&&*window.fault),
+            _ => false,
+        };
+        let apart = self
+            .windows
+            .iter()
+            .filter(separates)
+            .find(|window| window.covers(write.ended))?;
+        // The old leader must have had no time to send it.
+        let deposing = self.windows.iter().rfind(|window| {
+            window.nodes.contains(old)
+                && began(window) <= next.from.min(ended(apart).saturating_add(JUST_AFTER))
+                && ended(window) >= write.ended
+        })?;
+        let mut steps = Vec::from(
+            [apart, deposing].map(|window| Step::meanwhile(began(window), self.words(window).0)),
+        );
+        steps.dedup_by_key(|step| step.at);
+        steps.push(Step::meanwhile(
+            next.from,
+            format!("{} said that it leads", next.node),
+        ));
+        Some((
+            format!(
+                " The replica {} was cut off from {old} during that write, and was promoted without it.",
+                next.node
+            ),
+            steps,
+        ))
+    }
+
     /// Which fault exposed a finding of that time, in a sentence.
     pub(super) fn suspect(&self, shape: &Shape, from: Nanos, to: Nanos) -> Option<String> {
         if let Some(crash) = self.run.verdict.exposure().crash {

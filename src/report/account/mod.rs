@@ -210,7 +210,16 @@ impl Account {
         if has_chain && finding.claim == Claim::PROCEDURES {
             moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to]));
         }
-        steps.extend(if has_chain { chain } else { thinned(between) });
+        let promotion = match &shape {
+            Shape::Lost { write, .. } => faults.promotion(write, to),
+            _ => None,
+        };
+        let (cause, decisive) = promotion.unzip();
+        steps.extend(if has_chain && cause.is_none() {
+            chain
+        } else {
+            decisive.unwrap_or_else(|| thinned(between))
+        });
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding
             .argument
@@ -224,7 +233,7 @@ impl Account {
             id: finding.id.clone(),
             rank: (rank(finding), shape.rank()),
             name,
-            gist,
+            gist: gist + cause.as_deref().unwrap_or_default(),
             reasons: if shown.is_empty() {
                 reasons.to_vec()
             } else {
@@ -234,7 +243,7 @@ impl Account {
                 .suspect(&shape, from, to)
                 // The SDKs do not record when an assertion failed.
                 .filter(|_| finding.claim != Claim::ASSERTIONS)
-                .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain),
+                .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain && cause.is_none()),
             steps,
             moments,
             key: key.map(str::to_owned),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use checkers::{CHECKERS, Verdict};
+use checkers::Verdict;
 use serde_json::Value;
 
 use super::Story;
@@ -23,7 +23,7 @@ pub(crate) fn method(story: &Story<'_>) -> Markup {
         page.add("<p>No checker ran on this run.</p>", &[]);
     }
     for (name, figures) in verdict.figures.iter().take(60) {
-        match CHECKERS.iter().find(|about| about.name == name) {
+        match crate::trial::claim::checkers().find(|about| about.name == name) {
             None => page.add(
                 r"<details><summary><code>{}</code>: a checker that this program does not
                 know</summary>",

@@ -25,6 +25,7 @@ mod markup;
 mod method;
 mod overview;
 pub mod pages;
+mod pairs;
 mod points;
 pub(crate) mod set;
 mod staleness;

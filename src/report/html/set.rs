@@ -82,6 +82,12 @@ pub(crate) fn page(set: &Set<'_>) -> String {
         r#"<section class="found" id="trials"><h2>Trials</h2>{}</section>"#,
         &[&table("Trials", "Trial|Verdict|Finding|Result", rows)],
     );
+    if let Some(played) = crate::report::rounds::Played::of_all(set.runs) {
+        page.add(
+            "<section><h2>Combinations</h2>{}</section>",
+            &[&super::pairs::grid(&played)],
+        );
+    }
     if let Some(all) = &set.situations {
         page.add(
             "<section><h2>Situations</h2>{}</section>",

@@ -325,6 +325,7 @@ impl<'a> Set<'a> {
         ));
         all.extend(
             [
+                super::jobs::Jobs::sentences(self.runs),
                 uncaught,
                 failover,
                 super::rounds::Played::of_all(self.runs)

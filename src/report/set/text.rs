@@ -8,6 +8,8 @@ use crate::report::{describe, isolation, situations, timeline};
 
 /// Also in a log, which has no width.
 const WIDEST: usize = 80;
+/// Of more trials that held, only the names are shown.
+const MOST_HELD: usize = 12;
 
 impl Set<'_> {
     /// The first screen, up to the command that repeats its example.
@@ -96,6 +98,29 @@ impl Set<'_> {
                 group[0].word.as_str(),
                 finding.unwrap_or_default()
             );
+            // The page has a row for each.
+            if group[0].word == crate::report::verdict::word::Word::Held && group.len() > MOST_HELD
+            {
+                let names = Vec::from_iter(group.iter().map(|row| {
+                    row.name
+                        .split(' ')
+                        .next()
+                        .unwrap_or_default()
+                        .trim_end_matches(|c: char| c.is_ascii_digit() || c == '-')
+                }));
+                let first = names
+                    .iter()
+                    .enumerate()
+                    .filter(|(at, name)| !names[..*at].contains(name));
+                text += &fold(
+                    &format!(
+                        "  {}\n",
+                        one_line(&Vec::from_iter(first.map(|(_, name)| *name)).join(", "))
+                    ),
+                    width,
+                );
+                continue;
+            }
             for row in group {
                 let remark = fold(
                     &one_line(&row.remark().replace('\n', " ")),

@@ -42,7 +42,9 @@ pub(super) struct Steered<'s, G> {
     /// How many operations are invoked together. Evenly spaced ones never overlap on a server that responds quickly.
     volley: u64,
     /// When a trickle has its next operation.
-    next_drop: Nanos,¶/// Only in rounds: when the load begins to idle.¶busy_until: Option<Nanos>,
+    next_drop: Nanos,
+    /// Only in rounds: when the load begins to idle.
+    busy_until: Option<Nanos>,
 }
 
 impl<'s, G> Steered<'s, G> {
@@ -61,12 +63,15 @@ impl<'s, G> Steered<'s, G> {
             rate: plan.load.rate,
             backlog: if plan.warms_up() { SECOND } else { Nanos::MAX },
             counted: None,
-            volley: if plan.rounds().is_some() || plan.warms_up() && plan.reach.contains(&Situation::Contention) {
+            volley: if plan.rounds().is_some()
+                || plan.warms_up() && plan.reach.contains(&Situation::Contention)
+            {
                 4
             } else {
                 1
             },
-            next_drop: 0, busy_until: plan.rounds().map(|_| Nanos::MAX),
+            next_drop: 0,
+            busy_until: plan.rounds().map(|_| Nanos::MAX),
             last_rate: None,
             may_mix: plan.load.has_registers() && plan.load.cas_keys != CasKeys::Own,
         }
@@ -79,11 +84,25 @@ impl<'s, G> Steered<'s, G> {
             false => (1, 0),
         };
         let steering = self.steering;
-if let Some(until) = &mut self.busy_until {
-if steering.has_news.is_on() { steering.has_news.set(false); *until = now + EVENTFUL.0; }
-steering.idles.set(now > *until && factor == 1 && !steering.grows.is_on() && !steering.drains.is_on() && !steering.is_awaited());
-}
-let rate = (self.rate).map(|rate| { let rate = if steering.idles.is_on() { (rate / EVENTFUL.1).max(rate.min(4)) } else { rate };
+        if let Some(until) = &mut self.busy_until {
+            if steering.has_news.is_on() {
+                steering.has_news.set(false);
+                *until = now + EVENTFUL.0;
+            }
+            steering.idles.set(
+                now > *until
+                    && factor == 1
+                    && !steering.grows.is_on()
+                    && !steering.drains.is_on()
+                    && !steering.is_awaited(),
+            );
+        }
+        let rate = (self.rate).map(|rate| {
+            let rate = if steering.idles.is_on() {
+                (rate / EVENTFUL.1).max(rate.min(4))
+            } else {
+                rate
+            };
             (rate.saturating_mul(factor).min(most).max(rate) * self.controller.percent)
                 .div_ceil(100)
         });
@@ -101,11 +120,18 @@ let rate = (self.rate).map(|rate| { let rate = if steering.idles.is_on() { (rate
 impl<G: Generator> Generator for Steered<'_, G> {
     fn next(&mut self, ctx: &mut Context<'_>) -> Next {
         let until = self.due(ctx.now).filter(|due| ctx.now < *due);
-        let steering = self.steering; let until = until.map(|due| if steering.idles.is_on() { due.min(ctx.now + REST_POLL * 4) } else { due }); let is_thin = steering.is_quiet.is_on()
+        let steering = self.steering;
+        let until = until.map(|due| {
+            if steering.idles.is_on() {
+                due.min(ctx.now + REST_POLL * 4)
+            } else {
+                due
+            }
+        });
+        let is_thin = steering.is_quiet.is_on()
             || steering.trickles.is_on()
                 && (ctx.free.len() < ctx.total || ctx.now < self.next_drop);
-        let rests = steering.rests.is_on()
-            || is_thin && !steering.is_awaited();
+        let rests = steering.rests.is_on() || is_thin && !steering.is_awaited();
         // A burst after it would overflow the server's queue of connections.
         self.counted.take_if(|_| rests);
         let until = until.or(rests.then_some(ctx.now + REST_POLL));

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use rand::seq::IndexedRandom;
-
 use crate::hosts::uncaught::is_continuation;
 use crate::store;
 

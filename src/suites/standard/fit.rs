@@ -33,6 +33,23 @@ pub(super) fn operations(trial: &mut Scenario, speaks: &[&str]) {
         let load = &mut trial.load;
         (load.keys, load.writes_per_key, load.read_percent) = (2, 100_000, Some(30));
     }
+    if trial.has_late_effects() {
+        // A job may run much later, so its set must still be read then. Workers that cannot keep up would seem to stall.
+        let load = &mut trial.load;
+        (load.keys, load.writes_per_key, load.read_percent, load.rate) = (
+            2,
+            100_000,
+            Some(15),
+            Some(load.rate.unwrap_or(u32::MAX).min(40)),
+        );
+        // The workers need time to follow a failover.
+        if let [fault] = &mut trial.faults[..]
+            && fault.reaction.heal_when.is_some()
+        {
+            fault.reaction.heal_delay =
+                fault.reaction.heal_delay.max(Some(Duration::from_secs(10)));
+        }
+    }
     if trial.system.is(|system| system.deploy) {
         let load = &mut trial.load;
         (load.cas_percent, load.delete_percent) =
@@ -157,6 +174,13 @@ pub(super) fn lower_thresholds(trial: &mut Scenario) {
 /// Why a trial runs only if `--only` names it.
 pub(super) fn unasked(trial: &Scenario) -> Option<String> {
     let system = trial.system.described()?;
+    if system.has_late_effects()
+        && trial.has_fault(Kind::Crashes)
+        && system.extends.is_some()
+        && trial.faults[0].effect.harm() != Kind::DiskError
+    {
+        return Some("that tests the database, and not the application".to_owned());
+    }
     let needs_failover = trial.reach.iter().any(|one| one.needs_failover());
     if needs_failover && trial.data_count() == 1 && system.deploy {
         return Some("no other node can take over".to_owned());

@@ -46,12 +46,22 @@ pub(super) fn files(base: &Scenario) -> Vec<Scenario> {
             }
             all.push(trial);
         };
-        match file.reach[0] {
+        let Some(situation) = file.reach.first() else {
+            for role in system.workers().filter(|_| system.has_late_effects()) {
+                add(format!("{}-{}", role.name, file.name), &|fault| {
+                    fault.role = Some(role.name.clone())
+                });
+            }
+            continue;
+        };
+        match situation {
             Situation::CutFromRole => {
                 for role in &others {
                     add(format!("{}-from-{}", file.name, role.name), &|fault| {
                         fault.effect.set_senders(vec![role.name.as_str().into()]);
-                        if Some(&role.name) == system.client.through.as_ref() {
+                        if Some(&role.name) == system.client.through.as_ref()
+                            || system.has_late_effects() && role.port == 0
+                        {
                             brief(fault);
                         }
                     });

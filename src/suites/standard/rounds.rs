@@ -6,15 +6,15 @@ use crate::trial::Scenario;
 
 /// The name of all of them.
 pub(super) const ALL: &str = "rounds";
-/// One node has fewer combinations.
-const CLUSTERS: (usize, usize) = (4, 16);
+/// One node has fewer combinations, and the user's hosts take one cluster at a time.
+const CLUSTERS: (usize, usize) = (4, 8);
 
 /// Settings are dealt and not drawn, since each kind has bugs of its own.
 pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
     let Some(system) = trial.system.described() else {
         return Vec::new();
     };
-    let count = if trial.data_count() == 1 {
+    let count = if trial.data_count() == 1 || !trial.uses_lab() || trial.has_late_effects() {
         CLUSTERS.0
     } else {
         CLUSTERS.1

@@ -205,6 +205,7 @@ impl SystemFile {
         for user in roles
             .iter()
             .flat_map(|role| &role.processes)
+            .filter(|process| !process.is_contained())
             .flat_map(|process| &process.user)
         {
             if !image.users.contains(user) {

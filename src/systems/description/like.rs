@@ -91,7 +91,11 @@ impl SystemFile {
 
     /// The shipped database that it is, or whose client it has.
     pub(crate) fn known_database(&self) -> Option<&'static Database> {
-        let names = [Some(&self.name), self.client.like.as_ref()];
+        let names = [
+            self.extends.as_ref(),
+            Some(&self.name),
+            self.client.like.as_ref(),
+        ];
         self.database().or_else(|| {
             names
                 .into_iter()
@@ -125,7 +129,16 @@ impl SystemFile {
 
     /// The shipped database whose client program it uses.
     pub(crate) fn shipped_program(&self) -> Option<&str> {
-        let like = self.client.like.as_deref()?;
+        let is_inherited = !self
+            .client
+            .program
+            .iter()
+            .any(|word| self.directory.join(word).is_file());
+        let like = self
+            .client
+            .like
+            .as_deref()
+            .or(self.extends.as_deref().filter(|_| is_inherited))?;
         let mut files = shipped::files(like)?.iter();
         files
             .any(|(file, _)| self.client.program.iter().any(|word| word == file))

@@ -1,6 +1,8 @@
 //! The file that describes a system of the user's own.
 
+mod application;
 mod facts;
+mod images;
 mod like;
 mod named;
 pub(crate) mod own;
@@ -45,10 +47,13 @@ pub(crate) const READ_THE_LEADER: &str =
 /// A system of the user's own: how to steer its nodes, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-#[schemars(title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["name", "client", "localhost"]}, {"required": ["name", "load"]}, {"required": ["hosts"]}]))]
+#[schemars(title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["name", "client", "localhost"]}, {"required": ["name", "load"]}, {"required": ["hosts"]}, {"required": ["extends"]}]))]
 pub(crate) struct SystemFile {
     /// What reports call it.
     pub name: String,
+    /// What it builds on: a shipped database, another system file or a Compose file. Beside further roles, that is the role `db`.
+    #[serde(alias = "like")]
+    pub extends: Option<String>,
     /// The port on which its nodes accept clients. Required, here or in the role that holds the data.
     pub port: u16,
     /// Its other ports, for replication or administration.
@@ -322,6 +327,9 @@ pub(crate) struct Client {
     /// `queue` then means at-least-once delivery, and a dequeue that times out explains no loss.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub redelivers: bool,
+    /// Whether `add` only submits a job, and `read-set` returns the jobs that ran. Default: true if a role without a port works beside
+    /// the database, in a file with `extends` or `redelivers`.
+    pub late_effects: Option<bool>,
     /// Which nodes are read at the end of a run. Default: each, but only a read that is known to be local supports
     /// `convergence`.
     pub final_reads: Option<FinalReads>,

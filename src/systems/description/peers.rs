@@ -117,6 +117,9 @@ impl SystemFile {
 
     /// Where the node at a position takes clients, if `localhost` says that.
     pub(crate) fn local_port(&self, node: usize) -> Option<u16> {
+        if let Some(service) = self.services_in_lab().get(node) {
+            return service.port;
+        }
         let column = self
             .localhost
             .iter()

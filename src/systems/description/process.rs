@@ -11,7 +11,7 @@ use crate::settings::is_default;
 /// Stands for all processes of a node.
 pub(crate) const ALL: &str = "all";
 
-/// A process of a node. Give exactly one of `run`, `unit`, `program` and `pid-file`. Several processes are
+/// A process of a node. Give exactly one of `run`, `image`, `unit`, `program` and `pid-file`. Several processes are
 /// `[process.NAME]`, and faults hit the first unless they name another.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
@@ -23,7 +23,20 @@ pub(crate) struct Process {
     /// A shell command that runs the server in the foreground. schism gives it a directory, keeps its output, and
     /// ends all its processes. It implies `deploy`, `logs` and the steps `start` and `wipe`.
     pub run: Option<String>,
-    /// The user that runs `run`; a lab creates it. Default: the login user.
+    /// A container image whose entry point runs the server, in a lab: an OCI layout or a saved archive, with `:NAME` if it has several, or an
+    /// image of Docker or Podman. `{option}` stands for an option.
+    pub image: Option<String>,
+    /// What replaces the image's command, as words of a shell.
+    pub command: Option<String>,
+    /// What replaces its entry point.
+    pub entrypoint: Option<Vec<String>>,
+    /// Its further variables. Their values can use those of steps.
+    #[serde(skip_serializing_if = "is_default")]
+    pub env: std::collections::BTreeMap<String, String>,
+    /// Whether it is the node's service in a Compose file.
+    #[serde(skip)]
+    pub is_service: bool,
+    /// The user that runs `run`; a lab creates it. Default: the login user, or that of `image`.
     pub user: Option<String>,
     /// It is the main process of this service of systemd.
     pub unit: Option<String>,
@@ -95,7 +108,11 @@ pub(super) mod written {
         let data = Data::deserialize(from)?;
         let tables = data.as_object().map(|keys| {
             (
-                keys.values().filter(|value| value.is_object()).count(),
+                keys.iter()
+                    .filter(|(key, value)| {
+                        value.is_object() && !(*key == "env" && keys.contains_key("image"))
+                    })
+                    .count(),
                 keys.len(),
             )
         });
@@ -129,6 +146,7 @@ impl Process {
     }
 
     fn check(&self) -> Result<(), String> {
+        self.check_image()?;
         let ways = [&self.run, &self.unit, &self.program, &self.pid_file];
         if ways.into_iter().flatten().count() != 1 {
             return Err("[process] needs exactly one of run, unit, program and pid-file".into());
@@ -146,6 +164,7 @@ impl Process {
         }
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
         match &self.user {
+            Some(_) if self.image.is_some() => Ok(()),
             Some(_) if self.run.is_none() => {
                 Err("process.user is the user of process.run; write that, or remove it".into())
             }

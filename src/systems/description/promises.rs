@@ -32,13 +32,18 @@ impl SystemFile {
 
     /// The claims that it states. Without any, the usual ones are assumed.
     pub(crate) fn claims(&self) -> Vec<String> {
-        if self.explore.claims.is_empty() {
+        let mut all: Vec<String> = if self.explore.claims.is_empty() {
             self.fitting_promises()
                 .flat_map(|promise| promise.claims.clone())
                 .collect()
         } else {
             self.explore.claims.clone()
-        }
+        };
+        all.extend(
+            Some("no-lost-writes".to_owned())
+                .filter(|claim| self.has_late_effects() && !all.contains(claim)),
+        );
+        all
     }
 
     /// A misspelt condition would silently drop its claims. An attached system takes its promises from a file with more options.

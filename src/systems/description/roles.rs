@@ -80,7 +80,7 @@ impl Role {
 
     /// Whether no fault is aimed at it, and its end is no crash.
     pub(crate) fn is_bystander(&self) -> bool {
-        self.name == OTHER && self.processes.is_empty()
+        self.name == OTHER && self.processes.iter().all(|process| process.is_service)
     }
 
     /// The working directory of its commands.
@@ -107,6 +107,13 @@ impl Role {
             .filter(|process| process.name.is_empty())
         {
             process.name.clone_from(&self.name);
+        }
+        for process in self
+            .processes
+            .iter_mut()
+            .filter(|process| process.is_contained() && process.run.is_none())
+        {
+            process.run = Some(process.launcher());
         }
         if !self.runs() {
             return;
@@ -173,6 +180,12 @@ impl SystemFile {
                 .into_iter()
                 .chain(role.upload.clone())
                 .collect();
+            if !self.services_in_lab().is_empty() && role.processes.is_empty() {
+                role.processes.push(Process {
+                    is_service: true,
+                    ..Process::default()
+                });
+            }
             role.complete();
         }
         roles
@@ -213,15 +226,22 @@ impl SystemFile {
 
     /// The node names of a lab, starting with its `data` data nodes.
     pub(crate) fn lab_nodes(&self, data: u8) -> Vec<String> {
+        let services = self
+            .services_in_lab()
+            .iter()
+            .map(|service| service.node.clone());
         let others = self
             .roles
             .iter()
             .filter(|role| role.name != self.data_role() && role.on.0.is_empty());
         let counts = others.map(|role| (&*role.name, role.nodes.unwrap_or(1)));
-        let counts = [("n", data)].into_iter().chain(counts);
+        let counts = [("n", if services.len() == 0 { data } else { 0 })]
+            .into_iter()
+            .chain(counts);
         Vec::from_iter(
-            counts
-                .flat_map(|(name, count)| (1..=count).map(move |number| format!("{name}{number}"))),
+            services.chain(counts.flat_map(|(name, count)| {
+                (1..=count).map(move |number| format!("{name}{number}"))
+            })),
         )
     }
 

@@ -11,6 +11,9 @@ use crate::hosts::image::{ImageError, Images};
 /// The file of a directory that describes the system.
 pub(super) const SYSTEM: &str = "system.toml";
 
+/// For steps on the control node: the directory of the shipped database that a file extends.
+pub(crate) const BASE: &str = "SCHISM_BASE";
+
 /// The names and texts of the files of a database.
 pub(crate) fn files(name: &str) -> Option<&'static [(&'static str, &'static str)]> {
     Some(&DATABASES.get(name)?.files)

@@ -53,7 +53,12 @@ impl Stage {
 
     /// Puts all on a node that the role needs before its first start.
     pub(super) async fn install(&self, node: &Node) -> Result<(), DbError> {
-        for (from, to) in &self.role().upload {
+        let role = self.role();
+        for (from, to) in role
+            .upload
+            .iter()
+            .filter(|(_, to)| role.contained().is_none() || to.starts_with(&role.directory()))
+        {
             let from = self.shared.options.directory.join(from);
             let files =
                 store::files_below(&from, to.as_ref()).map_err(|error| DbError::Artefact {
@@ -162,11 +167,21 @@ impl Operator {
         limit: Duration,
         empty: bool,
     ) -> Result<(), DbError> {
+        let is_project = !self.shared.options.services_in_lab().is_empty();
+        if is_project && self.starts_cluster() {
+            self.start_project(nodes).await?;
+        }
         for stage in self.stages() {
             let members =
                 Vec::from_iter(nodes.iter().filter(|node| stage.has_member(node)).cloned());
             let (steps, limit) = (&stage.role().steps, stage.ready_limit().max(limit));
-            if self.starts_cluster() {
+            if self.starts_cluster()
+                && !stage
+                    .role()
+                    .processes
+                    .iter()
+                    .any(|process| process.is_service)
+            {
                 on_all(&members, |node| stage.start(node)).await?;
             }
             on_all(&members, |node| stage.await_answer(node, limit)).await?;
@@ -318,7 +333,10 @@ impl Operator {
                 .all(|f| speaks.iter().any(|word| word == *f))
         });
         let Some((write, read)) = pair.filter(|_| {
-            shared.roles.len() > 1 || shared.options.steps.shard.is_some() || self.has_containers
+            shared.roles.len() > 1
+                || shared.options.steps.shard.is_some()
+                || self.has_containers
+                || shared.options.group.is_some()
         }) else {
             return Ok(());
         };

@@ -4,6 +4,7 @@ mod attached;
 mod backups;
 mod clean_up;
 mod clocks;
+mod containers;
 mod forming;
 mod fresh;
 mod health;
@@ -334,7 +335,11 @@ impl Operator {
                     // A slow step must leave the processor to the system under test.
                     let took = said.map_or(every, |_| asked.elapsed());
                     tokio::time::sleep(every.max(took)).await;
-for _ in 0..3 { if directory.steering.idles.is_on() && group.iter().any(is_leader) { tokio::time::sleep(EVERY).await; } }
+                    for _ in 0..3 {
+                        if directory.steering.idles.is_on() && group.iter().any(is_leader) {
+                            tokio::time::sleep(EVERY).await;
+                        }
+                    }
                 }
             }));
         }

@@ -122,7 +122,11 @@ impl Processes for Control {
     }
 
     fn stop_signal(&self) -> &'static str {
-        self.process.stop_signal.name()
+        if self.process.is_contained() {
+            "TERM"
+        } else {
+            self.process.stop_signal.name()
+        }
     }
 
     fn change_options(&self, node: &Node, options: &Chosen) {

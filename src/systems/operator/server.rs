@@ -80,7 +80,10 @@ pub(super) fn surroundings(system: &SystemFile, role: &Role) -> String {
     for (name, value) in found.iter().filter(|(name, _)| *name != "PATH") {
         text += &format!("export {name}={}\n", quote(value));
     }
-    text
+    text + &role
+        .contained()
+        .map(Process::container_variables)
+        .unwrap_or_default()
 }
 
 /// The file with the id of the shell that runs a command.
@@ -113,6 +116,9 @@ impl Stage {
     /// Makes the role's directory, and hands it to the server's user with all that it holds.
     pub(super) async fn furnish(&self, node: &Node) -> Result<(), DbError> {
         let servers = self.servers(node);
+        for server in &servers {
+            server.furnish_container().await?;
+        }
         let Some(server) = servers
             .iter()
             .min_by_key(|server| server.process.user.is_none())
@@ -120,12 +126,22 @@ impl Stage {
             return Ok(());
         };
         let script = format!(
-            "umask 022; mkdir -p {0} {HOME}/server && chown -Rh {1}: {0}",
+            "umask 022; mkdir -p {0} {HOME}/server && chown -{2}h {1}: {0}",
             self.role().directory(),
-            server.user()
+            server.user(),
+            if self.role().contained().is_some() {
+                ""
+            } else {
+                "R"
+            }
         );
+        // ES modules ignore NODE_PATH.
+        let links = self.shared.options.images_of(self.role()).iter().any(|image| !image.npm.is_empty()).then(|| format!(" || exit\n{}mkdir -p node_modules; IFS=:; for place in $NODE_PATH; do ln -s \"$place\"/* node_modules; done 2>/dev/null; :", self.surroundings(node)));
         server
-            .run("make the server's directory", script)
+            .run(
+                "make the server's directory",
+                script + &links.unwrap_or_default(),
+            )
             .await
             .map(drop)
     }
@@ -214,6 +230,7 @@ impl Server<'_> {
     }
 
     pub(super) async fn start(&self) -> Result<(), DbError> {
+        self.furnish_container().await?;
         let (state, output) = (self.state(), self.process.output().unwrap_or_default());
         // The command travels in a variable, so that its secrets are on no command line.
         let inner = quote("set -- \"$SCHISM_RUN\"; unset SCHISM_RUN; eval \"shift; $1\"");
@@ -251,6 +268,9 @@ impl Server<'_> {
         let mut words = said.split_whitespace();
         let cause = match words.next() {
             None => return Ok(()),
+            Some(status) if self.process.is_contained() => {
+                format!("its container exited with status {status}")
+            }
             Some("0") if words.next().is_some() || !self.listeners().await.is_empty() => {
                 "it detached, so its process is unknown; make process.run stay in the foreground, \
                  without & or a daemon option"
@@ -306,7 +326,11 @@ impl Server<'_> {
 
     /// Shell text for the user, in a script that runs as root.
     fn user(&self) -> String {
-        let named = self.process.user.as_deref();
+        let named = self
+            .process
+            .user
+            .as_deref()
+            .filter(|_| !self.process.is_contained());
         named.map_or("\"${SUDO_USER:-root}\"".to_owned(), quote)
     }
 

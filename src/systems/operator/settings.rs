@@ -18,11 +18,25 @@ impl Operator {
             return;
         }
         let mut server = Description::default();
-        if self.shared.programs.is_none()
+        // An application's client knows nothing of the settings.
+        let base = system
+            .extended()
+            .filter(|base| base.client.program.is_empty())
+            .and_then(|base| {
+                base.share_revealed(
+                    self.shared.nodes.clone(),
+                    crate::systems::described::ONE_CLIENT,
+                    "settings",
+                    Default::default(),
+                )
+                .ok()
+            });
+        let shared = base.as_ref().unwrap_or(&self.shared);
+        if shared.programs.is_none()
             || system.describes_itself()
             || held(&self.speaks).iter().any(|f| f == "describe")
         {
-            match self.shared.describe(leader, true, STEP_LIMIT).await {
+            match shared.describe(leader, true, STEP_LIMIT).await {
                 Ok(said) => server = said,
                 Err(why) => drop(server.unknown.insert("settings".to_owned(), why)),
             }
@@ -34,7 +48,9 @@ impl Operator {
         let mut settings = system.chosen();
         settings.retain(|name, _| remedies.iter().any(|remedy| remedy.when.contains_key(name)));
         settings.extend(server.settings);
-        let lab = (system.deploy && system.is_unpacked()).then_some(&*system.name);
+        let lab = (system.deploy && system.is_unpacked())
+            .then_some(&*system.name)
+            .or(system.extends.as_deref());
         let remedies = remedies.iter().filter_map(|remedy| {
             Some(Advice {
                 at: remedy.at,

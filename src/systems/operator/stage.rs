@@ -327,8 +327,38 @@ impl Stage {
             );
             set
         });
+        let data = self
+            .shared
+            .roles
+            .iter()
+            .find(|role| role.name == self.shared.options.data_role())
+            .filter(|_| self.shared.options.extends.is_some());
+        let for_drivers = data.into_iter().flat_map(|role| {
+            let at = |port: u16| {
+                endpoints(&Vec::from_iter(
+                    members(role).into_iter().map(|one| Target { port, ..one }),
+                ))
+            };
+            let url = self
+                .shared
+                .options
+                .known_database()
+                .and_then(|database| database.base().url.deployed.as_ref());
+            Vec::from_iter(
+                role.other_ports
+                    .iter()
+                    .map(|port| (format!("DB_ENDPOINTS_{port}"), at(*port)))
+                    .chain(url.map(|url| {
+                        (
+                            "DB_URL".to_owned(),
+                            url.replace("{endpoints}", &at(role.port)),
+                        )
+                    })),
+            )
+        });
         let set = variables
             .chain(groups)
+            .chain(for_drivers)
             .chain(held(&self.outputs).at(&node.name))
             .chain(own);
         set.map(|(name, value)| format!("export {name}={}\n", quote(&value)))
@@ -349,11 +379,16 @@ impl Stage {
         if !self.role().runs() {
             return String::new();
         }
+        server::surroundings(&self.system_on(node), self.role())
+    }
+
+    /// With the options that this node has now.
+    pub(super) fn system_on(&self, node: &Node) -> crate::systems::description::SystemFile {
         let mut system = self.shared.options.clone();
         for (name, value) in self.changed(node) {
             system.options.insert(name, Choice::Free(Word::Text(value)));
         }
-        server::surroundings(&system, self.role())
+        system
     }
 
     /// Runs a step for a node; what it printed.
@@ -376,12 +411,28 @@ impl Stage {
         limit: Duration,
     ) -> Result<String, RemoteError> {
         let mut text = self.variables(node, leader);
-        if !step.here {
+        let service = self
+            .role()
+            .contained()
+            .filter(|process| process.is_service && !step.here);
+        if service.is_some() {
+            text += &step.run;
+        } else if !step.here {
             text += &self.surroundings(node);
         } else {
             text += "unset ANTITHESIS_SDK_LOCAL_OUTPUT\n";
         }
-        text += &step.run;
+        match service {
+            // As on an engine.
+            Some(process) => {
+                text = format!(
+                    "SCHISM_STEP={} exec {} sh -c 'eval \"$SCHISM_STEP\"'",
+                    quote(&text),
+                    crate::hosts::oci::launch::inside(process.label())
+                )
+            }
+            None => text += &step.run,
+        }
         let limit = step.timeout.unwrap_or(limit);
         let done = match step.here {
             true => self.run_here(node, &text, limit).await,
@@ -593,10 +644,18 @@ impl Stage {
 
     /// Waits until a node answers. A server that has ended is not waited for.
     pub(super) async fn await_answer(&self, node: &Node, limit: Duration) -> Result<(), DbError> {
+        let restarts = std::sync::atomic::AtomicU32::new(0);
         let answers = until(limit, || async {
             let answers = self.answers(node).await;
             if let Err(ended) = self.check_servers(node).await {
-                return Ok(Err(ended));
+                return match self
+                    .restart_container(node, restarts.fetch_add(1, Ordering::Relaxed))
+                    .await
+                {
+                    Ok(true) => Err(format!("failed to {ended}")),
+                    _ if self.role().is_bystander() => Ok(Ok(())),
+                    _ => Ok(Err(ended)),
+                };
             }
             if let Some(container) = node
                 .container()

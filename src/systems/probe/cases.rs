@@ -142,11 +142,36 @@ impl Probe<'_> {
         let mut link = self.client();
         let case = self.case(subject, &mut link).await?;
         let result = self.done(&mut link, &case.request).await?;
-        let effects = until(TIMEOUT, || async {
-            Some(self.effects(&case).await?)
-                .filter(|effects| *effects > 0)
-                .ok_or_else(|| "it says ok, and no read shows its effect".to_owned())
-        });
+        let system = &self.shared.options;
+        if subject.f == "add"
+            && system.workers().next().is_some()
+            && self.effects(&case).await? == 0
+        {
+            let (mark, advice) = if system.has_late_effects() {
+                (
+                    Mark::Fine,
+                    "a job counts as lost if none runs for explore.recovery, unless the step settled fails",
+                )
+            } else {
+                (
+                    Mark::Open,
+                    "if it submits a job, write client.late-effects = true",
+                )
+            };
+            self.say(mark, format!("add takes effect late: {advice}"));
+        }
+        let effects = until(
+            if system.has_late_effects() {
+                READY_LIMIT
+            } else {
+                TIMEOUT
+            },
+            || async {
+                Some(self.effects(&case).await?)
+                    .filter(|effects| *effects > 0)
+                    .ok_or_else(|| "it says ok, and no read shows its effect".to_owned())
+            },
+        );
         fits(&Answer::Ok(result), effects.await?)
     }
 

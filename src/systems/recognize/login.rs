@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use crate::databases::Database;
-use crate::hosts::docker::Container;
 use crate::hosts::image::Images;
 use crate::secrets;
 use crate::settings;
@@ -12,7 +11,10 @@ use crate::systems::attach::url::Url;
 use crate::systems::description::{Choice, FinalReads, SystemFile, Word, shipped};
 
 /// Each URL by which a client may get in, the most likely first. A password stands there as its marker.
-pub(super) fn urls(database: &'static Database, nodes: &[(&str, &Container)]) -> Vec<Url> {
+pub(super) fn urls(
+    database: &'static Database,
+    nodes: &[(&str, &super::survey::Surveyed<'_>)],
+) -> Vec<Url> {
     let facts = &database.container;
     let variable = |names: &[String]| {
         let of_name = |name: &String| {

@@ -2,6 +2,7 @@
 //!
 //! `survey` looks at the running containers, and `login` finds a shipped client that gets into them.
 
+pub(crate) mod in_lab;
 mod login;
 mod survey;
 
@@ -13,8 +14,11 @@ use super::description::roles::{OTHER, Role};
 use super::description::{Client, SystemFile};
 use crate::hosts::connect;
 use crate::hosts::containers::Workload;
+use crate::hosts::containers::{Runtime, Service};
+use crate::hosts::docker::in_lab::Refusal;
 use crate::hosts::docker::project::Project;
 use crate::hosts::docker::{self, Opening, SERVICE, compose};
+use crate::hosts::image::Images;
 use crate::hosts::inventory::{Host, Via};
 use crate::settings::{self, Words};
 use crate::suggest;
@@ -28,17 +32,19 @@ const JOB: &str = "job";
 /// The variable of a host that names a database on it which is not under test.
 pub(crate) const UNTESTED: &str = "untested";
 
+/// The default of `hosts.on`.
+const ON: &str = "SCHISM_COMPOSE_ON";
 /// That of the main thread.
 const STACK: usize = 8 << 20;
 
 /// What a container is for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 struct Part {
     role: String,
     /// 0 if it is not known, or does not matter.
     port: u16,
     /// The database on it, if that is not the one under test.
-    untested: Option<&'static str>,
+    untested: Option<String>,
 }
 
 impl Part {
@@ -84,6 +90,51 @@ impl SystemFile {
     /// Makes hosts of the containers of `hosts.compose`, and fills in what the file leaves out. It starts the project
     /// to see that, unless it is attached. Of a server that it does not know, the client stays empty.
     pub(crate) fn take_containers(&mut self) -> Result<Vec<Host>, String> {
+        let chosen = std::env::var(ON)
+            .ok()
+            .map(|word| {
+                settings::of_data(word.into())
+                    .map_err(|_| format!("{ON} is neither lab nor engine; correct it"))
+            })
+            .transpose()?;
+        let chosen = self.group.as_ref().and_then(|group| group.on).or(chosen);
+        let Some((file, images)) = self
+            .compose_file()
+            .zip(Images::usual())
+            .filter(|_| chosen != Some(Runtime::Engine))
+        else {
+            return self.take_project(None);
+        };
+        let obstacle = self
+            .needs_engine()
+            .or((!crate::hosts::lab::IS_POSSIBLE).then(|| "only Linux has labs".to_owned()));
+        let why = match obstacle.map_or_else(
+            || docker::in_lab::read(&file, &images),
+            |why| Err(Refusal::NeedsEngine(why)),
+        ) {
+            Err(Refusal::Wrong(why)) => return Err(why),
+            Err(Refusal::NeedsEngine(why)) => why,
+            Ok(project) => match self.take_project(Some((&project, &images))) {
+                Err(why) => why,
+                taken => return taken,
+            },
+        };
+        if chosen.is_some() {
+            return Err(format!("it cannot run in a lab: {why}"));
+        }
+        docker::engine::call(&["version"])
+            .map_err(|absent| format!("it cannot run in a lab ({why}), and {absent}"))?;
+        tracing::warn!(
+            "it runs on the engine, without rounds, crash points, power loss and clock faults, since in a lab {why}"
+        );
+        self.take_project(None)
+    }
+
+    /// In a lab it returns no hosts.
+    fn take_project(
+        &mut self,
+        lab: Option<(&docker::in_lab::Project, &Images)>,
+    ) -> Result<Vec<Host>, String> {
         let group = self.group.clone().unwrap_or_default();
         let (file, own) = (
             self.directory
@@ -97,13 +148,19 @@ impl SystemFile {
         let mut all = match &own {
             None => group.containers(&self.directory)?,
             Some(file) => {
-                let project = Project::start(file)?;
-                let (nodes, others): (Vec<_>, Vec<_>) = project
-                    .units()
+                let units = match lab {
+                    Some((project, _)) => project.iter().map(|(unit, _)| unit.clone()).collect(),
+                    None => {
+                        let project = Project::start(file)?;
+                        let units = project.units();
+                        project.spare();
+                        units
+                    }
+                };
+                let (nodes, others): (Vec<_>, Vec<_>) = units
                     .into_iter()
                     .filter(|unit| !unit.is_guest)
                     .partition(|unit| unit.can_be_node);
-                project.spare();
                 jobs.extend(others.into_iter().map(|unit| unit.name));
                 let host = |name: &str| Host {
                     via: Via::Docker,
@@ -121,11 +178,21 @@ impl SystemFile {
         let data = self.client.role.clone().unwrap_or_else(|| DATA.to_owned());
         let is_complete = self.has_client() && parts.iter().flatten().any(|part| part.role == data);
         if own.is_some() || !is_complete {
-            parts = self
-                .survey(&all, parts, &data, own.as_deref())?
+            let port = self.role(&data).map_or(0, |role| role.port).max(self.port);
+            let wanted = Wanted {
+                given: parts,
+                data: data.clone(),
+                port: self.has_client().then_some(port),
+                is_starting: own.is_some(),
+            };
+            let (found, shipped) = match lab {
+                Some((project, images)) => in_lab::survey(project.clone(), wanted, images)?,
+                None => Self::survey(&all, wanted, own.as_deref())?,
+            };
+            shipped
                 .into_iter()
-                .map(Some)
-                .collect();
+                .for_each(|shipped| self.take_shipped(shipped));
+            parts = found.into_iter().map(Some).collect();
         }
         let mut roles = BTreeMap::<String, (Vec<String>, u16)>::new();
         let mut hosts = Vec::new();
@@ -146,7 +213,7 @@ impl SystemFile {
                 host.name += "-1";
             }
             host.vars
-                .extend(untested.map(|title| (UNTESTED.to_owned(), title.to_owned())));
+                .extend(untested.map(|title| (UNTESTED.to_owned(), title)));
             host.service_port = Some(port).filter(|port| *port != 0);
             roles
                 .entry(role)
@@ -157,7 +224,49 @@ impl SystemFile {
         }
         self.assign(roles, data);
         self.group = own.map(|_| Workload::of_compose(group.compose.unwrap_or_default(), jobs));
+        if lab.is_some() {
+            hosts.sort_by_key(|host| !self.carries(&host.name, self.data_role()));
+            let service = |mut host: Host| Service {
+                container: host.container.unwrap_or_default().split_off(SERVICE.len()),
+                node: host.name,
+                port: host.service_port,
+                untested: host.vars.remove(UNTESTED),
+            };
+            self.group.get_or_insert_default().in_lab = hosts.drain(..).map(service).collect();
+        }
         Ok(hosts)
+    }
+
+    /// A stored trial has neither the settings of its containers nor their secrets. A survey finds both again.
+    pub(super) fn find_project(&self, file: &Path) -> Result<(), String> {
+        let images = Images::usual()
+            .ok_or("there is no HOME to keep its images below; set SCHISM_IMAGES")?;
+        let project = docker::in_lab::read(file, &images)
+            .map_err(|(Refusal::Wrong(why) | Refusal::NeedsEngine(why))| why)?;
+        if let Some(gone) = self
+            .services_in_lab()
+            .iter()
+            .find(|one| self.service_of(&one.node).is_none())
+        {
+            return Err(format!(
+                "it has no service {} any more; run that file itself",
+                gone.container
+            ));
+        }
+        if crate::secrets::missing(&settings::to_data(self).to_string()).is_some() {
+            let given = vec![None; project.iter().filter(|(unit, _)| unit.can_be_node).count()];
+            in_lab::survey(
+                project,
+                Wanted {
+                    given,
+                    data: DATA.to_owned(),
+                    port: Some(self.port),
+                    is_starting: false,
+                },
+                &images,
+            )?;
+        }
+        Ok(())
     }
 
     /// What the file says of each container. `jobs` are known already.
@@ -209,20 +318,11 @@ impl SystemFile {
     }
 
     fn survey(
-        &mut self,
         all: &[(Host, String)],
-        given: Vec<Option<Part>>,
-        data: &str,
+        wanted: Wanted,
         file: Option<&Path>,
-    ) -> Result<Vec<Part>, String> {
+    ) -> Result<(Vec<Part>, Option<Self>), String> {
         let hosts = Vec::from_iter(all.iter().map(|(host, _)| host.clone()));
-        let port = self.role(data).map_or(0, |role| role.port).max(self.port);
-        let wanted = Wanted {
-            given,
-            data,
-            port: self.has_client().then_some(port),
-            is_starting: file.is_some(),
-        };
         let look = async {
             let nodes = docker::open(
                 connect::nodes(&hosts)?,
@@ -233,7 +333,15 @@ impl SystemFile {
                 },
             )
             .await?;
-            let found = Survey::new(&nodes, wanted).finish().await;
+            let found = Survey::new(
+                nodes
+                    .iter()
+                    .filter_map(|node| Some((node, survey::Surveyed::Engine(node.container()?))))
+                    .collect(),
+                wanted,
+            )
+            .finish()
+            .await;
             let project = docker::release(&nodes).await;
             project
                 .filter(|_| found.is_ok())
@@ -242,7 +350,7 @@ impl SystemFile {
             found
         };
         // A file can be read inside a runtime.
-        let (parts, shipped) = std::thread::scope(|scope| {
+        std::thread::scope(|scope| {
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build()
@@ -254,11 +362,7 @@ impl SystemFile {
             looking
                 .join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-        })?;
-        shipped
-            .into_iter()
-            .for_each(|shipped| self.take_shipped(shipped));
-        Ok(parts)
+        })
     }
 
     /// Takes the client of a shipped database, and what belongs to it. What the file says itself stays.

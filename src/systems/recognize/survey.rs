@@ -1,17 +1,18 @@
 //! Looks at containers until it is clear what each is for. A server counts as what it answers on its ports.
 
 mod groups;
+mod surveyed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+pub(super) use self::surveyed::Surveyed;
 use super::{COORDINATOR, JOB, Part};
 use crate::databases::{self, Database};
 use crate::hosts::Node;
-use crate::hosts::docker::engine::{self, Inspected};
+use crate::hosts::docker::engine::Inspected;
 use crate::hosts::docker::waiting::Waiting;
-use crate::hosts::docker::{Container, project};
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::sockets::{self, State};
 use crate::systems::description::SystemFile;
@@ -42,11 +43,12 @@ const PROXIES: [&str; 9] = [
 ];
 
 /// What the system file says.
-pub(super) struct Wanted<'a> {
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
+pub(super) struct Wanted {
     /// For each container.
     pub given: Vec<Option<Part>>,
     /// The role that holds the data.
-    pub data: &'a str,
+    pub data: String,
     /// The port of its own client, if it has one.
     pub port: Option<u16>,
     /// Whether the containers have just been started.
@@ -56,7 +58,7 @@ pub(super) struct Wanted<'a> {
 /// What is known of one container.
 struct Seen<'a> {
     node: &'a Node,
-    container: &'a Container,
+    container: Surveyed<'a>,
     state: Inspected,
     listens: BTreeSet<u16>,
     /// The peers of the connections that it has opened.
@@ -80,7 +82,7 @@ struct Reading {
 
 pub(super) struct Survey<'a> {
     seen: Vec<Seen<'a>>,
-    wanted: Wanted<'a>,
+    wanted: Wanted,
     /// The clients that have got in, by database.
     clients: BTreeMap<&'static str, SystemFile>,
 }
@@ -115,22 +117,13 @@ impl Seen<'_> {
             )
         });
         for (database, greeting) in all {
-            let response = self
-                .container
-                .connect(port)
-                .await
-                .ok()?
-                .exchange(&greeting.bytes(), RESPONSE)
-                .await;
+            let response = self.container.exchange(port, &greeting.bytes()).await?;
             if greeting
                 .response
                 .0
                 .is_match(&String::from_utf8_lossy(&response))
             {
-                return Some((
-                    port,
-                    (database, self.container.open_relay(port).await.ok()?),
-                ));
+                return Some((port, (database, self.container.endpoint(port).await?)));
             }
         }
         None
@@ -181,16 +174,14 @@ impl Seen<'_> {
 }
 
 impl<'a> Survey<'a> {
-    pub(super) fn new(nodes: &'a [Node], wanted: Wanted<'a>) -> Self {
-        let seen = nodes.iter().filter_map(|node| {
-            Some(Seen {
-                node,
-                container: node.container()?,
-                state: Inspected::default(),
-                listens: BTreeSet::new(),
-                calls: Vec::new(),
-                answers: BTreeMap::new(),
-            })
+    pub(super) fn new(all: Vec<(&'a Node, Surveyed<'a>)>, wanted: Wanted) -> Self {
+        let seen = all.into_iter().map(|(node, container)| Seen {
+            node,
+            container,
+            state: Inspected::default(),
+            listens: BTreeSet::new(),
+            calls: Vec::new(),
+            answers: BTreeMap::new(),
         });
         Self {
             seen: seen.collect(),
@@ -255,18 +246,10 @@ impl<'a> Survey<'a> {
     }
 
     async fn look(&mut self) -> Result<(), String> {
-        let states = engine::inspect(&Vec::from_iter(
-            self.seen
-                .iter()
-                .filter_map(|seen| seen.node.docker.as_deref()),
-        ))?;
-        if let Some(failure) = states
-            .iter()
-            .find_map(project::failure)
-            .filter(|_| self.wanted.is_starting)
-        {
-            return Err(failure);
-        }
+        let states = on_all(&self.seen, |seen| {
+            seen.container.state(self.wanted.is_starting)
+        })
+        .await?;
         let sockets = on_all(&self.seen, Seen::look).await?;
         for ((seen, state), (listens, calls)) in self.seen.iter_mut().zip(states).zip(sockets) {
             (seen.state, seen.listens, seen.calls) = (state, listens, calls);
@@ -318,7 +301,7 @@ impl<'a> Survey<'a> {
             .unwrap_or_default();
         let holds = |at: usize| self.may_hold_data(at) && self.seen[at].listens.contains(&port);
         let found =
-            (0..self.seen.len()).map(|at| holds(at).then(|| Part::new(self.wanted.data, port)));
+            (0..self.seen.len()).map(|at| holds(at).then(|| Part::new(&self.wanted.data, port)));
         let mut reading = self.complete(&Vec::from_iter(found));
         if self.wanted.port.is_none() {
             reading.patience = reading.patience.max(QUIET[1]);
@@ -401,7 +384,7 @@ impl<'a> Survey<'a> {
                     .answers
                     .values()
                     .next()
-                    .map(|(database, _)| database.title());
+                    .map(|(database, _)| database.title().to_owned());
             }
             reading
                 .unsettled

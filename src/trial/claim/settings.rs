@@ -29,7 +29,7 @@ struct Known {
     says: &'static str,
 }
 
-const KNOWN: [Known; 5] = [
+const KNOWN: [Known; 6] = [
     Known {
         checker: "bank",
         word: "total",
@@ -59,6 +59,12 @@ const KNOWN: [Known; 5] = [
         word: "slack",
         unit: Unit::Time,
         says: "how much earlier an id must have been given out to be below: how far clocks differ",
+    },
+    Known {
+        checker: "runs-soon",
+        word: "within",
+        unit: Unit::Time,
+        says: "how long a job may wait; left out, 30s",
     },
 ];
 
@@ -146,6 +152,7 @@ impl Settings {
             "ordered-ids" => Box::new(OrderedIds {
                 slack: self.time(checker, "slack").unwrap_or(0),
             }),
+            "runs-soon" => Box::new(crate::trial::jobs::RunsSoon(self.time(checker, "within"))),
             _ => return None,
         };
         Some(Box::new(Named { name, judge }))

@@ -71,6 +71,37 @@ impl Scenario {
     }
 
     fn check_workload(&self, calls: &Calls, budget: &Budget) -> Vec<Report> {
+        let mut ops = if self.has_late_effects() {
+            events(calls)
+        } else {
+            return self.check_calls(calls, budget);
+        };
+        ops.iter_mut().for_each(crate::trial::jobs::forget_repeats);
+        let mut reports = self.check_calls(
+            History::new(ops)
+                .map(|history| Calls::of(&history))
+                .as_ref()
+                .unwrap_or(calls),
+            budget,
+        );
+        // Its reads are late by design.
+        reports.retain(|report| {
+            Claim::of_checker(&report.checker).is_none_or(|claim| {
+                self.expect.contains_key(&claim)
+                    || !Claim::OF_FRESH_READS.contains(&claim) && claim.checker() != "set-full"
+            })
+        });
+        for report in &mut reports {
+            if let Some(claim) = Claim::of_checker(&report.checker)
+                .filter(|claim| claim.checker() == crate::trial::jobs::RUNS_ONCE)
+            {
+                *report = claim.judge().judge(calls, budget);
+            }
+        }
+        reports
+    }
+
+    fn check_calls(&self, calls: &Calls, budget: &Budget) -> Vec<Report> {
         let run = Checked {
             plan: self,
             calls,

@@ -129,10 +129,21 @@ impl<'a> Run<'a> {
         }
         let unmet =
             "met no operation: none was under way when it came, and none began while it lasted";
-        let has_met = |one: &Planned<'_>| one.start.is_some_and(|start| self.any_under_way(start.index, one.end.map_or(end, |undone| undone.index.min(end))));
-// Under a load that the controller has lowered, a short fault can fall between two operations.
-let has_met_again = self.plan.warms_up() && self.faults.iter().any(|other| other.entry == one.entry && has_met(other));
-if !has_met(one) && !has_met_again {
+        let has_met = |one: &Planned<'_>| {
+            one.start.is_some_and(|start| {
+                self.any_under_way(
+                    start.index,
+                    one.end.map_or(end, |undone| undone.index.min(end)),
+                )
+            })
+        };
+        // Under a load that the controller has lowered, a short fault can fall between two operations.
+        let has_met_again = self.plan.warms_up()
+            && self
+                .faults
+                .iter()
+                .any(|other| other.entry == one.entry && has_met(other));
+        if !has_met(one) && !has_met_again {
             return Some(format!("{one} {unmet}"));
         }
         if !one.record.proven {

@@ -63,14 +63,7 @@ class Handler(socketserver.StreamRequestHandler):
 
 
 entries = [json.loads(entry) for entry in os.fdopen(os.dup(JOURNAL))]
-if BUG == "drops-old":
-    entries = [entry for entry in entries if entry[1].rpartition("-")[0] == entries[-1][1].rpartition("-")[0]]
-if BUG == "worsens" and entries:  # only its first restart on this host sulks
-    BUG = "forgets" if os.path.exists("/var/tmp/sulked") else "sulks"
-    open("/var/tmp/sulked", "w").close()
-if BUG == "ages" and len({key.rpartition("-")[0] for _, key, _ in entries}) > 1:
-    print("ERROR: the journal is too old", flush=True)
-elif BUG != "forgets":
+if BUG != "forgets":
     for entry in entries:
         apply(*entry)
 socketserver.ThreadingTCPServer.allow_reuse_address = True

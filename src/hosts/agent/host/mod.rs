@@ -1,6 +1,7 @@
 //! The agent's server, and the command that passes requests to it.
 
 mod clock;
+mod container;
 mod copy;
 mod delay;
 mod files;
@@ -45,6 +46,12 @@ const NEW_BOOT_ID: &str = "/run/schism-agent/boot-id";
 pub(super) fn main() -> u8 {
     let done = match std::env::args_os().nth(2).unwrap_or_default().to_str() {
         Some("serve") => serve(),
+        Some("container") => {
+            return container::main().map_or_else(
+                |error| writeln!(io::stderr(), "{error}").map_or(1, |()| 126),
+                |()| 0,
+            );
+        }
         Some("trace-server") => run_traced(false),
         Some("trace-step") => run_traced(true),
         _ => pass_on(),
@@ -243,7 +250,10 @@ impl Server {
                 chains,
                 lease,
             } => self.tables().install(&table, &chains, lease)?.into(),
-            Reset(table) => { self.tables().reset(&table); serde_json::Value::Null }
+            Reset(table) => {
+                self.tables().reset(&table);
+                serde_json::Value::Null
+            }
             Count { table, removes } => {
                 let counters = self.tables().count(&table)?;
                 if removes {

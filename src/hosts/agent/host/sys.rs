@@ -422,6 +422,20 @@ pub(super) fn cover(target: &str, source: &str) -> io::Result<()> {
     Ok(mount_bind(source, target)?)
 }
 
+/// Gives this process mounts and a host name of its own, and the signals that a shell ignores in the background.
+pub(super) fn isolate() -> io::Result<()> {
+    // SAFETY: they take no pointer, install no handler, and leave descriptors alone.
+    check(unsafe {
+        libc::signal(libc::SIGINT, libc::SIG_DFL);
+        libc::signal(libc::SIGQUIT, libc::SIG_DFL);
+        libc::unshare(libc::CLONE_NEWNS | libc::CLONE_NEWUTS)
+    })?;
+    Ok(mount_change(
+        "/var/lib",
+        MountPropagationFlags::PRIVATE | MountPropagationFlags::REC,
+    )?)
+}
+
 /// Interrupts the system call in which a thread of this process waits.
 pub(super) fn wake(thread: &JoinHandle<()>) {
     extern "C" fn nothing(_: i32) {}

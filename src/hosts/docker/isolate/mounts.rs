@@ -167,18 +167,8 @@ impl<'a> Mounts<'a> {
         let settings = &self.model["services"][service];
         // A new volume belongs to the user of the image.
         let has_own_user = !settings["user"].is_null();
-        let settings = json!([
-            settings["command"],
-            settings["entrypoint"],
-            settings["environment"]
-        ])
-        .to_string();
-        let is_named = |file: &PathBuf| {
-            file.is_file()
-                && settings.contains(&*file.file_name().unwrap_or_default().to_string_lossy())
-        };
         if source.is_dir() && !mount.is_read_only && self.holds_data(service, &mount.target) {
-            let named = Vec::from_iter(entries(&source).filter(is_named));
+            let named = named_files(settings, &source);
             if named.is_empty() && !has_own_user {
                 return Ok(volume);
             }
@@ -241,6 +231,96 @@ impl<'a> Mounts<'a> {
             .chain(added.map(|name| (name.to_owned(), json!({"labels": labels}))))
             .collect()
     }
+}
+
+/// The files of a directory that the settings of a service name.
+fn named_files(service: &Data, directory: &Path) -> Vec<PathBuf> {
+    let settings = json!([
+        service["command"],
+        service["entrypoint"],
+        service["environment"]
+    ])
+    .to_string();
+    entries(directory)
+        .filter(|file| {
+            file.is_file()
+                && settings.contains(&*file.file_name().unwrap_or_default().to_string_lossy())
+        })
+        .collect()
+}
+
+/// Gives a container in a lab its volumes, and copies of the user's files. Hosts share no directory.
+pub(in super::super) fn in_lab(
+    model: &Data,
+    declared: &Volumes,
+    name: &str,
+    own: &mut crate::hosts::oci::Container,
+) -> Result<(), String> {
+    let (all, service) = (
+        Mounts::new(model, declared, Path::new("")),
+        &model["services"][name],
+    );
+    let mut left = MOST_BYTES / 16;
+    for written in service["volumes"].as_array().into_iter().flatten() {
+        let Some(mount) = Mount::of(written) else {
+            let list = if written["type"] == "tmpfs" {
+                &mut own.scratch
+            } else {
+                &mut own.volumes
+            };
+            list.extend(
+                written
+                    .as_str()
+                    .or(written["target"].as_str())
+                    .map(PathBuf::from),
+            );
+            continue;
+        };
+        let (source, target) = (Path::new(&mount.source), PathBuf::from(&mount.target));
+        let is_data = !mount.is_bind()
+            || !source.exists()
+            || source.is_dir()
+                && all
+                    .writer(&mount.source)
+                    .is_some_and(|(writer, first)| all.holds_data(writer, &first.target));
+        let users = super::units(model).into_iter().filter(|unit| {
+            mounts(&model["services"][&unit.service]).any(|other| other.source == mount.source)
+        });
+        if is_data && (users.count() > 1 || all.writer(&mount.source).is_none()) {
+            return Err(format!(
+                "the service {name} shares the volume {}",
+                mount.source
+            ));
+        } else if is_data {
+            let named = named_files(service, source)
+                .into_iter()
+                .filter(|_| mount.is_bind());
+            own.files.extend(
+                named.map(|file| (target.join(file.file_name().unwrap_or_default()), file)),
+            );
+            own.volumes.push(target);
+        } else if (source.is_dir() || source.is_file()) && fits(source, &mut left).is_some() {
+            own.files.insert(target, source.to_owned());
+        } else {
+            return Err(format!(
+                "the service {name} mounts {}, which cannot be copied to each host",
+                mount.source
+            ));
+        }
+    }
+    for (kind, place) in [("configs", "/"), ("secrets", "/run/secrets")] {
+        for one in service[kind].as_array().into_iter().flatten() {
+            let source = one.as_str().or(one["source"].as_str()).unwrap_or_default();
+            let file = model[kind][source]["file"]
+                .as_str()
+                .ok_or_else(|| format!("{source} under {kind} is no file"))?;
+            own.files.insert(
+                Path::new(place).join(one["target"].as_str().unwrap_or(source)),
+                file.into(),
+            );
+        }
+    }
+    Ok(())
 }
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> {

@@ -282,7 +282,12 @@ impl<'a, B: Backend> Scene<'a, B> {
         };
         let find = async {
             *leader = None;
-            while leader.is_none() && !is_over.get() { self.within(LEADER_POLL + ((board.now() - since) / 3).min(LEADER_POLL * 3), |_| is_over.get()).await;
+            while leader.is_none() && !is_over.get() {
+                self.within(
+                    LEADER_POLL + ((board.now() - since) / 3).min(LEADER_POLL * 3),
+                    |_| is_over.get(),
+                )
+                .await;
                 // A system without a leader refuses the question.
                 let Ok(found) = backend.leader(&near).await else {
                     break;

@@ -61,26 +61,26 @@ impl Survey<'_> {
     ) -> Result<(Servers, Vec<String>), String> {
         let servers = self.seen.iter().enumerate().flat_map(|(at, seen)| {
             seen.speaks(database)
-                .map(move |(port, relay)| (relay.port(), (at, port)))
+                .map(move |(port, relay)| ((relay.ip().to_string(), relay.port()), (at, port)))
         });
         let servers = BTreeMap::from_iter(servers);
-        let endpoints = Vec::from_iter(servers.keys().map(|port| ("127.0.0.1".to_owned(), *port)));
+        let endpoints = Vec::from_iter(servers.keys().cloned());
         let known = self.clients.remove(database.name).map(Ok);
         let urls = login::urls(
             database,
             &Vec::from_iter(
                 self.seen
                     .iter()
-                    .map(|seen| (&*seen.node.name, seen.container)),
+                    .map(|seen| (&*seen.node.name, &seen.container)),
             ),
         );
         let (mut best, mut most) = (None, 0);
         for system in known.into_iter().chain(urls.iter().map(login::system)) {
             let system = system?;
             let (found, mut errors) = system.describe(endpoints.clone(), true, QUIET[0]).await?;
-            for (relay, (at, _)) in &servers {
+            for ((address, relay), (at, _)) in &servers {
                 errors.iter_mut().for_each(|error| {
-                    *error = error.replace(&format!("127.0.0.1:{relay}"), &self.seen[*at].node.name)
+                    *error = error.replace(&format!("{address}:{relay}"), &self.seen[*at].node.name)
                 });
             }
             // A coordinator may need no password, and a cache may have another.
@@ -96,7 +96,7 @@ impl Survey<'_> {
                 self.clients.insert(database.name, system);
                 let found = found
                     .into_iter()
-                    .map(|((_, relay), server)| (servers[&relay], server));
+                    .map(|(relay, server)| (servers[&relay], server));
                 (best, most) = (Some((found.collect(), errors)), count);
             } else {
                 best.get_or_insert((Servers::new(), errors));
@@ -130,10 +130,10 @@ impl Survey<'_> {
             || server.port.is_some_and(|own| own != port);
         let passes_on = is_another || seen.has_proxy_name() || server.lacks_data && server.equals;
         match passes_on {
-            _ if self.is_given_data(at) && !server.lacks_data => Part::new(self.wanted.data, port),
+            _ if self.is_given_data(at) && !server.lacks_data => Part::new(&self.wanted.data, port),
             true if server.leads => Part::new(PROXY, port),
             false if server.lacks_data => Part::new(COORDINATOR, port),
-            false if self.may_hold_data(at) => Part::new(self.wanted.data, port),
+            false if self.may_hold_data(at) => Part::new(&self.wanted.data, port),
             _ => Part::new(OTHER, 0),
         }
     }
@@ -144,7 +144,7 @@ impl Survey<'_> {
         database: &'static Database,
     ) -> Result<(Reading, bool), String> {
         let (servers, errors) = self.describe(database).await?;
-        let (data, title) = (self.wanted.data, database.title());
+        let (data, title) = (&*self.wanted.data, database.title());
         let is_whole = self.has_whole_group(&servers);
         let found = (0..self.seen.len()).map(|at| {
             let parts =
@@ -158,7 +158,7 @@ impl Survey<'_> {
                                 && server.replica_count == 0 =>
                             {
                                 Part {
-                                    untested: Some(title),
+                                    untested: Some(title.to_owned()),
                                     ..Part::new(OTHER, 0)
                                 }
                             }

@@ -48,6 +48,7 @@ impl Names {
     }
 
     pub(super) fn is_data(&self, path: &Path) -> bool {
+        let path = as_seen(path);
         let bytes = path.as_os_str().as_bytes();
         let [b'/', ..] = bytes else { return false };
         if *self.last_data.borrow() == bytes {
@@ -68,7 +69,7 @@ impl Names {
 
     /// Whether a reboot removes it.
     pub(super) fn is_volatile(&self, path: &Path) -> bool {
-        is_below(path, &self.scope.volatile) && !is_below(path, &self.scope.ignored)
+        is_below(as_seen(path), &self.scope.volatile) && !is_below(path, &self.scope.ignored)
     }
 
     pub(super) fn of(&mut self, path: &Path, is_directory: bool) -> String {
@@ -76,9 +77,20 @@ impl Names {
             self.cache.clear();
         }
         let name = self.cache.entry((path.into(), is_directory));
-        name.or_insert_with(|| shorten(path, is_directory, &self.scope.nodes))
+        name.or_insert_with(|| shorten(as_seen(path), is_directory, &self.scope.nodes))
             .clone()
     }
+}
+
+/// A container sees its files without the path of its root.
+fn as_seen(path: &Path) -> &Path {
+    let below = path
+        .to_str()
+        .filter(|path| path.starts_with(crate::hosts::footprint::DATA))
+        .and_then(|path| path.split_once(crate::hosts::oci::ROOT));
+    below
+        .filter(|(_, own)| own.starts_with('/'))
+        .map_or(path, |(_, own)| Path::new(own))
 }
 
 fn is_below(path: &Path, places: &[String]) -> bool {

@@ -11,7 +11,7 @@ use crate::hosts::procfs;
 /// What start scripts are made of. These are part of a server only if a server runs them.
 const UTILITIES: &str = "sh ash bash dash ksh zsh busybox coreutils setpriv setsid runuser su sudo env nice nohup \
     timeout flock stdbuf taskset prlimit xargs find cat chmod chown cp dd install ln mkdir mktemp mv rm rmdir sed \
-    gawk mawk envsubst tar tee touch";
+    gawk mawk envsubst tar tee touch gosu su-exec tini dumb-init lab-agent";
 
 #[derive(Clone, Copy, Default)]
 struct Origin {

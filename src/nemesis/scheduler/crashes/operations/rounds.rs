@@ -77,7 +77,8 @@ impl<'a, B: Backend> Operator<'a, B> {
 
     fn press(&self, load: Pressure) {
         let steering = self.steering();
-        steering.has_news.set(true); steering.is_quiet.set(load == Pressure::Quiet);
+        steering.has_news.set(true);
+        steering.is_quiet.set(load == Pressure::Quiet);
         steering.trickles.set(load == Pressure::Trickle);
         steering.drains.set(load == Pressure::Drain);
         steering.surges.set(false);
@@ -191,7 +192,11 @@ impl<'a, B: Backend> Operator<'a, B> {
             .failover
             .max(was_leader.then(|| self.now() - begun));
         let is_far = matches!(missed, Missed::Snapshot | Missed::Everything)
-            && self.steering().surges.during(self.steering().only_writes.during(self.write(WRITES.1))).await;
+            && self
+                .steering()
+                .surges
+                .during(self.steering().only_writes.during(self.write(WRITES.1)))
+                .await;
         let mut has_election =
             matches!(missed, Missed::Election | Missed::Everything) && self.elects();
         if has_election && !was_leader {

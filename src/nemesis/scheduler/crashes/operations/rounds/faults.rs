@@ -53,7 +53,8 @@ impl<B: Backend> Operator<'_, B> {
             }
             Pressure::Steady | Pressure::Large => {}
         }
-        self.steering().has_news.set(true); self.director.aim.by = round.fault.harm().unwrap_or_default();
+        self.steering().has_news.set(true);
+        self.director.aim.by = round.fault.harm().unwrap_or_default();
         // The time within which the fault comes, and for which a trap waits.
         let (during, window) = match moment {
             When::Start => return Box::pin(self.strike_start(round, victim)).await,

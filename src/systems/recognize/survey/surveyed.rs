@@ -1,0 +1,139 @@
+//! A container as the survey sees it, on an engine or in a lab.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use super::RESPONSE;
+use crate::hosts::docker::engine::Inspected;
+use crate::hosts::docker::{Container, project, settings};
+use crate::hosts::oci::launch::{self, Launch};
+use crate::hosts::remote::Command;
+use crate::hosts::sockets::{self, Socket};
+
+pub(in super::super) enum Surveyed<'a> {
+    Engine(&'a Container),
+    Lab {
+        launch: &'a Launch<'a>,
+        hosts: &'a [(IpAddr, Vec<String>)],
+        settings: BTreeMap<String, String>,
+        restarts: AtomicU32,
+    },
+}
+
+impl<'a> Surveyed<'a> {
+    pub(in super::super) async fn in_lab(
+        launch: &'a Launch<'a>,
+        hosts: &'a [(IpAddr, Vec<String>)],
+    ) -> Self {
+        Self::Lab {
+            launch,
+            hosts,
+            settings: settings::learn_in_lab(launch).await,
+            restarts: AtomicU32::new(0),
+        }
+    }
+
+    /// With `must_start`, an error if it has failed.
+    pub(super) async fn state(&self, must_start: bool) -> Result<Inspected, String> {
+        match self {
+            Self::Engine(container) => {
+                let state = container.inspect().await?;
+                project::failure(&state)
+                    .filter(|_| must_start)
+                    .map_or(Ok(state), Err)
+            }
+            Self::Lab {
+                launch,
+                hosts,
+                restarts,
+                ..
+            } => {
+                let status = launch.status().await?;
+                if let Some(status @ 1..) = status {
+                    let count = restarts.fetch_add(1, Ordering::Relaxed);
+                    if !launch.container.restarts || count >= launch::RESTARTS {
+                        return Err(launch
+                            .failure(&format!("failed with exit status {status}"))
+                            .await);
+                    }
+                    tokio::time::sleep(launch::backoff(count)).await;
+                    launch.spawn(hosts.to_vec()).await?;
+                }
+                Ok(Inspected::in_lab(&launch.container, status == Some(0)))
+            }
+        }
+    }
+
+    pub(super) async fn sockets(&self) -> Result<Vec<Socket>, String> {
+        match self {
+            Self::Engine(container) => container.sockets().await,
+            Self::Lab { launch, .. } => {
+                let table = launch.run(Command::shell("cat /proc/net/tcp*")).await?;
+                // That is the host's sshd.
+                Ok(table
+                    .lines()
+                    .filter_map(sockets::parse)
+                    .filter(|socket| socket.local.port() != 22)
+                    .collect())
+            }
+        }
+    }
+
+    /// What it responds at once.
+    pub(super) async fn exchange(&self, port: u16, bytes: &[u8]) -> Option<Vec<u8>> {
+        if let Self::Engine(container) = self {
+            return Some(
+                container
+                    .connect(port)
+                    .await
+                    .ok()?
+                    .exchange(bytes, RESPONSE)
+                    .await,
+            );
+        }
+        let (mut stream, mut response) = (
+            TcpStream::connect(self.endpoint(port).await?).await.ok()?,
+            Vec::with_capacity(1 << 14),
+        );
+        stream.write_all(bytes).await.ok()?;
+        drop(tokio::time::timeout(RESPONSE, stream.read_buf(&mut response)).await);
+        Some(response)
+    }
+
+    /// Where a client reaches that port.
+    pub(super) async fn endpoint(&self, port: u16) -> Option<SocketAddr> {
+        match self {
+            Self::Engine(container) => container.open_relay(port).await.ok(),
+            Self::Lab { launch, .. } => Some((launch.node.address, port).into()),
+        }
+    }
+
+    pub(super) fn names(&self) -> Vec<String> {
+        match self {
+            Self::Engine(container) => container.names(),
+            Self::Lab { launch, .. } => [
+                &launch.container.names[..],
+                &[launch.node.address.to_string()],
+            ]
+            .concat(),
+        }
+    }
+
+    pub(in super::super) fn setting(&self, name: &str) -> Option<String> {
+        match self {
+            Self::Engine(container) => container.setting(name),
+            Self::Lab { settings, .. } => settings.get(name).cloned(),
+        }
+    }
+
+    pub(super) fn last_words(&self) -> String {
+        match self {
+            Self::Engine(container) => container.last_words(),
+            Self::Lab { .. } => String::new(),
+        }
+    }
+}

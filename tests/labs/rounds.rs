@@ -1,0 +1,51 @@
+//! Rounds on small stores.
+
+use crate::defaults::{RAFT, STORE, finds, run};
+use crate::support::program::{has, output};
+
+#[test]
+fn a_round_finds_what_needs_all_its_ingredients() {
+    let action = (
+        "nodes = 1",
+        "nodes = 1\nexplore = { recovery = '5s', actions.tidy = 'rm -f wal snapshot' }",
+    );
+    let place = run(STORE, &[action], "--plan", 0, &["rounds-1"]);
+    for (round, code, part) in [
+        ("fault = 'pause'", 0, "1 round of register covered"),
+        ("aftermath = 'stop-all'", 1, "lost"),
+    ] {
+        place.file(
+            "t.toml",
+            &format!("name = 't'\nsystem = 'system.toml'\nload = {{ workload = 'register', clients = 4, rate = 100, writes-per-key = 2, time = '2m', until-recovered = true }}\n\
+                      fault = [{{ kind = 'rounds', at = '1s', round = [{{ load = 'quiet', procedure.action = 'tidy', {round} }}] }}]"),
+        );
+        let said = output(
+            code,
+            place
+                .command("run t.toml --follow-up 0s")
+                .envs(std::env::vars()),
+        );
+        has(&Vec::from_iter(said.split_whitespace()).join(" "), &[part]);
+    }
+}
+
+#[test]
+fn drawn_rounds_find_forgotten_deletes() {
+    finds(
+        STORE,
+        &[("\"none\"", "\"forgets-deletes\"")],
+        "rounds --follow-up 0s",
+        &["VIOLATED"],
+    );
+}
+
+#[test]
+fn a_correct_raft_store_holds_in_drawn_rounds() {
+    run(
+        RAFT,
+        &[],
+        "--only rounds-1,rounds-2",
+        0,
+        &["pairs of ingredients"],
+    );
+}
