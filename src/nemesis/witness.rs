@@ -45,6 +45,9 @@ const OBSERVE: Library = Library(&[include_str!("scripts/observe.sh")]);
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Seen {
+    /// The nodes that exited at each of several starts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub never_started: Vec<String>,
     /// How many nodes were observed to the end, or until a fault that may end them.
     pub nodes: usize,
     /// Why a node could not be observed.
@@ -599,6 +602,12 @@ impl Witness {
             how: "its log has a fatal line".to_owned(),
             log: vec![line],
         }));
+    }
+
+    pub(super) fn note_failed_starts(&self, part: usize) {
+        held(&self.seen)
+            .never_started
+            .push(self.name(part).to_owned());
     }
 
     pub(super) fn note_crashes(&self, tally: Tally) {

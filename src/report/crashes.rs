@@ -46,6 +46,8 @@ pub(crate) struct Exposure {
     #[serde(skip_serializing_if = "is_default")]
     pub lost_keys: usize,
     #[serde(skip_serializing_if = "is_default")]
+    pub never_started: Vec<String>,
+    #[serde(skip_serializing_if = "is_default")]
     pub played: Option<super::rounds::Played>,
     #[serde(skip_serializing_if = "is_default")]
     pub jobs: Option<super::jobs::Jobs>,
@@ -136,6 +138,7 @@ impl Exposure {
                 .len(),
             },
             proved: seen.proved(),
+            never_started: seen.never_started.clone(),
             jobs: super::jobs::Jobs::of(plan, calls, verdict),
             played: super::rounds::Played::of(plan, &seen),
             // A new version that does not start cannot name itself.

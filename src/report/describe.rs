@@ -215,6 +215,11 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
                 .iter()
                 .filter_map(|id| verdict.finding(id)?.key.as_deref());
             let nodes: BTreeSet<&str> = crashes.map(|node| node.trim_matches('"')).collect();
+            if let [node] = &verdict.exposure().never_started[..]
+                && nodes.iter().all(|one| one == node)
+            {
+                return format!("node {node} never starts again");
+            }
             // The row of a campaign has no keys.
             if nodes.is_empty() {
                 return "a node crashed".into();

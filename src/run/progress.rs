@@ -134,7 +134,7 @@ impl Display {
         let progress = &self.total(progress);
         match self.mode {
             Mode::Live => self.show(|view| view.take(progress.now, ops)),
-            Mode::Line => {
+            Mode::Line | Mode::Plain if self.mode == Mode::Line || self.relay.is_some() => {
                 let text = line(&self.title, &self.phase, progress);
                 self.redraw(text);
             }
@@ -143,7 +143,7 @@ impl Display {
                 self.say(&line(&self.title, &self.phase, progress));
             }
             Mode::Json => self.events(progress),
-            Mode::Plain | Mode::Auto | Mode::None => {}
+            Mode::Plain | Mode::Line | Mode::Auto | Mode::None => {}
         }
     }
 

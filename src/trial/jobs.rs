@@ -253,9 +253,25 @@ mod tests {
                     .all(|(began, _, _, value)| count(value) > 0 || run >= *began)
             });
             let most = calls[1..].iter().map(|call| count(&call.3)).max().unwrap();
-            let mut ops = Vec::from_iter(calls.iter().enumerate().flat_map(|(process, (began, ended, f, value))| {
-                [(began, "invoke", json!(value.as_i64())), (ended, "ok", value.clone())].map(|(time, kind, value)| serde_json::from_value::<Op>(json!({"index": 0, "time": time, "process": process, "type": kind, "f": f, "key": "s", "value": value})).unwrap())
-            }));
+            let mut ops = Vec::from_iter((0..).zip(&calls).flat_map(
+                |(process, (began, ended, f, value))| {
+                    [
+                        (began, Kind::Invoke, json!(value.as_i64())),
+                        (ended, Kind::Ok, value.clone()),
+                    ]
+                    .map(|(time, kind, value)| Op {
+                        index: 0,
+                        time: *time,
+                        process: checkers::history::Process::Client(process),
+                        kind,
+                        f: checkers::history::F::new(f),
+                        key: None,
+                        value: serde_json::from_value(value).unwrap(),
+                        node: None,
+                        error: None,
+                    })
+                },
+            ));
             ops.sort_by_key(|op| op.time);
             (0..).zip(&mut ops).for_each(|(index, op)| op.index = index);
             let calls = Calls::of(&checkers::history::History::new(ops).unwrap());

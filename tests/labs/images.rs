@@ -36,7 +36,7 @@ fn with_image() -> Place {
 fn system(keys: &str) -> String {
     format!(
         "name = 'store'\nport = 7000\nexplore.survives = ['power-loss']\nexplore.recovery = '5s'\n{keys}\n[client.http]{}",
-        STORE.1.split_once("[client.http]").unwrap().1
+        STORE.1.split_once("[client.http]").expect("it has one").1
     )
 }
 

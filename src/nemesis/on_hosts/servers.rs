@@ -187,6 +187,7 @@ impl Servers for OnHosts {
             }
         }
         self.witness.note_crash(site.part(), how).await;
+        self.witness.note_failed_starts(site.part());
         Ok(())
     }
 }

@@ -46,6 +46,8 @@ pub(crate) struct Account {
     /// The nodes that gave its responses, or that crashed.
     accused: Vec<String>,
     is_crash: bool,
+    /// Whether the gist says why it happened.
+    has_cause: bool,
 }
 
 pub(crate) struct Step {
@@ -256,6 +258,7 @@ impl Account {
                 ),
                 false => shown.iter().filter_map(|op| op.node.clone()).collect(),
             },
+            has_cause: cause.is_some(),
             is_crash: finding.claim == Claim::NO_CRASH,
             values: shape
                 .culprit()

@@ -30,6 +30,13 @@ fn two_lines(text: &str, width: usize) -> String {
 impl Account {
     /// With at most this many lines of the logs.
     pub(crate) fn text(&self, run: &Recorded, log_lines: usize, width: usize) -> String {
+        // The remedy needs the first screen more.
+        let log_lines =
+            if self.has_cause && !crate::report::remedy::prevention(&run.verdict).is_empty() {
+                0
+            } else {
+                log_lines
+            };
         let sentence =
             |label: &str, text: &str| fold(&format!("  {label:<7}{}", one_line(text)), width);
         let mut text = fold(

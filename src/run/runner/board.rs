@@ -4,22 +4,37 @@ use std::io::Write;
 use std::time::Instant;
 
 use super::TICK;
+use crate::run::progress::Mode;
+
+/// A log gets one line for all labs, so often.
+const LOGGED_EVERY: std::time::Duration = std::time::Duration::from_secs(30);
 
 pub(super) struct Board {
-    is_shown: bool,
+    mode: Mode,
+    logged_at: Instant,
     drawn_at: Option<Instant>,
 }
 
 impl Board {
-    pub(super) fn new(is_shown: bool) -> Self {
+    pub(super) fn new(mode: Mode) -> Self {
         Self {
-            is_shown,
+            mode,
+            logged_at: Instant::now(),
             drawn_at: None,
         }
     }
 
     pub(super) fn draw<'l>(&mut self, lines: impl Iterator<Item = &'l str>) {
-        if self.is_shown && self.drawn_at.is_none_or(|at| at.elapsed() >= TICK) {
+        if self.mode == Mode::Plain && self.logged_at.elapsed() >= LOGGED_EVERY {
+            self.logged_at = Instant::now();
+            match Vec::from_iter(lines)[..] {
+                [] => {}
+                [only] => write(&format!("{only}\n")),
+                [first, ref others @ ..] => {
+                    write(&format!("{first}   and {} more\n", others.len()))
+                }
+            }
+        } else if self.mode == Mode::Line && self.drawn_at.is_none_or(|at| at.elapsed() >= TICK) {
             let size = rustix::termios::tcgetwinsize(std::io::stderr())
                 .ok()
                 .filter(|size| size.ws_col > 1 && size.ws_row > 1);

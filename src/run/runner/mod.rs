@@ -166,7 +166,7 @@ impl<'a> Runner<'a> {
                 checkers::cores(),
                 machine::free_mb(),
             ),
-            board: Board::new(progress == Mode::Line),
+            board: Board::new(progress),
             slots: BTreeMap::new(),
             slots_made: 0,
             waiting: VecDeque::new(),

@@ -69,7 +69,11 @@ impl Operator {
             settings,
             advice: server.advice,
             unknown: server.unknown.into_keys().collect(),
-            product: product.map(|database| database.title().to_owned()),
+            product: product
+                .map(|database| database.title().to_owned())
+                .or(database
+                    .filter(|base| system.extends.is_some() && base.name != system.name)
+                    .map(|base| format!("{} on {}", system.name, base.title()))),
             ..Durability::default()
         });
     }

@@ -125,7 +125,7 @@ impl SystemFile {
         docker::engine::call(&["version"])
             .map_err(|absent| format!("it cannot run in a lab ({why}), and {absent}"))?;
         tracing::warn!(
-            "it runs on the engine, without rounds, crash points, power loss and clock faults, since in a lab {why}"
+            "it runs on the engine, without rounds, crash points, power loss and clock faults: {why}"
         );
         self.take_project(None)
     }

@@ -83,7 +83,7 @@ fn inapplicable(facts: &Facts<'_>) -> Option<String> {
         || !plan.reach.is_empty() && plan.reach.iter().all(|one| !one.needs_failover())
         || !plan.system.has_leader()
         // These faults test a node without any failover.
-        || plan.reach.is_empty() && (plan.faults.is_empty() || plan.has_fault(Kind::Clock));
+        || plan.reach.is_empty() && (plan.faults.is_empty() || plan.has_fault(Kind::Clock) || plan.needs_disks() || plan.hits_only_workers());
     let is_wanted = |one: &&Occurrence| plan.reach.contains(&one.situation);
     if all.with(Reach::Reached).any(|one| is_wanted(&one))
         || is_unobservable && !facts.awaits_impossible()
