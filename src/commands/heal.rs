@@ -42,7 +42,7 @@ fn of_trials(trials: &[PathBuf]) -> Result<(Vec<Host>, Vec<Scenario>), Refused> 
             trial.clone()
         };
         let plan = Scenario::load(&file).map_err(|error| Refused::usage(error.to_string()))?;
-        if plan.uses_lab() {
+        if plan.uses_lab() && plan.project().is_none() {
             let place = trial.display();
             return Err(Refused::usage(format!(
                 "{place} runs on hosts of a lab, which end with it: there is nothing to heal"

@@ -210,7 +210,14 @@ fn of_compose(file: &Path, args: &InitArgs) -> Result<(Files, &'static str), Ref
     let services = |role: &str| {
         let own = hosts.iter().filter(|host| system.carries(&host.name, role));
         toml::Value::from(Vec::from_iter(
-            own.filter_map(|host| host.container.as_deref()?.strip_prefix(SERVICE)),
+            own.filter_map(|host| host.container.as_deref()?.strip_prefix(SERVICE))
+                .chain(
+                    system
+                        .services_in_lab()
+                        .iter()
+                        .filter(|one| system.carries(&one.node, role))
+                        .map(|one| &*one.container),
+                ),
         ))
     };
     let here = std::path::absolute(&args.directory).map_err(Refused::failed)?;

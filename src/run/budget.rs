@@ -206,7 +206,7 @@ impl Budget {
                 }),
                 None if fault.effect.is_directed() => Duration::from_secs(30) + start * 6,
                 None if fault.effect.nature().outage == Outage::Down => {
-                    Duration::from_secs(4) + start / 2
+                    Duration::from_secs(4) + start
                 }
                 None => fault.lasts.min(Duration::from_secs(7)),
             });

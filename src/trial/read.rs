@@ -97,11 +97,7 @@ pub(super) fn system(path: &Path) -> Result<SystemFile, PlanError> {
     }
     let mut system = ordered(&text(path)?, path)?;
     if system.extends.is_some() {
-        let is_application = system.has_client();
         system = ordered(&extends::whole(path, 0)?.to_string(), path)?;
-        if is_application && system.workers().next().is_some() {
-            system.client.late_effects.get_or_insert(true);
-        }
     }
     system.group.iter_mut().for_each(older::separate);
     Ok(system)

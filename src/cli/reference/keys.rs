@@ -16,6 +16,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     (TRIAL, "TrialFile", "Top level"),
     (TRIAL, "Load", "`[load]`"),
     (TRIAL, "FaultTable", "`[[fault]]`"),
+    (TRIAL, "Round", "Round"),
     (TRIAL, "Lab", "`[lab]`"),
     (TRIAL, "Label", "`[label]`"),
     (TRIAL, "Variant", "Variant"),

@@ -84,6 +84,7 @@ pub(crate) fn for_bisection(code: u8) -> u8 {
 fn builds(plan: &Scenario) -> Vec<PathBuf> {
     let images = plan.images().into_iter();
     images
+        .filter(|image| image.container().is_none())
         .flat_map(|image| image.program.into_iter().chain(image.directory))
         .collect()
 }

@@ -69,7 +69,7 @@ pub(in crate::commands) fn on_hosts(
         run_trials(&run, Some(&summary), console)?,
         summary.into_inner(),
     );
-    (run.time, run.common.runs) = (Some(args.follow_up), summary.place.clone());
+    run.common.runs.clone_from(&summary.place);
     for found in &mut summary.findings {
         let (verdict, plan, smallest) = (
             verdict_in(&found.run)?,
@@ -87,6 +87,8 @@ pub(in crate::commands) fn on_hosts(
             store::write_file(&smallest, trial.to_toml().as_bytes()).map_err(Refused::failed)?;
         }
         if !args.against.is_empty() && code != crate::exit::INTERRUPTED {
+            // Each side gets a run, however short --follow-up is.
+            run.time = Some(args.follow_up.max(found.took * 4));
             let compared = against::run(&found.run, &run, console)
                 .inspect_err(|refused| console.warn(&refused.sentence));
             found.compared = compared.ok().map(|(_, rates)| rates);

@@ -18,6 +18,14 @@ pub(crate) fn trial_name(system: &str, level: &str) -> String {
 
 /// Whether these are the runs of one `schism levels`.
 pub(crate) fn is_campaign(runs: &[RunVerdict]) -> bool {
+    // A standard trial may have transactions beside its other workloads.
+    if runs
+        .iter()
+        .any(|run| run.section::<crate::report::checklist::Aims>().is_some())
+    {
+        return false;
+    }
+
     // The page finds the directory of a run by its name and seed.
     let mut seen = BTreeSet::new();
     let has_level = |run: &RunVerdict| run.claims.iter().any(|claim| super::is_level(&claim.claim));

@@ -9,7 +9,9 @@ use crate::run::interpreter::nanos;
 use crate::systems::error::ErrorKind;
 use crate::trial::Scenario;
 
-const LEAST_PERCENT: u32 = 6;
+const LEAST_PERCENT: u32 = 4;
+/// So many more failures than successes are no chance.
+const EXCESS: u32 = 5;
 
 pub(super) struct Controller {
     /// Of the planned rate.
@@ -49,17 +51,23 @@ impl Controller {
             && Function::named(op.f.as_str()).is_some_and(|f| f.is_conditional);
         match ErrorKind::of(op) {
             None => self.served += 1,
-            Some(ErrorKind::NotConnected | ErrorKind::Abandoned) => {}
+            Some(ErrorKind::NotConnected | ErrorKind::NotLeader | ErrorKind::Abandoned) => {}
             Some(kind) => {
                 self.failed +=
                     u32::from(!(may_be_refused || kind.blames_request() || kind.is_conflict()))
             }
         }
-        if op.time >= since + period {
+        // Refusals come at once, so they need no whole period.
+        if op.time >= since + period
+            || op.kind == Kind::Fail && self.served > 0 && self.failed >= self.served + EXCESS
+        {
             let percent = match (self.served, self.failed) {
                 (0, _) => self.percent,
                 (_, 0) => (self.percent * 3 / 2).min(100),
-                (served, failed) if failed * 3 > served => (self.percent / 2).max(LEAST_PERCENT),
+                (served, failed) if failed * 3 > served => (self.percent * served
+                    / (served + failed))
+                    .min(self.percent / 2)
+                    .max(LEAST_PERCENT),
                 _ => self.percent,
             };
             self.changes

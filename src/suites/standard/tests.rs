@@ -51,8 +51,18 @@ fn on_one_node_each_further_workload_meets_a_kill() {
     let mut base = system(Path::new("etcd")).unwrap().unwrap();
     base.resize(1);
     let set = Standard::of(&base, &["read", "write", "add", "read-set"], &[]).unwrap();
-    let names = Vec::from_iter(set.trials.iter().map(|trial| &*trial.name));
-    assert!(names.contains(&"etcd-all-killed-set"), "{names:?}");
+    assert!(
+        set.trials
+            .iter()
+            .any(|trial| trial.rounds().is_some() && trial.load.beside == ["set"])
+    );
+    let named = Standard::of(
+        &base,
+        &["read", "write", "add", "read-set"],
+        &["all-killed-set".into()],
+    )
+    .unwrap();
+    assert_eq!(named.trials[0].name, "etcd-all-killed-set");
     assert!(
         !set.left_out.concat().contains("[lab]"),
         "{:?}",
@@ -68,6 +78,8 @@ fn each_stated_promise_gets_a_trial_or_stays_open() {
         .map(String::from)
         .into();
     facts.survives = Some(vec!["power-loss".into(), "disk-full".into()]);
+    // Real disks need root.
+    let of_disks = &["disk-full"][usize::from(crate::hosts::doctor::is_real_root())..];
     let unplanned = |speaks: &[&str], only: &[String]| {
         let list = Standard::of(&base, speaks, only).unwrap().checklist;
         Vec::from_iter(
@@ -78,11 +90,11 @@ fn each_stated_promise_gets_a_trial_or_stays_open() {
     };
     assert_eq!(
         unplanned(&["add", "read-set"], &[]),
-        ["read-after-write", "watch", "disk-full"]
+        [&["read-after-write", "watch"], of_disks].concat()
     );
     assert_eq!(
         unplanned(&["read", "write", "publish", "watch"], &[]),
-        ["disk-full"]
+        of_disks
     );
     assert!(unplanned(&["read", "write"], &["all-killed".into()]).is_empty());
 }

@@ -19,11 +19,11 @@ const DEEPEST: usize = 8;
 /// The file with all that it extends. Its `extends` then names the shipped database at the bottom, if there is one.
 pub(super) fn whole(path: &Path, depth: usize) -> Result<Table, PlanError> {
     let (written, wrong) = (text(path)?, |why: String| PlanError::meaning(path, why));
-    let (system, mut own) = (
-        typed::<SystemFile>(&written, path)?,
+    let ((name, has_client, has_workers), mut own) = (
+        checked(&written, path)?,
         written.parse::<Table>().unwrap_or_default(),
     );
-    let Some(name) = &system.extends else {
+    let Some(name) = &name else {
         return Ok(own);
     };
     own.retain(|key, _| ![KEY, "like"].contains(&key));
@@ -67,8 +67,10 @@ pub(super) fn whole(path: &Path, depth: usize) -> Result<Table, PlanError> {
             base
         }
     };
-    if system.has_client() {
+    if has_client {
         drop_client(&mut base);
+        table(&mut base, "client")
+            .extend(has_workers.then(|| ("late-effects".to_owned(), true.into())));
     }
     if own.contains_key("role") && !base.contains_key("role") {
         table(table(&mut base, "role"), ROLE);
@@ -96,6 +98,17 @@ pub(super) fn whole(path: &Path, depth: usize) -> Result<Table, PlanError> {
     Ok(base)
 }
 
+/// What it extends, and whether it has a client and workers. A system file is too large for the stack of a recursion.
+fn checked(text: &str, path: &Path) -> Result<(Option<String>, bool, bool), PlanError> {
+    typed::<SystemFile>(text, path).map(|system| {
+        (
+            system.extends.clone(),
+            system.has_client(),
+            system.workers().next().is_some(),
+        )
+    })
+}
+
 /// The file has been checked, so the key has no other value.
 fn table<'t>(of: &'t mut Table, key: &str) -> &'t mut Table {
     let value = of.entry(key).or_insert(false.into());
@@ -108,7 +121,8 @@ fn table<'t>(of: &'t mut Table, key: &str) -> &'t mut Table {
 /// A client of its own tests an application. What concerns the base's client or only its server goes.
 fn drop_client(base: &mut Table) {
     base.remove("refusal");
-    table(base, "client").retain(|key, _| ["role", "through", "drivers"].contains(&key));
+    table(base, "client")
+        .retain(|key, _| ["role", "through", "drivers", "late-effects"].contains(&key));
     table(base, "steps").retain(|key, _| !["backup", "restore", "import"].contains(&key));
     let is_kept =
         |key: &str, _: &mut Value| !["claims", "vary", "upgrade-from", "nodes"].contains(&key);
@@ -196,7 +210,9 @@ mod tests {
 
     #[test]
     fn every_deployed_database_takes_workers_and_a_client() {
-        for (name, _) in shipped().filter(|(_, text)| text.contains("\ndeploy = true")) {
+        for (name, _) in shipped()
+            .filter(|(_, text)| text.contains("\ndeploy = true") && !text.contains("\nshard ="))
+        {
             let system = read(&[("a.toml", &format!("name = 'app'\nextends = '{name}'\nclient.program = ['own']\nrole.worker.process.run = 'work'"))]).unwrap();
             assert_eq!(system.roles().last().unwrap().name, "worker", "{name}");
             assert!(

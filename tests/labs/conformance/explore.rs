@@ -20,7 +20,7 @@ fn a_search_finds_confirms_and_compares_a_loss() {
         1,
         "explore system.toml --nodes 1 --jobs 2 --options bug=forgets --against bug=none --claim no-lost-writes --stop-on-first --follow-up 1s",
     );
-    has(&said, &["VIOLATED", "bug=none"]);
+    has(&said, &["VIOLATED", "as found"]);
     let found = &json(&place, "runs/latest/search-s1/search.json")["findings"][0];
     assert_eq!(
         [0, 1].map(|at| found["compared"][at]["shown"] == 0),

@@ -77,7 +77,7 @@ fn run(script: &str, name: &str) {
     python.current_dir(project);
     python.args(["-B", script, name]);
     python
-        .env("SCHISM_COMPOSE_ON", "engine")
+        .envs((!name.starts_with("tutorial")).then_some(("SCHISM_COMPOSE_ON", "engine")))
         .env("SCHISM", env!("CARGO_BIN_EXE_schism"))
         .env("LAYERS", std::env::join_paths(&layers).unwrap());
     assert!(python.status().unwrap().success());

@@ -87,6 +87,8 @@ pub(super) struct Found {
     /// Some that no earlier healthy run has logged.
     log_lines: Vec<String>,
     pub run: PathBuf,
+    #[serde(skip)]
+    pub took: std::time::Duration,
 }
 
 impl Summary {
@@ -127,7 +129,7 @@ impl Summary {
         self.checklist.add(Checklist::read(campaign.directory));
         self.checklist.learn(verdict);
         self.add_figures(verdict);
-        self.add_outcome(verdict, campaign.place_of(plan));
+        self.add_outcome(verdict, campaign.place_of(plan), progress.took);
         self.save();
     }
 
@@ -173,7 +175,7 @@ impl Summary {
         self.missed.retain(|one| !self.reached.contains(one));
     }
 
-    fn add_outcome(&mut self, verdict: &RunVerdict, run: PathBuf) {
+    fn add_outcome(&mut self, verdict: &RunVerdict, run: PathBuf, took: std::time::Duration) {
         let (word, logged) = (verdict.word(), Lines::of_run(&run));
         let outcome = match word {
             Word::Violated | Word::Observed => "violated",
@@ -204,6 +206,7 @@ impl Summary {
                     exit_code: word.code(),
                     log_lines: logged.beyond(&self.healthy),
                     run,
+                    took,
                 }),
             }
         } else if word.passes() {

@@ -135,6 +135,9 @@ impl<T: Observable> Phases<'_, T> {
         let health = steps.health(nodes, "end").await?;
         if members.conflict.is_none() {
             members.conflict = health.proven_conflict(steps, nodes).await?;
+            if members.conflict.is_some() && !self.plan.may_differ() {
+                members.wait = self.wait(members.wait.left().min(super::AFTER_VIOLATION));
+            }
         }
         for one in health
             .0

@@ -192,9 +192,11 @@ fn damaged_histories_get_the_verdicts_of_the_definitions() {
         .skip(2)
         .filter_map(|line| line.split(' ').next());
     // No history decides `fails-over`. Its oracle is in `trial::evidence::failover`. A system's own claims need a lab.
+    // The oracle of the claims about jobs is in `trial::jobs`.
     let claims = Vec::from_iter(claims.filter(|claim| {
         !["", "fails-over", "invariants", "assertions", "procedures"].contains(claim)
             && !claim.contains(':')
+            && !claim.starts_with("runs-")
     }));
     assert!(claims.len() > 50, "{listed}");
     let wanted = claims.iter().flat_map(|claim| {

@@ -1,0 +1,3 @@
+// The examples get these packages from `drivers.npm`.
+declare module "bullmq";
+declare module "ioredis";
