@@ -9,7 +9,7 @@ fn a_round_finds_what_needs_all_its_ingredients() {
         "nodes = 1",
         "nodes = 1\nexplore = { recovery = '5s', actions.tidy = 'rm -f wal snapshot' }",
     );
-    let place = run(STORE, &[action], "--plan", 0, &["rounds-1"]);
+    let place = run(STORE, &[action], "--plan --only rounds", 0, &[]);
     for (round, code, part) in [
         ("fault = 'pause'", 0, "1 round of register covered"),
         ("aftermath = 'stop-all'", 1, "lost"),
@@ -17,7 +17,7 @@ fn a_round_finds_what_needs_all_its_ingredients() {
         place.file(
             "t.toml",
             &format!("name = 't'\nsystem = 'system.toml'\nload = {{ workload = 'register', clients = 4, rate = 100, writes-per-key = 2, time = '2m', until-recovered = true }}\n\
-                      fault = [{{ kind = 'rounds', at = '1s', round = [{{ load = 'quiet', procedure.action = 'tidy', {round} }}] }}]"),
+                      fault = [{{ kind = 'rounds', target = 'random', at = '1s', round = [{{ load = 'quiet', procedure.action = 'tidy', {round} }}] }}]"),
         );
         let said = output(
             code,
