@@ -12,7 +12,7 @@ use crate::trial::Scenario;
 use crate::trial::jobs::{Job, jobs};
 
 const MS: u64 = 1_000_000;
-/// A stall has so many jobs that waited for so many milliseconds.
+/// The minimum of a stall: a number of jobs, and their wait in milliseconds.
 const STALL: (usize, u64) = (5, 4_000);
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -82,7 +82,7 @@ pub(crate) fn rank(plan: &Scenario) -> usize {
 }
 
 impl Pace {
-    /// How long a node must be partitioned to miss so many writes.
+    /// How long a node must be partitioned to miss these writes.
     pub(crate) fn time_for(&self, writes: Option<usize>) -> Duration {
         let seconds = writes
             .zip(self.load)

@@ -21,7 +21,7 @@ pub(crate) fn backoff(restarts: u32) -> Duration {
     Duration::from_millis(100 << restarts.min(RESTARTS))
 }
 
-/// Shell text: runs the container of this label. SIGTERM becomes its stop signal, which only its main process gets.
+/// A shell command: runs the container of this label. SIGTERM becomes its stop signal, which only its main process gets.
 pub(crate) fn command(label: &str, arguments: &str) -> String {
     format!(
         "set -- {}\nsetsid {IN_LAB} agent container run {label} \"$@\" & main=$!\n\
@@ -30,7 +30,7 @@ pub(crate) fn command(label: &str, arguments: &str) -> String {
     )
 }
 
-/// Shell text: runs the words after it in that container.
+/// A shell command: runs the words after it in that container.
 pub(crate) fn inside(label: &str) -> String {
     format!("{IN_LAB} agent container exec {label}")
 }

@@ -1,4 +1,4 @@
-//! The load controller: it halves the load of an overloaded cluster, and raises it again on success.
+//! The load controller: it lowers the load of an overloaded cluster, and raises it again on success.
 //!
 //! Only invocations outside faults count. An overload has both successes and failures, which tells it from an outage.
 
@@ -10,7 +10,7 @@ use crate::systems::error::ErrorKind;
 use crate::trial::Scenario;
 
 const LEAST_PERCENT: u32 = 4;
-/// So many more failures than successes are no chance.
+/// The excess of failures over successes that shows an overload.
 const EXCESS: u32 = 5;
 
 pub(super) struct Controller {

@@ -15,7 +15,7 @@ impl Process {
         self.image.is_some() || self.is_service
     }
 
-    /// Shell text for steps and the launcher.
+    /// Shell definitions for steps and the launcher.
     pub(crate) fn container_variables(&self) -> String {
         let variables = self.env.iter().map(|(name, value)| {
             format!("export {PASSED}{name}=\"$(cat <<SCHISM_END\n{value}\nSCHISM_END\n)\"\n")

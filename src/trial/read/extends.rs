@@ -152,7 +152,7 @@ fn merge(base: &mut Table, own: Table, within: &str) {
     }
 }
 
-/// Steps on the control node stay in the base's directory, which is shell text.
+/// Steps on the control node stay in the base's directory, which is already quoted.
 fn run_here_in(all: &mut Table, directory: &str) {
     if all.get("here") == Some(&true.into())
         && let Some(Value::String(run)) = all.get_mut("run")

@@ -84,7 +84,7 @@ impl<'a, B: Backend> Operator<'a, B> {
         steering.surges.set(false);
     }
 
-    /// Whether so many more writes are acknowledged.
+    /// Whether `count` more writes are acknowledged.
     async fn write(&self, count: usize) -> bool {
         let (goal, _awaited) = (
             self.director.acknowledged() + count,
