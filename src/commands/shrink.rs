@@ -203,9 +203,10 @@ impl Shown {
             .filter(|_| plan.ends_after_faults());
         let crash = verdict.exposure().crash;
         // Its point is the first and largest step towards a small trial.
-        let faults = crash
-            .as_ref()
-            .map_or_else(|| plan.faults.clone(), |crash| plan.aimed_at(crash).faults);
+        let faults = crash.as_ref().map_or_else(
+            || plan.faults.clone(),
+            |crash| plan.aimed_at(crash, &verdict.exposure().rivals).faults,
+        );
         let mut plan = Scenario {
             faults,
             ..plan.clone()

@@ -116,7 +116,7 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"`: what the victim of each episode is doing, in turn. Default: all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     during: Vec<Moment>,
-    /// With `kind = "crashes"`: the only crash point, as a finding names it. Default: each in turn.
+    /// With `kind = "crashes"`: the only crash point, as a finding names it, or several with a vertical bar between them. Default: each in turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     point: Option<String>,
     /// With `kind = "crashes"`: crash points that come after others of the same priority.

@@ -26,6 +26,9 @@ pub(crate) struct Exposure {
     /// The crash after which the first violation showed. It is a hint, and no proof.
     #[serde(skip_serializing_if = "is_default")]
     pub crash: Option<Crash>,
+    /// Crashes at other points, which the history cannot rule out.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rivals: Vec<Crash>,
     #[serde(skip_serializing_if = "is_default")]
     pub unpromised: Option<Unpromised>,
     /// If something was unpromised: what the file does declare, and whether no operation ever succeeded.
@@ -87,6 +90,10 @@ impl Exposure {
                 Some((*finding.ops.iter().min()?, *finding.ops.iter().max()?))
             }));
         let seen = Observed::of(calls).unwrap_or_default().seen;
+        let ledger =
+            (verdict.total(super::metric::Metric::Lost) > 0).then(|| checkers::loss::ledger(calls));
+        let lost = || ledger.iter().flat_map(|ledger| ledger.lost());
+        let mut rivals = Vec::new();
         let crash = tally
             .as_ref()
             .filter(|_| !of_life.is_empty() || !spans.is_empty())
@@ -114,12 +121,24 @@ impl Exposure {
                 let healing = events
                     .iter()
                     .find(|event| event.f == "phase" && event.value.as_str() == Some("heal"));
-                suspect(
+                let likely = suspect(
                     &crashes,
                     &spans,
                     healing.map_or(usize::MAX, |event| event.index),
-                )
-                .cloned()
+                )?;
+                let newest = lost().filter_map(|row| row.index()).max();
+                rivals = not_ruled_out(&crashes, &spans, newest);
+                // A read may come several crashes after the loss that it shows.
+                let at = rivals
+                    .iter()
+                    .position(|other| other.point() == likely.point());
+                Some(match at {
+                    Some(at) => {
+                        rivals.remove(at);
+                        likely.clone()
+                    }
+                    None => rivals.pop().unwrap_or_else(|| likely.clone()),
+                })
             });
         let (system, unpromised) = (plan.system.described()?, plan.unpromised());
         let survives = unpromised.iter().flat_map(|_| system.survived());
@@ -130,13 +149,8 @@ impl Exposure {
                 (!coverage.points.is_empty()).then(|| coverage.clone())
             }),
             crash,
-            lost_keys: match verdict.total(super::metric::Metric::Lost) {
-                0 => 0,
-                _ => std::collections::BTreeSet::from_iter(
-                    checkers::loss::ledger(calls).lost().map(|row| row.key()),
-                )
-                .len(),
-            },
+            rivals,
+            lost_keys: std::collections::BTreeSet::from_iter(lost().map(|row| row.key())).len(),
             proved: seen.proved(),
             never_started: seen.never_started.clone(),
             jobs: super::jobs::Jobs::of(plan, calls, verdict),
@@ -205,6 +219,32 @@ fn suspect<'c>(
         && earlier.at.is_some()
         && (&earlier.node, earlier.during) == (&crash.node, crash.during);
     Some(if is_sequel { earlier } else { crash })
+}
+
+/// One crash at each point that was hit within every finding, and after the newest lost write.
+fn not_ruled_out(
+    crashes: &[(usize, &Crash)],
+    spans: &[(usize, usize)],
+    newest: Option<usize>,
+) -> Vec<Crash> {
+    let Some(newest) = newest.filter(|_| !spans.is_empty()) else {
+        return Vec::new();
+    };
+    let mut all = Vec::<Crash>::new();
+    for (_, crash) in crashes
+        .iter()
+        .filter(|(at, crash)| *at > newest && crash.at.is_some())
+    {
+        let is_within = |(first, last): &(usize, usize)| {
+            crashes
+                .iter()
+                .any(|(at, other)| (first..last).contains(&at) && other.point() == crash.point())
+        };
+        if all.iter().all(|other| other.point() != crash.point()) && spans.iter().all(is_within) {
+            all.push((*crash).clone());
+        }
+    }
+    all
 }
 
 impl RunVerdict {
@@ -276,6 +316,32 @@ mod tests {
             ("n2", "no header in /a/log/Log-7-17.log", None),
         ] {
             assert_eq!(of_named_file(&chain, node, &[words.into()]), blamed);
+        }
+    }
+
+    #[test]
+    fn a_late_read_rules_out_no_crash_since_the_newest_lost_write() {
+        let all = [(10, "a"), (20, "b"), (30, "a"), (40, "c")].map(|(id, file)| {
+            serde_json::from_value::<Crash>(serde_json::json!({
+                "fault-id": id, "node": "n1", "was-leader": false, "by": "kill", "during": "load",
+                "at": {"side": "after", "point": {"call": "truncate", "file": file}},
+            }))
+            .unwrap()
+        });
+        let crashes = Vec::from_iter(all.iter().map(|crash| (crash.fault_id, crash)));
+        for (span, left) in [
+            ((15, 25), &[20][..]),
+            ((15, 35), &[20, 30]),
+            ((1, 99), &[20, 30, 40]),
+        ] {
+            assert_eq!(
+                Vec::from_iter(
+                    not_ruled_out(&crashes, &[span], Some(19))
+                        .iter()
+                        .map(|crash| crash.fault_id)
+                ),
+                left
+            );
         }
     }
 

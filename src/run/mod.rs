@@ -281,7 +281,9 @@ impl Record {
             trial = AT_POINT;
             store::write_file(
                 &directory.join(trial),
-                plan.aimed_at(&crash).to_toml().as_bytes(),
+                plan.aimed_at(&crash, &verdict.exposure().rivals)
+                    .to_toml()
+                    .as_bytes(),
             )?;
         }
         verdict.reproduce = vec![

@@ -111,7 +111,14 @@ impl Scenario {
     }
 
     /// A trial of the user's own that repeats one crash of this one.
-    pub(crate) fn aimed_at(&self, crash: &Crash) -> Self {
+    pub(crate) fn aimed_at(&self, crash: &Crash, rivals: &[Crash]) -> Self {
+        let rivals = rivals.iter().filter(|rival| rival.during == crash.during);
+        let points = Vec::from_iter(
+            [crash]
+                .into_iter()
+                .chain(rivals.clone())
+                .filter_map(Crash::point),
+        );
         let mut trial = Self {
             purpose: Default::default(),
             reach: Vec::new(),
@@ -122,11 +129,20 @@ impl Scenario {
             if let Effect::Crashes(crashes) = &mut fault.effect
                 && !crashes.chains(crash.during)
             {
-                (crashes.point, crashes.during, crashes.tried) =
-                    (crash.point(), vec![crash.during], Vec::new());
+                (crashes.point, crashes.during, crashes.tried) = (
+                    Some(points.join(crate::nemesis::effects::crashes::OR))
+                        .filter(|_| !points.is_empty()),
+                    vec![crash.during],
+                    Vec::new(),
+                );
                 crashes.longest = None;
                 crashes.behind.take_if(|_| crash.during != Moment::CatchUp);
-                if self.system.has_leader() && self.data_count() > 1 {
+                if self.system.has_leader()
+                    && self.data_count() > 1
+                    && rivals
+                        .clone()
+                        .all(|rival| rival.was_leader == crash.was_leader)
+                {
                     fault.target = Some(if crash.was_leader {
                         Target::Leader
                     } else {

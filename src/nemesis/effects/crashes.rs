@@ -14,6 +14,8 @@ use crate::nemesis::on_hosts::Site;
 use crate::settings::{self, Span};
 
 const PATIENCE: Duration = Duration::from_secs(12);
+/// It stands between the points of `point`, which are hit in turn.
+pub(crate) const OR: &str = " | ";
 const TIME: Duration = Duration::from_secs(30);
 /// How long a victim may take to fall as far `behind` as a trial asks.
 pub(crate) const LONG_CATCH_UP: Duration = Duration::from_secs(75);
@@ -86,7 +88,7 @@ impl Moment {
 }
 
 impl Harm {
-    /// The fault that `explore.survives` must name for it.
+    /// The fault that `promises.survives` must name for it.
     pub(crate) fn kind(self) -> Kind {
         match self {
             Self::Kill => Kind::Kill,
@@ -139,7 +141,10 @@ impl Injection for Crashes {
                 "point is {name:?}; write before or after, then fsync, rename, truncate, remove, create or write, and a file, \
                  as in \"after rename snapshot.tmp\""
             )),
-            (_, Some((Side::After, _))) if self.by == Harm::DiskError => {
+            (_, Some(all))
+                if self.by == Harm::DiskError
+                    && all.iter().any(|(side, _)| *side == Side::After) =>
+            {
                 Err("a call cannot fail after it is made; write before in point".into())
             }
             _ => Ok(()),
@@ -192,9 +197,15 @@ impl Crashes {
         self.during.contains(&Moment::Vote)
     }
 
-    pub(crate) fn named(&self) -> Option<(Side, Point)> {
-        let (side, name) = self.point.as_ref()?.split_once(' ')?;
-        Some((settings::of_data(side.into()).ok()?, point(name)?))
+    pub(crate) fn named(&self) -> Option<Vec<(Side, Point)>> {
+        self.point
+            .as_ref()?
+            .split(OR)
+            .map(|one| {
+                let (side, name) = one.split_once(' ')?;
+                Some((settings::of_data(side.into()).ok()?, point(name)?))
+            })
+            .collect()
     }
 }
 

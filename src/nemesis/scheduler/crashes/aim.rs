@@ -261,7 +261,7 @@ impl<'a> Aim<'a> {
         };
         if let Some(named) = self.crashes.named() {
             return Trap {
-                at: vec![named],
+                at: vec![named[self.turn.saturating_sub(1) % named.len()].clone()],
                 ..trap
             };
         }
