@@ -1,4 +1,4 @@
-//! The table of the system calls that can change or sync a file. `docs/faults.md` has the rule and the source of each.
+//! The table of the system calls that can change or sync a file. `docs/internals/power-loss.md` has the rule and the source of each.
 
 use std::{fs, io};
 

@@ -215,8 +215,11 @@ fn each_loss_is_one_of_ext4_or_says_that_it_is_not() {
 
 #[test]
 fn the_manual_has_a_rule_for_each_call() {
-    let manual =
-        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/faults.md")).unwrap();
+    let manual = fs::read_to_string(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/docs/internals/power-loss.md"
+    ))
+    .unwrap();
     let (_, rows) = manual.split_once("\n| calls |").unwrap();
     let (rows, _) = rows.split_once("\n\n").unwrap();
     for (name, ..) in table() {
