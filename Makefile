@@ -92,6 +92,7 @@ bench: setup
 	cargo build --release --workspace
 	target/release/schism sim semi-sync raft --seeds 1..100
 	scripts/bench-faults target/release/schism
+	scripts/bench-cost target/release/schism
 	cargo bench --bench interpreter
 	cargo bench --bench explore
 	cargo bench -p checkers --bench readers
