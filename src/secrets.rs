@@ -333,9 +333,11 @@ pub(crate) fn are_in(data: &Data) -> bool {
             may_have_secret(text) && inline(text).next().is_some()
                 || !literals::all(text, false).is_empty()
         }
-        Data::Array(items) => items
+        // An option that gives both the user and the password is no secret.
+Data::Array(items) => items
             .iter()
-            .any(|item| item == "AUTH" || item == "--password" || are_in(item)),
+            .any(|item|
+item == "AUTH" && !matches!(&items[..], [_, user, word] if user == word && word.as_str().is_some_and(|word| REFERENCE.is_match(word))) || item == "--password" || are_in(item)),
         Data::Object(fields) => fields.iter().any(|(key, value)| {
             KEY.is_match(key)
                 || literals::is_setting(key, value.as_str().unwrap_or_default())

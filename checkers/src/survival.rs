@@ -23,7 +23,7 @@ impl Checker for FailsOver {
     fn judge(&self, _: &Calls, _: &Budget) -> Report {
         Report::undecided(
             self.name(),
-            "it needs a run in which the leader is away for longer than explore.failover-within",
+            "it needs a run in which the leader is away for longer than timing.failover-within",
         )
     }
 }

@@ -93,9 +93,9 @@ pub(super) fn fetch_old_version(
     old.choose(system.old_version()).map_err(Refused::usage)?;
     let is_shipped = system.is_unpacked() || system.directory.as_os_str().is_empty();
     match layers(&[old], images, console) {
-        Err(refused) if is_shipped && system.explore.upgrade_from.is_empty() => {
+        Err(refused) if is_shipped && system.operations.upgrade_from.is_empty() => {
             system
-                .promises
+                .quotes
                 .iter_mut()
                 .for_each(|promise| promise.upgrade_from.clear());
             console.warn(
@@ -150,7 +150,7 @@ pub(super) fn meet(
             .described_mut()
             .filter(|system| !system.old_version().is_empty())
         {
-            system.explore.does_not_start = true;
+            system.operations.does_not_start = true;
         }
         return Ok(needs_contact.then(|| "The client was not checked, since the cluster for that did not start. `probe` checks it.".to_owned()));
     };

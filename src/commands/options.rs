@@ -15,7 +15,7 @@ pub(super) struct OptionsArgs {
 
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct UpgradeArgs {
-    /// The old version of upgrades, in place of explore.upgrade-from: version=1.2.0. Can be repeated.
+    /// The old version of upgrades, in place of operations.upgrade-from: version=1.2.0. Can be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = option)]
     pub upgrade_from: Vec<(String, Word)>,
 }
@@ -28,7 +28,7 @@ impl UpgradeArgs {
             .described_mut()
             .filter(|_| !self.upgrade_from.is_empty())
         {
-            system.explore.upgrade_from = self.upgrade_from.iter().cloned().collect();
+            system.operations.upgrade_from = self.upgrade_from.iter().cloned().collect();
         }
         hide(&self.upgrade_from, base)
     }

@@ -278,7 +278,7 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
         false => "runs it again, once you have put your hosts in it",
     };
     commands.push((format!("schism run {PLAN}"), again));
-    if verdict.causes().disks_show_it
+    if verdict.may_show_on_disks()
         && recorded
             .files
             .iter()

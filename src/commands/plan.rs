@@ -25,9 +25,12 @@ pub(crate) struct PlanArgs {
 /// A table for each trial.
 pub(crate) fn run(args: &PlanArgs, console: &Console) -> Result<String, Refused> {
     let mut tables = Vec::new();
-    let (all, checklist) =
-        args.trials
-            .all(&ImagesArgs::of_environment(), &mut |_| Ok(()), console)?;
+    let (all, checklist) = args.trials.all(
+        &ImagesArgs::of_environment(),
+        &mut |_| Ok(()),
+        false,
+        console,
+    )?;
     for (_, trials) in all {
         trials
             .iter()

@@ -191,7 +191,11 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             format!("{} run {run}{flags}", console.program)
         })?;
         return match args.from_disks {
-            true => boot::run(&run, &args.common, console),
+            true => boot::run(&run, &args.common, console).inspect(|code| {
+                if *code == 1 {
+                    crate::report::causes::note_later(&run, "--from-disks: it showed again");
+                }
+            }),
             false => against::run(&run, args, console).map(|(code, _)| code),
         };
     }
@@ -257,7 +261,7 @@ fn run_trials(
         }
         Ok(())
     };
-    let (all, checklist) = args.trials.all(images, &mut meet, console)?;
+    let (all, checklist) = args.trials.all(images, &mut meet, true, console)?;
     for (file, mut trials) in all {
         let mut clusters = 0..budget.most_clusters();
         trials.retain(|trial| {
@@ -358,6 +362,18 @@ fn run_trials(
             doubts,
             follow_up,
             search,
+            replayed: args
+                .trials
+                .trials
+                .first()
+                .filter(|_| args.trials.trials.len() == 1)
+                .and_then(|file| file.canonicalize().ok())
+                .map(|file| {
+                    (
+                        file,
+                        super::options::words("options", &args.trials.options.options),
+                    )
+                }),
             budget,
             rerun: Some(&|failed| {
                 let mut flags = String::from_iter(

@@ -75,13 +75,16 @@ impl TrialArgs {
         &self,
         images: &ImagesArgs,
         meet: &mut Meet<'_>,
+        is_brief: bool,
         console: &Console,
     ) -> Result<(Sources<'_>, Checklist), Refused> {
         let mut checklist = Checklist::default();
-        let all = self
-            .trials
-            .iter()
-            .map(|word| Ok((word, self.of(word, images, meet, &mut checklist, console)?)));
+        let all = self.trials.iter().map(|word| {
+            Ok((
+                word,
+                self.of(word, images, meet, &mut checklist, is_brief, console)?,
+            ))
+        });
         let mut all = all.collect::<Result<Vec<_>, Refused>>()?;
         let known = Vec::from_iter(
             all.iter()
@@ -188,6 +191,7 @@ impl TrialArgs {
         images: &ImagesArgs,
         meet: &mut Meet<'_>,
         checklist: &mut Checklist,
+        is_brief: bool,
         console: &Console,
     ) -> Result<Vec<Scenario>, Refused> {
         let with_options = |mut plan: Scenario| {
@@ -250,6 +254,13 @@ impl TrialArgs {
         if set.trials.is_empty() {
             return Err(Refused::usage(set.left_out.join("; ")));
         }
+        if is_brief && self.only.is_empty() && set.left_out.len() > 2 && base.uses_lab() {
+            set.left_out = vec![format!(
+                "some trials do not apply; `{} plan {}` says why",
+                console.program,
+                self.words()
+            )];
+        }
         for why in &set.left_out {
             console.warn(fold(why, console.width).trim_end());
         }
@@ -284,8 +295,8 @@ impl TrialArgs {
             skips_actions && (trial.operations().is_none() || trial.rounds().is_some())
         }) {
             if let Some(system) = trial.system.described_mut() {
-                system.explore.actions.clear();
-                system.explore.proofs.clear();
+                system.operations.actions.clear();
+                system.operations.proofs.clear();
             }
         }
         Ok(set.trials)

@@ -46,7 +46,7 @@ pub(crate) fn notice(runs: &[RunVerdict]) -> Option<(String, String)> {
     let mut kept = all.clone();
     kept.retain(|name| super::promise::DURABILITY.contains(&name.as_str()) || !is_violated(name));
     let line = format!(
-        "explore.claims = {:?}",
+        "promises.claims = {:?}",
         if kept.is_empty() { &all } else { &kept }
     );
     let sentence = format!(

@@ -94,7 +94,11 @@ pub(crate) fn omitted(directory: &Path) -> Option<String> {
     (!list.omitted.is_empty()).then(|| {
         format!(
             "About {time} more of --time would add {}.",
-            list.omitted.join(", ")
+            match list.omitted.split_at_checked(3) {
+                Some((first, more @ [_, _, ..])) =>
+                    format!("{} and {} more", first.join(", "), more.len()),
+                _ => list.omitted.join(", "),
+            }
         )
     })
 }

@@ -1,8 +1,11 @@
 //! What repeats of a violation have measured.
 
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
+use crate::store;
 
 /// It is `figures.causes` of the verdict, and changes no result.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -54,7 +57,42 @@ impl RunVerdict {
         self.section().unwrap_or_default()
     }
 
+    /// Whether a start from the kept disks is worth a try.
+    pub(crate) fn may_show_on_disks(&self) -> bool {
+        let causes = self.causes();
+        causes.disks_show_it
+            || causes.variants.is_empty() && !self.exposure().never_started.is_empty()
+    }
+
     pub(crate) fn note_causes(&mut self, causes: Causes) {
         self.add_section(Some(causes));
     }
 }
+
+/// The replays and comparisons of a run, one to a line.
+const LATER: &str = "replays.txt";
+
+/// A run may be read-only, and that fails nothing.
+pub(crate) fn note_later(run: &Path, line: &str) {
+    let lines = later(run)
+        .into_iter()
+        .chain([super::escape::one_line(line).to_string()]);
+    match store::write_file(
+        &run.join(LATER),
+        String::from_iter(lines.map(|line| line + "\n")).as_bytes(),
+    ) {
+        Ok(()) => drop(super::html::write_or_warn(run)),
+        Err(error) => tracing::debug!("failed to {error}"),
+    }
+}
+
+pub(crate) fn later(run: &Path) -> Vec<String> {
+    let text = store::read_file(&run.join(LATER)).unwrap_or_default();
+    String::from_utf8_lossy(&text)
+        .lines()
+        .map(str::to_owned)
+        .collect()
+}
+
+/// The directory of the shortest run that showed the same finding.
+pub(crate) const SHORTEST: &str = "smallest";

@@ -66,6 +66,6 @@ pub(crate) fn of_a_pass(runs: &[RunVerdict]) -> Vec<String> {
         .map(String::as_str);
     let kept = declared.filter(|word| !new.contains(&word.trim_end_matches(ONE)));
     let line = Vec::from_iter(BTreeSet::from_iter(kept.chain(new.clone())));
-    let guard = (!new.is_empty()).then(|| format!("It survived faults that its file does not declare. To guard that, write explore.survives = {line:?}"));
+    let guard = (!new.is_empty()).then(|| format!("It survived faults that its file does not declare. To guard that, write promises.survives = {line:?}"));
     workarounds.into_iter().chain(guard).collect()
 }

@@ -409,7 +409,11 @@ pub(crate) fn bare<'v>(version: &'v str, name: &str) -> &'v str {
     let Some((_, rest)) =
         (version.split_once(' ')).filter(|(word, _)| word.eq_ignore_ascii_case(name))
     else {
-        return version;
+        // Such as "db-server (Suite) 1.2".
+        return version
+            .rsplit_once(") ")
+            .filter(|(program, _)| program.starts_with(name))
+            .map_or(version, |(_, number)| number);
     };
     let rest = rest.trim_start_matches("version ");
     rest.split_once(" (").map_or(rest, |(number, _)| number)

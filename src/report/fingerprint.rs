@@ -45,9 +45,12 @@ fn of(verdict: &RunVerdict, finding: &Finding, workload: &str) -> String {
 
 /// That of its circumstances. Up to 0.4.0 every finding had this one.
 fn broad(verdict: &RunVerdict, finding: &Finding, workload: &str) -> String {
+    // Rounds draw other faults with each seed.
+    let rounds = crate::nemesis::effects::Kind::Rounds.row().name;
+    let has_rounds = verdict.faults.iter().any(|fault| fault.fault == rounds);
     let faults: BTreeSet<&str> = (verdict.faults.iter())
         .map(|fault| fault.fault.as_str())
-        .filter(|fault| is_fault(fault))
+        .filter(|fault| is_fault(fault) && (!has_rounds || *fault == rounds))
         .collect();
     let mode = verdict.label.as_ref().map_or("", |label| &label.mode);
     hash(

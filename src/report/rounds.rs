@@ -40,8 +40,8 @@ fn advice(plan: &Scenario) -> Option<&'static str> {
             "low thresholds in explore.vary, so that logs are compacted",
         ),
         (
-            system.explore.actions.is_empty(),
-            "maintenance commands in explore.actions",
+            system.operations.actions.is_empty(),
+            "maintenance commands in operations.actions",
         ),
         (
             plan.load.beside.is_empty(),

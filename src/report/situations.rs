@@ -52,7 +52,7 @@ pub(crate) fn of_runs(runs: &[RunVerdict]) -> Option<Situations> {
 }
 
 /// Of several runs: the names of the situations, and what the crashes covered. The page has the evidence.
-pub(crate) fn lines(all: &Situations) -> String {
+pub(crate) fn lines(all: &Situations, only_missed: bool) -> String {
     let names =
         |status| Vec::from_iter(all.with(status).map(|one| one.situation.to_string())).join(", ");
     let points = all
@@ -66,6 +66,7 @@ pub(crate) fn lines(all: &Situations) -> String {
     ];
     lines
         .iter()
+        .skip(if only_missed { 2 } else { 0 })
         .filter(|(_, text)| !text.is_empty())
         .map(|(what, text)| line(what, text))
         .collect()

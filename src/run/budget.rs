@@ -77,8 +77,14 @@ pub(crate) fn rank(plan: &Scenario) -> usize {
     if plan.hits_only_workers() {
         0
     } else {
-        1 + at.unwrap_or(FIRST.len())
+        // The short trials come last, so that the labs end together.
+        1 + at.unwrap_or(FIRST.len() + usize::from(!plan.is_directed() && label.is_some()))
     }
+}
+
+/// Whether it only adds rounds to those of the first clusters.
+pub(super) fn is_further(plan: &Scenario) -> bool {
+    plan.policy().is_of_set && plan.rounds().is_some() && !FIRST.contains(&plan.short_name())
 }
 
 impl Pace {
@@ -128,7 +134,7 @@ impl Budget {
         fit_load(&mut plan, pace);
         fit_lag(&mut plan);
         plan.load.recovery = Some(Span(plan.load.recovery().max(
-            match plan.system.is(|system| system.explore.recovery.is_some()) {
+            match plan.system.is(|system| system.timing.recovery.is_some()) {
                 true => Duration::ZERO,
                 false => whole(pace.start * 3),
             },
@@ -200,7 +206,7 @@ impl Budget {
                 Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
                 None if plan.rounds().is_some() => plan.rounds().map_or(start, |all| {
                     all.time().min(
-                        Duration::from_secs(50) * u32::try_from(plan.data_count()).unwrap_or(1)
+                        Duration::from_secs(40) * u32::try_from(plan.data_count()).unwrap_or(1)
                             + start * 20,
                     ) + start
                 }),

@@ -85,6 +85,11 @@ impl<'a> Planner<'a> {
             .make_contiguous()
             .sort_by_key(|at| budget::rank(&campaign.plans[*at]));
         if let Some(time) = campaign.budget.time {
+            // With a budget, the further clusters are what is left out.
+            planner
+                .open
+                .make_contiguous()
+                .sort_by_key(|at| budget::is_further(&campaign.plans[*at]));
             planner.put_checklist_first(time);
         }
         Ok(planner)
@@ -150,6 +155,13 @@ impl<'a> Planner<'a> {
     fn fitted(&self, plan: &Scenario, now: Duration) -> Scenario {
         let budget = self.campaign.budget;
         let mut fitted = budget.fitted(plan, self.left(now));
+        // The same bug would end most of the others too.
+        let failed = self
+            .of_set(plan)
+            .filter(|run| run.word() == Word::Violated && run.rounds().is_some());
+        if let Some(time) = fitted.rounds_mut().and_then(|all| all.time.as_mut()) {
+            time.0 = Duration::from_secs((time.0.as_secs() >> failed.count().min(3)).max(1));
+        }
         if let Some(Effect::Crashes(crashes)) =
             fitted.faults.first_mut().map(|fault| &mut fault.effect)
         {

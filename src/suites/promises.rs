@@ -51,10 +51,10 @@ impl Promises {
                 .map(str::parse)
                 .collect::<Result<_, _>>()
                 .map_err(|why| {
-                    let is_own = base.system.is(|system| !system.explore.claims.is_empty());
+                    let is_own = base.system.is(|system| !system.promises.claims.is_empty());
                     format!(
                         "{}.claims: {why}",
-                        if is_own { "explore" } else { "promise" }
+                        if is_own { "promises" } else { "promise" }
                     )
                 })?;
         }
@@ -87,12 +87,12 @@ impl Promises {
     }
 
     /// Adds the invariants of counters and banks, which follow from linearizability, unless the system file has
-    /// `explore.claims`.
+    /// `promises.claims`.
     pub(crate) fn with_invariants(mut self, base: &Scenario) -> Self {
         // On a sharded ring, a reference node that coordinates an increment may not store the counter.
         if self.0.contains(&Claim::LINEARIZABLE)
             && !base.is_sharded()
-            && !base.system.is(|system| !system.explore.claims.is_empty())
+            && !base.system.is(|system| !system.promises.claims.is_empty())
         {
             self.0
                 .extend(INVARIANTS.iter().flat_map(|name| name.parse::<Claim>()));
@@ -126,7 +126,7 @@ impl Promises {
 
 /// A mistyped word would drop a promise. Stored runs must still open, so this is no part of reading a file.
 fn check_words(system: &SystemFile) -> Result<(), String> {
-    let (facts, promises) = (&system.explore, system.promises.iter());
+    let (facts, promises) = (&system.promises, system.quotes.iter());
     let excepted =
         (promises.clone().flat_map(|one| one.except_after.keys())).chain(facts.except_after.keys());
     let claimed = promises.clone().flat_map(|one| &one.claims);
@@ -146,7 +146,7 @@ fn check_words(system: &SystemFile) -> Result<(), String> {
         .find(|word| !is_known(word));
     unknown.map_or(Ok(()), |word| {
         Err(suggest::unknown(
-            "fault of explore.survives",
+            "fault of promises.survives",
             word,
             DECLARABLE,
         ))

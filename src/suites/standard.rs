@@ -78,7 +78,7 @@ pub(crate) fn choose_recovery(base: &mut Scenario) {
     let recovery = base
         .system
         .described()
-        .and_then(|system| system.explore.recovery);
+        .and_then(|system| system.timing.recovery);
     base.load.recovery = Some(crate::settings::Span(
         recovery.unwrap_or(Duration::from_secs(60)),
     ));
@@ -426,7 +426,7 @@ fn obstacle(
     {
         return limit("faults of real disks need root");
     }
-    if trial.upgrades() && base.system.is(|system| system.explore.does_not_start) {
+    if trial.upgrades() && base.system.is(|system| system.operations.does_not_start) {
         return limit("the new version does not start even without data; `probe` says why");
     }
     (operations::ruled_out(trial, base).map(str::to_owned))
@@ -452,7 +452,7 @@ fn waive_foreign(checklist: &mut Checklist, base: &Scenario) {
     let Some(system) = base.system.described() else {
         return;
     };
-    let (facts, is_attached) = (&system.explore, base.is_attached());
+    let (facts, is_attached) = (&system.promises, base.is_attached());
     let is_recognized = system.known_database().is_some()
         && (is_attached || system.compose_file().is_some() || base.in_docker());
     let is_own = |name: &str| {
@@ -606,8 +606,8 @@ fn impossible(trial: &Scenario) -> Option<&'static str> {
         "it needs three nodes"
     } else if promotions > 1 && trial.system.described().is_some() {
         "it needs several failovers, and an old leader rejoins only after the load"
-    } else if loses_majority && trial.system.is(|system| system.explore.needs_majority) {
-        "the system file says explore.needs-majority"
+    } else if loses_majority && trial.system.is(|system| system.promises.needs_majority) {
+        "the system file says promises.needs-majority"
     } else {
         return None;
     };

@@ -18,7 +18,7 @@ impl Scenario {
     pub(crate) fn failover_bound(&self) -> Duration {
         self.system
             .described()
-            .and_then(|system| system.explore.failover_within)
+            .and_then(|system| system.timing.failover_within)
             .unwrap_or(USUAL_BOUND)
     }
 
@@ -34,7 +34,7 @@ impl Scenario {
             true => Some(Failover::Manual),
             false => is_claimed
                 .then_some(Failover::Automatic)
-                .or(system.explore.failover),
+                .or(system.promises.failover),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::systems::workload::Objects;
 pub(crate) fn lacks(system: &SystemFile, procedure: Procedure) -> Option<&'static str> {
     let steps = &system.steps;
     let (has, what) = match procedure {
-        Procedure::Actions => (!system.explore.actions.is_empty(), "explore.actions"),
+        Procedure::Actions => (!system.operations.actions.is_empty(), "operations.actions"),
         Procedure::Replace | Procedure::Resize => (
             steps.leave.is_some() && steps.join.is_some(),
             "the steps leave and join",

@@ -252,7 +252,7 @@ impl Scenario {
                 }
             }
         }
-        let mut fatal = Vec::from_iter(system.explore.fatal.iter().cloned().map(String::from));
+        let mut fatal = Vec::from_iter(system.promises.fatal.iter().cloned().map(String::from));
         // A process that a wrapper replaces within milliseconds leaves no other trace.
         let is_logged = |service: &Service| !service.logs.is_empty() && !service.may_restart;
         if fatal.is_empty() && system.deploy && all.iter().all(is_logged) {

@@ -16,7 +16,7 @@ use crate::systems::description::SystemFile;
 use crate::systems::workload::Properties;
 
 /// Some bugs need a young cluster, and others an old one.
-const OF_ONE_CLUSTER: usize = 40;
+const OF_ONE_CLUSTER: usize = 20;
 
 impl Scenario {
     pub(crate) fn rounds(&self) -> Option<&Operations> {
@@ -38,7 +38,7 @@ impl Scenario {
     /// All that its cluster and its client allow.
     fn possible(&self) -> Option<Menu> {
         let (rounds, system, nodes) = (self.rounds()?, self.system.described()?, self.data_count());
-        let (facts, has_leader) = (&system.explore, self.system.has_leader() && nodes > 1);
+        let (facts, has_leader) = (&system.promises, self.system.has_leader() && nodes > 1);
         let has_quorums = rounds.quorum != Some(false)
             && nodes >= 3
             && !self.has_fixed_primary()
@@ -122,13 +122,19 @@ impl Scenario {
 
     /// Unless the trial lists them.
     pub(crate) fn draw_rounds(&mut self, rng: &mut ChaCha8Rng) {
-        let count = OF_ONE_CLUSTER / if self.data_count() == 1 { 2 } else { 1 };
-        if let Some((menu, rounds)) = self
+        if let Some((mut menu, rounds)) = self
             .menu()
             .zip(self.rounds_mut())
             .filter(|(_, rounds)| rounds.round.is_empty())
         {
-            rounds.round = (0..count).map(|_| menu.draw(rng)).collect();
+            for _ in 0..OF_ONE_CLUSTER {
+                let round = menu.draw(rng);
+                // A new member has no past, so a cluster that replaced them all the time would never get old.
+                if round.procedure == Task::Replace {
+                    menu.0.remove(&Ingredient::Procedure(Task::Replace));
+                }
+                rounds.round.push(round);
+            }
         }
     }
 
@@ -165,7 +171,7 @@ impl Scenario {
 fn all(system: &SystemFile) -> Vec<Ingredient> {
     let tasks = [Task::None, Task::Replace, Task::Backup, Task::Promotion]
         .into_iter()
-        .chain(system.explore.actions.keys().cloned().map(Task::Action));
+        .chain(system.operations.actions.keys().cloned().map(Task::Action));
     [
         &Vec::from_iter(tasks.map(Ingredient::Procedure))[..],
         &[false, true].map(Ingredient::Thrice),

@@ -32,8 +32,8 @@ impl Unpromised {
     /// What makes it count, in a system file.
     pub(crate) fn setting(self) -> String {
         match self {
-            Self::Fault(kind) => format!("{:?} in explore.survives", kind.row().name),
-            Self::TornWrite => "\"torn-write\" in explore.survives".to_owned(),
+            Self::Fault(kind) => format!("{:?} in promises.survives", kind.row().name),
+            Self::TornWrite => "\"torn-write\" in promises.survives".to_owned(),
             Self::Nodes(count) => format!("explore.nodes = [3, {count}]"),
         }
     }

@@ -201,7 +201,7 @@ port = 7001
 process.run = 'sh -c \"curl -sf $ADDRESS:7000/x && exec python3 -m http.server 7001\"'";
     let changes = [
         IMPORTS,
-        ("nodes = 1", "explore.survives = ['power-loss']"),
+        ("nodes = 1", "promises.survives = ['power-loss']"),
         (
             "upload = { \"store.py\" = \"store.py\" }\nprocess.run = \"python3 store.py $BUG\"",
             roles,

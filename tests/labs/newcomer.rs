@@ -68,7 +68,7 @@ fn a_leader_that_was_elected_must_be_replaced_and_a_fixed_one_must_be_declared()
     ] {
         let place = raft(
             changes,
-            &format!("{PEERS}{LEADS}explore.failover-within = '2s'"),
+            &format!("{PEERS}{LEADS}timing.failover-within = '2s'"),
         );
         has(
             &schism(&place, code, "run system.toml --only deposed-leader"),

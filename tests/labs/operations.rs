@@ -9,7 +9,7 @@ fn with(keys: &str) -> String {
 #[test]
 fn a_backup_without_the_log_is_incomplete() {
     let keys = with(
-        "explore.recovery = '3s'\nsteps.backup = 'cp wal $BACKUP; cp snapshot $BACKUP; echo $BACKUP'\nsteps.restore = 'cp $BACKUP_OUTPUT/* .'",
+        "timing.recovery = '3s'\nsteps.backup = 'cp wal $BACKUP; cp snapshot $BACKUP; echo $BACKUP'\nsteps.restore = 'cp $BACKUP_OUTPUT/* .'",
     );
     let changes = [
         ("nodes = 1", &*keys),
@@ -31,7 +31,7 @@ fn a_backup_without_the_log_is_incomplete() {
 #[test]
 fn the_report_of_a_backup_has_its_steps() {
     let keys = with(
-        "explore.recovery = '3s'\nsteps.backup = 'head -n -9 wal >$BACKUP/wal'\nsteps.restore = 'cp $BACKUP/* .'",
+        "timing.recovery = '3s'\nsteps.backup = 'head -n -9 wal >$BACKUP/wal'\nsteps.restore = 'cp $BACKUP/* .'",
     );
     let changes = [("nodes = 1", &*keys), ("> 2000", "> 1e9")];
     let place = run(STORE, &changes, "--only backups", 1, &[]);
@@ -66,7 +66,7 @@ fn a_restore_into_a_cluster_that_kept_its_data_is_not_tested() {
 
 #[test]
 fn a_migration_that_is_not_atomic_is_found() {
-    let keys = with("explore.upgrade-from.bug = 'old'");
+    let keys = with("operations.upgrade-from.bug = 'old'");
     let migration = "if bug != 'old' and Path('wal').exists() and not Path('v2').exists():
     text = Path('wal').read_text()
     Path('wal.new').write_text(text)
@@ -92,7 +92,8 @@ data = json";
 
 #[test]
 fn a_conversion_needs_a_clean_stop_and_must_succeed() {
-    let keys = with("explore.upgrade-from.bug = 'old'\nsteps.upgrade = 'set -e; true; echo done'");
+    let keys =
+        with("operations.upgrade-from.bug = 'old'\nsteps.upgrade = 'set -e; true; echo done'");
     let ignores = "import signal
 signal.signal(signal.SIGTERM, signal.SIG_IGN)
 signal.signal(signal.SIGINT, lambda *_: os._exit(0))
@@ -111,7 +112,7 @@ data = json";
         let only = "--only rolling-upgrade";
         run(STORE, &changes[..count], only, code, &[part]);
     }
-    let without_step = with("explore.upgrade-from.bug = 'old'");
+    let without_step = with("operations.upgrade-from.bug = 'old'");
     let changes = [("nodes = 1", &*without_step), changes[1]];
     let only = "--only rolling-upgrade";
     run(STORE, &changes, only, 0, &["did not stop cleanly"]);
@@ -133,7 +134,7 @@ fn an_upgrade_that_changes_nothing_is_not_tested() {
 #[test]
 fn an_action_crashes_at_its_own_points_and_must_take_effect() {
     let keys = with(
-        "explore.actions.compact = 'curl -sf $ADDRESS:$PORT/compact'\nexplore.proofs.compact = 'test -e snapshot'",
+        "operations.actions.compact = 'curl -sf $ADDRESS:$PORT/compact'\nexplore.proofs.compact = 'test -e snapshot'",
     );
     let changes = [
         ("nodes = 1", &*keys),
@@ -161,7 +162,7 @@ fn an_action_crashes_at_its_own_points_and_must_take_effect() {
 
 #[test]
 fn an_action_that_a_crash_interrupts_is_finished_before_writes_are_demanded() {
-    let keys = with("explore.actions.move = 'curl -sf $ADDRESS:$PORT/move'");
+    let keys = with("operations.actions.move = 'curl -sf $ADDRESS:$PORT/move'");
     let moves = "with lock:
             if self.path == '/move':
                 Path('moving').write_text('x')

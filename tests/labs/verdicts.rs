@@ -5,7 +5,7 @@ use crate::support::program::{has, output};
 use crate::support::stored;
 
 const NO_SYNC: (&str, &str) = ("bug != \"does-not-sync\"", "False");
-const DECLARED: &str = "explore.survives = ['power-loss', 'disk-error']";
+const DECLARED: &str = "promises.survives = ['power-loss', 'disk-error']";
 /// Changes can use `starts`, the number of this start, and `age()`, the seconds since the first request.
 const PRELUDE: &str = r#"import functools, random, time
 with open("starts", "a") as file:
@@ -71,7 +71,7 @@ fn a_stale_read_before_the_fault_counts() {
 
 #[test]
 fn a_survived_fault_gets_its_line() {
-    let keys = "explore.workarounds = [{ note = 'Its cache is off.' }]";
+    let keys = "promises.workarounds = [{ note = 'Its cache is off.' }]";
     assert_run(
         "power-loss",
         keys,
@@ -79,7 +79,7 @@ fn a_survived_fault_gets_its_line() {
         0,
         &[
             "HELD",
-            "explore.survives = [\"power-loss\"]",
+            "promises.survives = [\"power-loss\"]",
             "Its cache is off.",
         ],
     );
@@ -108,7 +108,7 @@ fn a_refusal_of_a_torn_write_is_undecided() {
         &format!("{DECLARED}\nexplore.recovery = '4s'"),
         &changes,
         2,
-        &["n1 crashed", "explore.except-after.no-crash"],
+        &["n1 crashed", "promises.except-after.no-crash"],
     );
 }
 
@@ -130,7 +130,7 @@ fn a_few_successes_are_no_recovery() {
     let parts = ["write operations still failed"];
     assert_run(
         "all-killed",
-        "explore.recovery = '6s'",
+        "timing.recovery = '6s'",
         &[("with lock:", &limps)],
         2,
         &parts,
@@ -143,7 +143,7 @@ fn one_failed_recovery_in_ten_counts() {
     let parts = ["No write succeeded after healing"];
     assert_run(
         "crash-points",
-        "explore.recovery = '4s'",
+        "timing.recovery = '4s'",
         &[("with lock:", &stuck)],
         1,
         &parts,

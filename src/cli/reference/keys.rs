@@ -32,8 +32,11 @@ const TABLES: &[(&str, &str, &str)] = &[
     (SYSTEM, "ImageFor", "`[[image-for]]`"),
     (SYSTEM, "Refusal", "`[[refusal]]`"),
     (SYSTEM, "Probing", "`[probe]`"),
+    (SYSTEM, "Guarantees", "`[promises]`"),
+    (SYSTEM, "Workaround", "`[[promises.workarounds]]`"),
+    (SYSTEM, "Operating", "`[operations]`"),
+    (SYSTEM, "Timing", "`[timing]`"),
     (SYSTEM, "Exploring", "`[explore]`"),
-    (SYSTEM, "Workaround", "`[[explore.workarounds]]`"),
     (SYSTEM, "Generator", "`[load]`"),
     (SYSTEM, "Invariant", "`[invariant.NAME]`"),
     (SYSTEM, "Client", "`[client]`"),
@@ -141,7 +144,7 @@ impl Schema {
                     let is_inherited = node.get("$ref").is_some() && target(node).is_none();
                     // The Redis client shares the type of the SQL client, and does not use these.
                     let is_unused = *name == "Transaction2" && ["begin", "scan"].contains(&&**key);
-                    if !is_inherited && !is_unused {
+                    if !is_inherited && !is_unused && node["deprecated"] != true {
                         rows.push(self.row(name, form, key));
                     }
                 }

@@ -50,13 +50,14 @@ pub(super) fn text(run: &Recorded, plan: &Scenario) -> Option<String> {
     );
     text += &format!("## What happened\n\n{}", counterexample(run));
     text.extend(procedures(run, plan));
-    text += &format!(
-        "## How often\n\n{}",
-        prose(&verdict.causes().rates().map_or(
-            "It was seen once, and not repeated.".to_owned(),
-            |rates| format!("It showed in {rates}.")
-        ))
-    );
+    let later = crate::report::causes::later(&run.directory);
+    text += "## How often\n\n";
+    match verdict.causes().rates() {
+        Some(rates) => text += &prose(&format!("It showed in {rates}.")),
+        None if later.is_empty() => text += &prose("It was seen once, and not repeated."),
+        None => {}
+    }
+    text.extend((!later.is_empty()).then(|| block(&later.join("\n"))));
     text.extend(
         std::fs::read_to_string(run.directory.join(super::FINDING)).map(|found| block(&found)),
     );
@@ -146,7 +147,7 @@ fn procedures(run: &Recorded, plan: &Scenario) -> Option<String> {
         );
     }
     if operations.has(Procedure::Actions) {
-        for (name, command) in &system.explore.actions {
+        for (name, command) in &system.operations.actions {
             text += &(prose(&format!("The action {name}:")) + &block(command));
         }
     }
@@ -211,7 +212,7 @@ fn commands(run: &Recorded, plan: &Scenario) -> String {
         "schism run {}   # fails while the bug is there",
         if has(AT_POINT) { AT_POINT } else { PLAN }
     ));
-    all.extend((has(DISKS) && run.verdict.causes().disks_show_it).then(|| {
+    all.extend((has(DISKS) && run.verdict.may_show_on_disks()).then(|| {
         "schism run . --from-disks   # shows it from the kept data, and opens a shell there"
             .to_owned()
     }));

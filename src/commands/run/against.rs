@@ -207,7 +207,10 @@ pub(super) fn run(
                         repeater.keep(attempt, &place)?;
                         kept = line("its run", &place.display().to_string());
                     }
-                    repeater.say(&format!("  {} against {}", sides[0].rate, sides[1].rate));
+                    repeater.say(&format!(
+                        "  shown in {} as found, and in {} against",
+                        sides[0].rate, sides[1].rate
+                    ));
                     Ok(is_in_vain || has_failed || conclusion(&sides).is_some())
                 },
             )?;
@@ -241,6 +244,16 @@ pub(super) fn run(
                 )
             }));
             console.print((fold(&text, console.width) + &kept).trim_end());
+            let flags = options::words("against", &args.against);
+            crate::report::causes::note_later(
+                run,
+                &format!(
+                    "{}: {word}; shown in {} runs as found, and in {} with that",
+                    flags.trim(),
+                    sides[0].rate,
+                    sides[1].rate
+                ),
+            );
             rates = sides.map(|side| side.rate);
             Ok(code)
         },

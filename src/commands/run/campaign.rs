@@ -9,6 +9,7 @@ use crate::commands::labs::{self, JobsArgs};
 use crate::commands::{Console, Format, Refused, image, merge};
 use crate::exit::INTERRUPTED;
 use crate::report::campaign::{RunList, directory_of, summarise, worse};
+use crate::report::set::MOST_LISTED;
 use crate::report::table::plain;
 use crate::report::verdict::decision::Terms;
 use crate::report::verdict::word::Word;
@@ -35,6 +36,8 @@ pub(super) struct Job<'a> {
     pub reuses_cluster: bool,
     pub jobs: JobsArgs,
     pub fails_fast: bool,
+    /// Its only file, which may be a trial of an earlier run, and the flags that change it.
+    pub replayed: Option<(PathBuf, String)>,
     /// What `explore` records of it.
     pub search: Option<&'a std::cell::RefCell<super::search::Summary>>,
     /// How long its violations are repeated.
@@ -178,6 +181,9 @@ fn run_campaign(
             }
         ));
     }
+    let overview = (all > MOST_LISTED && campaign.plans[0].policy().is_of_set)
+        .then(|| runner.log_as_whole(format!("0 of {all} trials done")))
+        .flatten();
     let mut has_shown = job.fails_fast && campaign.plans[0].policy().is_of_set;
     let terms = Terms {
         measures: job.observes,
@@ -200,9 +206,14 @@ fn run_campaign(
                 );
                 let all = all.max(done);
                 let (name, seed) = (&verdict.name, verdict.seed);
-                console.warn(&format!(
-                    "[{done}/{all}] {name} seed {seed}: {status}{left}"
-                ));
+                if let Some(overview) = &overview {
+                    overview.replace(format!("{done} of {all} trials done{left}"));
+                }
+                if overview.is_none() || ![Word::Held, Word::Skipped].contains(&word) {
+                    console.warn(&format!(
+                        "[{done}/{all}] {name} seed {seed}: {status}{left}"
+                    ));
+                }
                 if (plan.policy().is_of_set || job.fails_fast)
                     && (has_failed && verdict.refutes() || word == Word::Observed)
                 {
@@ -245,6 +256,9 @@ fn run_campaign(
             "the causes were not measured: {}",
             refused.sentence
         ));
+    }
+    if let Some((file, flags)) = job.replayed.as_ref().filter(|_| !is_interrupted) {
+        super::follow::note_replay(file, flags, campaign, &verdict.runs);
     }
     let mut code = verdict
         .why

@@ -33,6 +33,37 @@ pub(super) fn trial_of(run: &Path) -> Result<Scenario, Refused> {
         .map_err(|error| Refused::usage(error.to_string()))
 }
 
+/// Tells the run that holds this trial file whether its finding has recurred.
+pub(super) fn note_replay(
+    file: &Path,
+    flags: &str,
+    campaign: &Campaign<'_>,
+    runs: &[RunVerdict],
+) -> Option<()> {
+    let name = [PLAN, AT_POINT, SMALLEST]
+        .into_iter()
+        .find(|name| file.ends_with(name))?;
+    let place = file.parent()?;
+    let signature = Signature::of_run(&verdict_in(place).ok()?)?;
+    let all = runs
+        .iter()
+        .filter_map(|run| verdict_in(&campaign.place_of(&campaign.plan_of(run)?)).ok());
+    let shown = Vec::from_iter(
+        all.filter(RunVerdict::is_judged)
+            .map(|run| signature.is_shown_by(&run)),
+    );
+    (!shown.is_empty()).then(|| {
+        crate::report::causes::note_later(
+            place,
+            &format!(
+                "{name}{flags}: shown in {} of {} runs",
+                shown.iter().filter(|one| **one).count(),
+                shown.len()
+            ),
+        )
+    })
+}
+
 /// Follows the first run of each symptom.
 pub(super) fn all(
     campaign: &Campaign<'_>,
@@ -139,13 +170,16 @@ fn shrink(
 ) -> Result<Option<String>, Refused> {
     let (first, kept) = (
         Shown::of(plan, signature.claim, verdict),
-        place.join("smallest"),
+        place.join(crate::report::causes::SHORTEST),
     );
     let least = first.smallest(usize::MAX, |plans| {
         repeater.still_shows(plans, (signature, Default::default()), deadline, &kept)
     })?;
     first.write(&least, &place.join(SMALLEST))?;
-    Ok(kept.exists().then(|| least.size()))
+    Ok(kept.exists().then(|| {
+        html::write_or_warn(&kept);
+        least.size()
+    }))
 }
 
 /// Each variant gets one run before any gets a second.

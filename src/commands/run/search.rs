@@ -36,6 +36,9 @@ pub(in crate::commands) fn on_hosts(
             .explore
             .vary
             .retain(|name, _| args.against.iter().all(|(fixed, _)| fixed != name));
+        if system.claims().is_empty() {
+            system.promises.claims = args.claims.iter().map(ToString::to_string).collect();
+        }
         if let Some(nodes) = args.nodes {
             (system.nodes, system.explore.nodes) = (Some(nodes), vec![nodes]);
         }

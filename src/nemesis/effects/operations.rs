@@ -34,7 +34,7 @@ pub(crate) struct Operations {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Procedure {
-    /// Runs each of `explore.actions`.
+    /// Runs each of `operations.actions`.
     Actions,
     /// Replaces a follower and the leader by empty nodes.
     Replace,

@@ -47,7 +47,7 @@ pub(crate) struct Account {
     accused: Vec<String>,
     is_crash: bool,
     /// Whether the gist says why it happened.
-    has_cause: bool,
+    pub has_cause: bool,
 }
 
 pub(crate) struct Step {
@@ -56,6 +56,7 @@ pub(crate) struct Step {
     /// Otherwise it only happened meanwhile.
     pub is_proof: bool,
     pub response: Option<String>,
+    is_election: bool,
 }
 
 impl Step {
@@ -65,6 +66,7 @@ impl Step {
             text,
             is_proof: false,
             response: None,
+            is_election: false,
         }
     }
 }
@@ -220,7 +222,7 @@ impl Account {
         steps.extend(if has_chain && cause.is_none() {
             chain
         } else {
-            decisive.unwrap_or_else(|| thinned(between))
+            decisive.unwrap_or_else(|| thinned(between, !shown.is_empty()))
         });
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding
@@ -267,6 +269,31 @@ impl Account {
                 .map(|value| value.to_string())
                 .collect(),
         }
+    }
+
+    /// The time of its cause. The reads that show it may come much later.
+    pub(crate) fn span(&self) -> Option<[Nanos; 2]> {
+        let last = self
+            .steps
+            .iter()
+            .rposition(|step| !step.is_proof)
+            .unwrap_or(self.steps.len().checked_sub(1)?);
+        let first = self
+            .steps
+            .iter()
+            .position(|step| step.is_proof)
+            .map_or(last.saturating_sub(RECENT - 1), |_| 0);
+        Some([self.steps[first].at, self.steps[last].at])
+    }
+
+    /// Whether its proof quotes this line of a log.
+    pub(crate) fn quotes(&self, line: &str) -> bool {
+        self.is_crash
+            && line.len() > 8
+            && self
+                .reasons
+                .iter()
+                .any(|reason| reason.contains(&format!("{:.120}", line.trim())))
     }
 
     pub(crate) fn title(&self) -> String {
@@ -373,16 +400,27 @@ fn told(shape: &Shape, key: &str, faults: &Faults<'_>) -> Option<(&'static str, 
 fn elections(run: &Recorded) -> impl Iterator<Item = Step> {
     let mut all = leads(&run.calls);
     all.dedup_by(|next, last| next.node == last.node);
-    all.into_iter()
-        .skip(1)
-        .map(|lead| Step::meanwhile(lead.from, format!("{} said that it leads", lead.node)))
+    all.into_iter().skip(1).map(|lead| Step {
+        is_election: true,
+        ..Step::meanwhile(lead.from, format!("{} said that it leads", lead.node))
+    })
 }
 
-fn thinned(mut steps: Vec<Step>) -> Vec<Step> {
+/// The first faults after an operation and the next leader matter as much as the last ones before the proof.
+fn thinned(mut steps: Vec<Step>, has_beginning: bool) -> Vec<Step> {
     if steps.len() > MOST.1 {
-        let middle = 1..steps.len() - (MOST.1 - 2);
+        let first = if has_beginning {
+            steps
+                .iter()
+                .take(MOST.1 - 2)
+                .position(|step| step.is_election)
+                .map_or(1, |at| at + 1)
+        } else {
+            0
+        };
+        let middle = first..steps.len() - (MOST.1 - 1 - first);
         let more = Step::meanwhile(
-            steps[1].at,
+            steps[first].at,
             format!("({} more faults and elections)", middle.len()),
         );
         steps.splice(middle, [more]);

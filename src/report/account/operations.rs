@@ -145,6 +145,7 @@ impl Operation {
             false => String::new(),
         };
         Step {
+            is_election: false,
             at: if matches!(self.outcome, Kind::Ok | Kind::Fail) {
                 self.ended
             } else {

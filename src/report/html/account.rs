@@ -27,7 +27,13 @@ pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
     if !log.is_empty() {
         shown.add(r#"<div><p class="caption">The nodes' logs <small>(lines with its key or value are marked)</small></p><ol class="log" tabindex="0" aria-label="Logs">"#, &[]);
         for line in log {
-            let class = if line.is_marked { "marked" } else { "" };
+            let class = if account.quotes(&line.text) {
+                "marked fatal"
+            } else if line.is_marked {
+                "marked"
+            } else {
+                ""
+            };
             shown.add(
                 r#"<li class="{}"><span>{} {}</span> {}</li>"#,
                 &[&class, &line.time(), &line.node, &line.text],
@@ -41,6 +47,11 @@ pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
         .map(|words| ("in the logs", words))
         .into_iter()
         .chain(next_steps(&run.verdict))
+        .chain(
+            crate::report::causes::later(&run.directory)
+                .into_iter()
+                .map(|line| ("later", line)),
+        )
     {
         shown.add("<dt>{}</dt><dd>{}</dd>", &[&what, &Long(&text, 2000)]);
     }

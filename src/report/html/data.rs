@@ -199,6 +199,7 @@ fn about(story: &Story<'_>, shown: &Shown, lanes: &Lanes) -> serde_json::Value {
         "leads": leads,
         "phases": phases,
         "marks": marks,
+        "focus": story.account.as_ref().and_then(|account| account.span()).map(|span| span.map(|at| at / MICRO)),
         "bins": bins,
     })
 }

@@ -55,6 +55,12 @@
   }, { rootMargin: "0px 0px -70% 0px" });
   for (const section of all("main section")) seen.observe(section);
 
+  /* A log opens at its fatal line, or else at the first marked one. */
+  for (const log of all("ol.log")) {
+    const line = log.querySelector(".fatal") || log.querySelector(".marked");
+    if (line) log.scrollTop = line.getBoundingClientRect().top - log.getBoundingClientRect().top - log.clientHeight / 3;
+  }
+
   /* Findings by the keyboard. */
   const findings = all("article.finding");
   let current = -1;
@@ -116,6 +122,11 @@
   const H = miniTop + miniHigh + 10;
   const length = Math.max(about.length, 1);
   let W = 0, DPR = 1, v0 = 0, v1 = length;
+  /* Among many faults it opens at those of the finding. */
+  if (about.focus && about.windows.length > 4) {
+    const [from, to] = about.focus, margin = Math.max((to - from) * .2, 1e6);
+    v1 = Math.min(length, to + margin); v0 = Math.max(0, Math.min(from, v1) - margin);
+  }
   let ops = null;
   const css = (name) => getComputedStyle(root).getPropertyValue(name).trim();
   const x = (t) => G + (t - v0) / (v1 - v0) * (W - G - R);
@@ -278,9 +289,14 @@
       labels.push([Math.max(a, G), b, rows.length ? rows[0] : 0, fault + (on.length ? " of " + on.join(" ") : "") + (detail || "")]);
     }
     c.font = "600 " + sans;
+    /* A label that would cover another is left to the readout. */
+    const taken = [];
+    const takes = (/** @type {number} */ row, /** @type {number} */ left, /** @type {number} */ wide) =>
+      taken.every(([r, a, b]) => r !== row || left > b || left + wide < a) && taken.push([row, left, left + wide]) > 0;
     for (const [a, b, row, text] of labels) {
       const tw = c.measureText(text).width; if (b < G || a > W - R) continue;
       const px = b - a > tw + 14 ? a + 5 : Math.min(b + 3, W - R - tw - 8);
+      if (labels.some(([other, , r]) => r === row && other > a && other < px + tw + 8) || !takes(row, px, tw + 8)) continue;
       c.fillStyle = C.bg; c.fillRect(px, rowOf(row) + 1, tw + 8, 15); c.fillStyle = C.ink; c.fillText(text, px + 4, rowOf(row) + nodeHigh / 2);
     }
     c.strokeStyle = C.ink2;
@@ -290,6 +306,7 @@
       if (name !== "promote" || n < 0) continue;
       /* left of its moment, where it leaves the new leader's bar free */
       c.font = sans; const tw = c.measureText(name).width, left = Math.max(G, px - tw - 8);
+      if (!takes(n, left, tw + 6)) continue;
       c.fillStyle = C.bg; c.fillRect(left, rowOf(n) + 1, tw + 6, 15); c.fillStyle = C.ink; c.fillText(name, left + 3, rowOf(n) + nodeHigh / 2);
     }
     /* what ended when: from single operations where they are there, else from counts */

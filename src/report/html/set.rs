@@ -40,6 +40,13 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     page.add("</div>", &[]);
     for (number, found) in set.found.iter().enumerate() {
         let verdict = &found.run.verdict;
+        let mut proof = link(verdict);
+        if found.is_shrunk {
+            proof.insert_str(
+                proof.len() - REPORT.len(),
+                &format!("{}/", crate::report::causes::SHORTEST),
+            );
+        }
         page.add(
             r#"<section class="found" id="found{}"><h2><a href="{}">{}</a>: {}</h2>{}</section>"#,
             &[
@@ -50,7 +57,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
                 &found
                     .account
                     .as_ref()
-                    .map(|one| account::whole(one, &found.run, &link(verdict)))
+                    .map(|one| account::whole(one, &found.run, &proof))
                     .unwrap_or_default(),
             ],
         );

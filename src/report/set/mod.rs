@@ -21,6 +21,9 @@ use crate::trial::Scenario;
 use crate::trial::checklist::Checklist;
 use crate::trial::situation::{Reach, Situations};
 
+/// A terminal lists the trials that held only if there are at most this many. The page has all.
+pub(crate) const MOST_LISTED: usize = 8;
+
 pub(crate) struct Set<'a> {
     pub word: Word,
     code: u8,
@@ -31,6 +34,7 @@ pub(crate) struct Set<'a> {
     pub situations: Option<Situations>,
     pub runs: &'a [RunVerdict],
     omitted: Option<String>,
+    planned: usize,
     pub checklist: Checklist,
     /// The names of the runs that begin with an old version.
     upgrades: Vec<&'a str>,
@@ -52,6 +56,38 @@ pub(crate) struct Found {
     pub trials: Vec<String>,
     pub run: Recorded,
     pub account: Option<Account>,
+    /// Whether `run` is the shrunk repeat of that trial.
+    pub is_shrunk: bool,
+}
+
+impl Found {
+    /// The example is the run that names a cause, or has had its causes measured, with the fewest faults.
+    fn obscurity(&self) -> impl Ord + use<> {
+        (
+            !self
+                .account
+                .as_ref()
+                .is_some_and(|account| account.has_cause),
+            self.run.verdict.causes().rates().is_none(),
+            self.run.verdict.faults.len(),
+        )
+    }
+
+    fn take_shrunk(&mut self, place: &Path) {
+        let verdict = &self.run.verdict;
+        if verdict.causes().smallest.is_some()
+            && let mut run = Recorded::read(&place.join(super::causes::SHORTEST))
+            && let Some(account) = Account::lead(&run).filter(|account| account.name == self.name)
+        {
+            run.verdict.note_causes(verdict.causes());
+            (run.verdict.name, run.verdict.seed, run.verdict.reproduce) = (
+                verdict.name.clone(),
+                verdict.seed,
+                verdict.reproduce.clone(),
+            );
+            (self.run, self.account, self.is_shrunk) = (run, Some(account), true);
+        }
+    }
 }
 
 impl Row<'_> {
@@ -147,6 +183,10 @@ impl<'a> Set<'a> {
             situations: situations::of_runs(runs),
             runs,
             omitted: super::campaign::omitted(directory),
+            planned: super::campaign::RunList::read(directory)
+                .ok()
+                .flatten()
+                .map_or(0, |list| list.len()),
             checklist: Checklist::of(directory, runs),
             upgrades,
         };
@@ -205,19 +245,27 @@ impl<'a> Set<'a> {
             Some(account) => account.name.clone(),
             None => anomaly::title_of(isolation::lead(&run.verdict).or(first)?),
         };
+        let mut new = Found {
+            name: name.clone(),
+            word,
+            trials: vec![trial.to_owned()],
+            run,
+            account,
+            is_shrunk: false,
+        };
+        new.take_shrunk(place);
         match self
             .found
             .iter_mut()
             .find(|found| (&found.name, found.word) == (&name, word))
         {
-            Some(found) => found.trials.push(trial.to_owned()),
-            None => self.found.push(Found {
-                name: name.clone(),
-                word,
-                trials: vec![trial.to_owned()],
-                run,
-                account,
-            }),
+            Some(found) => {
+                if new.obscurity() < found.obscurity() {
+                    std::mem::swap(found, &mut new);
+                }
+                found.trials.extend(new.trials);
+            }
+            None => self.found.push(new),
         }
         Some(name)
     }
@@ -245,6 +293,11 @@ impl<'a> Set<'a> {
                 .count(),
             self.rows.len(),
         ) {
+            (some @ 1.., all) if all < self.planned => format!(
+                "in {some} of {}, with {} planned",
+                many(all, "trial"),
+                self.planned
+            ),
             (0, all) => format!("after {}", many(all, "trial")),
             (some, all) if some == all && all > 1 && self.omitted.is_none() => {
                 format!("in all {all} trials")
@@ -339,6 +392,23 @@ impl<'a> Set<'a> {
         );
         if self.code == 0 {
             all.extend(conditions::of_a_pass(self.runs));
+            let observed = Vec::from_iter(
+                self.rows
+                    .iter()
+                    .filter(|row| row.word == Word::Held)
+                    .filter_map(|row| harms(row.run, row.run.violations().1)),
+            );
+            all.extend(
+                observed
+                    .first()
+                    .filter(|_| self.rows.len() > MOST_LISTED)
+                    .map(|first| {
+                        format!(
+                            "{} saw anomalies that no promise rules out, such as: {first}.",
+                            many(observed.len(), "trial")
+                        )
+                    }),
+            );
         }
         all
     }

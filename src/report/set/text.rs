@@ -1,15 +1,15 @@
 //! The result of the standard trials for a terminal.
 
+use super::MOST_LISTED;
 use super::Set;
 use crate::report::escape::one_line;
 use crate::report::table::Charset;
 use crate::report::terminal::{self, fold, line};
+use crate::report::verdict::word::Word;
 use crate::report::{describe, isolation, situations, timeline};
 
 /// Also in a log, which has no width.
 const WIDEST: usize = 80;
-/// Of more trials that held, only the names are shown.
-const MOST_HELD: usize = 12;
 
 impl Set<'_> {
     /// The first screen, up to the command that repeats its example.
@@ -84,11 +84,14 @@ impl Set<'_> {
             .map(|row| row.name.chars().count())
             .max()
             .unwrap_or(0);
-        let mut text = String::new();
+        let (mut text, is_brief) = (String::new(), self.rows.len() > MOST_LISTED);
         for group in self
             .rows
             .chunk_by(|one, other| (one.word, &one.finding) == (other.word, &other.finding))
         {
+            if is_brief && [Word::Held, Word::Skipped].contains(&group[0].word) {
+                continue;
+            }
             let finding = group[0]
                 .finding
                 .as_ref()
@@ -98,29 +101,6 @@ impl Set<'_> {
                 group[0].word.as_str(),
                 finding.unwrap_or_default()
             );
-            // The page has a row for each.
-            if group[0].word == crate::report::verdict::word::Word::Held && group.len() > MOST_HELD
-            {
-                let names = Vec::from_iter(group.iter().map(|row| {
-                    row.name
-                        .split(' ')
-                        .next()
-                        .unwrap_or_default()
-                        .trim_end_matches(|c: char| c.is_ascii_digit() || c == '-')
-                }));
-                let first = names
-                    .iter()
-                    .enumerate()
-                    .filter(|(at, name)| !names[..*at].contains(name));
-                text += &fold(
-                    &format!(
-                        "  {}\n",
-                        one_line(&Vec::from_iter(first.map(|(_, name)| *name)).join(", "))
-                    ),
-                    width,
-                );
-                continue;
-            }
             for row in group {
                 let remark = fold(
                     &one_line(&row.remark().replace('\n', " ")),
@@ -140,7 +120,7 @@ impl Set<'_> {
         text.extend(
             self.situations
                 .iter()
-                .map(|all| format!("\n{}", fold(&situations::lines(all), width))),
+                .map(|all| format!("\n{}", fold(&situations::lines(all, is_brief), width))),
         );
         text
     }

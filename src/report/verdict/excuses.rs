@@ -117,7 +117,7 @@ impl Excuse {
     pub(super) fn torn_write() -> Self {
         Self::Guessed(format!(
             "a server may refuse to start after a torn write; allow that with \
-             explore.except-after.no-crash = \"torn-write\", or forbid it with {}",
+             promises.except-after.no-crash = \"torn-write\", or forbid it with {}",
             Unpromised::TornWrite.setting()
         ))
     }

@@ -9,6 +9,7 @@ use workloads::generator::{Context, Generator, Invocation, Next};
 
 use super::controller::Controller;
 use super::revisit::MOST_SKIPPED;
+use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::scheduler::crashes::Audit;
 use crate::systems::steering::Steering;
 use crate::trial::Scenario;
@@ -43,7 +44,7 @@ pub(super) struct Steered<'s, G> {
     volley: u64,
     /// When a trickle has its next operation.
     next_drop: Nanos,
-    /// Only in rounds: when the load begins to idle.
+    /// Only in rounds and membership changes, which mostly wait: when the load begins to idle.
     busy_until: Option<Nanos>,
 }
 
@@ -71,7 +72,12 @@ impl<'s, G> Steered<'s, G> {
                 1
             },
             next_drop: 0,
-            busy_until: plan.rounds().map(|_| Nanos::MAX),
+            busy_until: (plan.rounds().is_some()
+                || plan.warms_up()
+                    && plan.operations().is_some_and(|all| {
+                        matches!(all.procedures[..], [Procedure::Replace | Procedure::Resize])
+                    }))
+            .then_some(Nanos::MAX),
             last_rate: None,
             may_mix: plan.load.has_registers() && plan.load.cas_keys != CasKeys::Own,
         }

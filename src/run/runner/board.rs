@@ -1,17 +1,20 @@
 //! A line of progress for each lab, below what has been printed.
 
+use std::cell::RefCell;
 use std::io::Write;
+use std::rc::Rc;
 use std::time::Instant;
 
 use super::TICK;
 use crate::run::progress::Mode;
 
-/// A log gets one line for all labs, so often.
+/// How often a log gets one line for all labs.
 const LOGGED_EVERY: std::time::Duration = std::time::Duration::from_secs(30);
 
 pub(super) struct Board {
     mode: Mode,
     logged_at: Instant,
+    overview: Option<Rc<RefCell<String>>>,
     drawn_at: Option<Instant>,
 }
 
@@ -21,12 +24,20 @@ impl Board {
             mode,
             logged_at: Instant::now(),
             drawn_at: None,
+            overview: None,
         }
     }
 
     pub(super) fn draw<'l>(&mut self, lines: impl Iterator<Item = &'l str>) {
         if self.mode == Mode::Plain && self.logged_at.elapsed() >= LOGGED_EVERY {
             self.logged_at = Instant::now();
+            if let Some(overview) = &self.overview {
+                return write(&format!(
+                    "{}   {} running\n",
+                    overview.borrow(),
+                    lines.count()
+                ));
+            }
             match Vec::from_iter(lines)[..] {
                 [] => {}
                 [only] => write(&format!("{only}\n")),
@@ -69,4 +80,14 @@ fn frame<'l>(lines: impl Iterator<Item = &'l str>, columns: usize) -> String {
 /// A closed standard error must not end the runs.
 pub(super) fn write(text: &str) {
     drop(std::io::stderr().write_all(text.as_bytes()));
+}
+
+impl super::Runner<'_> {
+    /// Gives a log one line for the whole campaign, in place of those of its runs. The caller keeps it up to date.
+    pub(crate) fn log_as_whole(&mut self, line: String) -> Option<Rc<RefCell<String>>> {
+        (self.board.mode == Mode::Plain).then(|| {
+            self.settings.context.progress = Mode::None;
+            Rc::clone(self.board.overview.insert(Rc::new(line.into())))
+        })
+    }
 }

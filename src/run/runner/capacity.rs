@@ -6,7 +6,7 @@ use std::num::NonZero;
 pub(in crate::run) const TARGET_PERCENT: u64 = 75;
 const CALM_TARGET_PERCENT: u64 = 100;
 const OVERLOAD_PERCENT: u64 = 95;
-const MOST_PER_CORE: usize = 4;
+const MOST_PER_CORE: usize = 8;
 /// The number of labs is multiplied by at most this in one step.
 const GROWTH: usize = 4;
 /// How many samples it takes to add labs, and how many overloaded ones in a row to remove some.
@@ -65,7 +65,7 @@ impl Capacity {
         let Some(most) = &mut self.most else {
             return self.limit;
         };
-        let usual = *most / 2;
+        let usual = *most / 4;
         *most = to.map_or(*most, |to| to.min(*most));
         usual.min(*most)
     }
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn the_limit_follows_what_a_lab_uses() {
         for (percent, mb, are_loaded, labs) in [
-            (2, 100, true, 8),
+            (2, 100, true, 16),
             (15, 100, true, 5),
             (60, 100, true, 1),
             (2, 2000, true, 2),

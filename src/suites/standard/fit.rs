@@ -16,7 +16,7 @@ pub(crate) fn cas_keys(base: &Scenario, speaks: &[&str]) -> Option<CasKeys> {
     let creates = speaks.contains(&"create") || base.system.described().is_none();
     match (
         creates,
-        base.system.is(|system| system.explore.separate_cas),
+        base.system.is(|system| system.promises.separate_cas),
     ) {
         _ if !speaks.contains(&"cas") => None,
         (true, true) => Some(CasKeys::Own),
@@ -65,7 +65,7 @@ pub(super) fn operations(trial: &mut Scenario, speaks: &[&str]) {
         && trial.promises_linearizability()
         && trial
             .system
-            .is(|system| system.deploy && !system.explore.separate_cas))
+            .is(|system| system.deploy && !system.promises.separate_cas))
     {
         trial.load.delete_percent = 0;
     }
@@ -94,7 +94,7 @@ pub(super) fn faults(trial: &mut Scenario) {
     let Some(facts) = trial
         .system
         .described()
-        .map(|system| system.explore.clone())
+        .map(|system| system.promises.clone())
     else {
         return;
     };
@@ -140,7 +140,7 @@ pub(super) fn faults(trial: &mut Scenario) {
         && (trial.system.is_promoted()
             || trial
                 .system
-                .is(|system| system.explore.except_after.contains_key("fails-over")))
+                .is(|system| system.promises.except_after.contains_key("fails-over")))
     {
         trial.faults.truncate(1);
     }
@@ -187,16 +187,16 @@ pub(super) fn unasked(trial: &Scenario) -> Option<String> {
     }
     if needs_failover && trial.has_fixed_primary() {
         return Some(
-            "the primary is fixed, since explore.failover is manual and there is no step promote"
+            "the primary is fixed, since promises.failover is manual and there is no step promote"
                 .to_owned(),
         );
     }
-    system.explore.survives.as_ref()?;
+    system.promises.survives.as_ref()?;
     let mut harms = trial.faults.iter().map(|fault| fault.effect.harm());
     let kind =
         harms.find(|kind| HARSH.contains(kind) && !system.survives_on_one(kind.row().name))?;
     Some(format!(
-        "explore.survives does not name {}",
+        "promises.survives does not name {}",
         kind.row().name
     ))
 }
@@ -209,13 +209,13 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
             .find(|kind| HARSH.contains(kind))
             .map(|_| "the reference nodes get that in trials of their own".to_owned());
     };
-    let facts = &system.explore;
+    let facts = &system.promises;
     let needs_disk = trial.has_fault(Kind::Crashes)
         || [Situation::AllKilled, Situation::PowerLoss]
             .iter()
             .any(|one| trial.reach.contains(one));
     if facts.in_memory && needs_disk {
-        return Some("the system file says explore.in-memory".to_owned());
+        return Some("the system file says promises.in-memory".to_owned());
     }
     let lags = trial
         .faults
@@ -248,7 +248,7 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
             .any(|list| run.contains(list))
     };
     let may_grow = system.roles.is_empty()
-        && facts.nodes.is_empty()
+        && system.explore.nodes.is_empty()
         && base.data_count() >= 3
         && system
             .roles()
@@ -259,9 +259,9 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
     (trial.data_count() > base.data_count()
         && !may_grow
         // Its steps say how any node joins.
-        && !(trial.operations().is_some() && facts.nodes.is_empty() && base.data_count() == 3 && system.localhost.is_empty())
+        && !(trial.operations().is_some() && system.explore.nodes.is_empty() && base.data_count() == 3 && system.localhost.is_empty())
         && trial
             .lab_size()
-            .is_none_or(|size| !facts.nodes.contains(&size)))
+            .is_none_or(|size| !system.explore.nodes.contains(&size)))
     .then(|| format!("explore.nodes does not name {}", trial.data_count()))
 }

@@ -12,10 +12,10 @@ use crate::trial::operations::lacks;
 pub(super) fn undescribed(file: &Scenario, system: &SystemFile) -> Option<&'static str> {
     match *file.operations()?.procedures.last()? {
         last if last.changes_version() => (system.old_version().is_empty()
-            && system.explore.upgrade.is_empty())
-        .then_some("explore.upgrade-from"),
+            && system.operations.upgrade.is_empty())
+        .then_some("operations.upgrade-from"),
         Procedure::Damage if !system.survives_on_one("damage") => {
-            Some("\"damage\" in explore.survives")
+            Some("\"damage\" in promises.survives")
         }
         last => lacks(system, last),
     }
@@ -30,12 +30,12 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
     else {
         return;
     };
-    let facts = &system.explore;
+    let facts = &system.promises;
     if file.lab_size() == Some(1) {
         trial.resize(1);
     }
     if fitted.upgrades() {
-        (fitted.old, fitted.options) = (system.old_version(), facts.upgrade.clone());
+        (fitted.old, fitted.options) = (system.old_version(), system.operations.upgrade.clone());
         let replaces = trial.data_count() >= 3 && !system.steps.changes_by_restart();
         fitted.procedures.retain(|one| {
             lacks(&system, *one).is_none() && (*one != Procedure::Replace || replaces)
@@ -85,8 +85,8 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
 /// Why a system's file rules such a trial out.
 pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static str> {
     let (operations, system) = (trial.operations()?, trial.system.described()?);
-    if system.explore.in_memory && (operations.upgrades() || operations.has(Procedure::Damage)) {
-        return Some("the system file says explore.in-memory");
+    if system.promises.in_memory && (operations.upgrades() || operations.has(Procedure::Damage)) {
+        return Some("the system file says promises.in-memory");
     }
     if !system.mixes_versions()
         && operations.has(Procedure::RollingUpgrade)
@@ -94,8 +94,8 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static st
     {
         return Some("the system file says rolling-upgrades = false");
     }
-    if system.explore.needs_majority && operations.has(Procedure::FullUpgrade) {
-        return Some("the system file says explore.needs-majority");
+    if system.promises.needs_majority && operations.has(Procedure::FullUpgrade) {
+        return Some("the system file says promises.needs-majority");
     }
     (trial.data_count() < base.data_count()
         && (!system.roles.is_empty() || system.steps.shard.is_some()))

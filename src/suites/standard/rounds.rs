@@ -7,7 +7,7 @@ use crate::trial::Scenario;
 /// The name of all of them.
 pub(super) const ALL: &str = "rounds";
 /// One node has fewer combinations, and the user's hosts take one cluster at a time.
-const CLUSTERS: (usize, usize) = (4, 8);
+const CLUSTERS: (usize, usize) = (4, 16);
 
 /// Settings are dealt and not drawn, since each kind has bugs of its own.
 pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
@@ -47,8 +47,8 @@ pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
         let may_have_excuse = at % 4 == 3;
         let is_undeclared = |harm: &Harm| {
             may_have_excuse
-                && system.explore.survives.is_none()
-                && !system.explore.in_memory
+                && system.promises.survives.is_none()
+                && !system.promises.in_memory
                 && !system.survives_on_one(harm.kind().row().name)
         };
         rounds.by = Some([Harm::PowerLoss, Harm::DiskError][at / 4 % 2])

@@ -19,7 +19,7 @@ use crate::trial::Scenario;
 const SECOND: Duration = Duration::from_secs(1);
 const FILE: &str = "name = 'simulated'\nport = 1\nprocess.run = 'server'\nsteps.leads = 'true'
 client = { program = ['client'], final-reads = 'each-node' }
-[explore]\nsurvives = ['power-loss']\nactions.compact = 'true'\n";
+operations.actions.compact = 'true'\n[promises]\nsurvives = ['power-loss']\n";
 
 struct Ran {
     verdict: CampaignVerdict,
@@ -282,4 +282,15 @@ fn further_time_goes_to_new_seeds() {
         "{story}"
     );
     assert!(labs.now().abs_diff(time) <= time / 10, "{story}");
+}
+
+#[test]
+fn sixteen_cores_take_a_fifth_of_the_time_of_two() {
+    let [two, sixteen] = [2, 16].map(|cores| run(plain(), 1, None, cores * 5 / 2));
+    assert!(
+        sixteen.verdict.exit_code == 0 && sixteen.labs.now() * 5 <= two.labs.now(),
+        "{:?}, {}",
+        two.labs.now(),
+        sixteen.story
+    );
 }

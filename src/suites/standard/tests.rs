@@ -73,7 +73,7 @@ fn on_one_node_each_further_workload_meets_a_kill() {
 #[test]
 fn each_stated_promise_gets_a_trial_or_stays_open() {
     let mut base = system(Path::new("etcd")).unwrap().unwrap();
-    let facts = &mut base.system.described_mut().unwrap().explore;
+    let facts = &mut base.system.described_mut().unwrap().promises;
     facts.claims = ["no-lost-writes", "read-after-write", "watch"]
         .map(String::from)
         .into();
@@ -102,7 +102,7 @@ fn each_stated_promise_gets_a_trial_or_stays_open() {
 #[test]
 fn a_mistyped_promise_is_an_error_whatever_the_options() {
     let mut base = system(Path::new("etcd")).unwrap().unwrap();
-    let promises = &mut base.system.described_mut().unwrap().promises;
+    let promises = &mut base.system.described_mut().unwrap().quotes;
     promises.last_mut().unwrap().survives = vec!["kill".into(), "powerloss".into()];
     let error = Standard::of(&base, &["read", "write"], &[]).err().unwrap();
     assert!(error.contains("did you mean `power-loss`"), "{error}");
@@ -243,7 +243,7 @@ fn shipped_databases_are_held_to_what_their_options_promise() {
             panic!("{name} is a system")
         };
         assert!(base.system.is(|file| !file.claims().is_empty()), "{name}");
-        let all = base.system.described().unwrap().promises.iter();
+        let all = base.system.described().unwrap().quotes.iter();
         all.flat_map(|promise| &promise.claims)
             .for_each(|claim| assert!(claim.parse::<Claim>().is_ok(), "{name}: {claim}"));
     }
@@ -276,10 +276,10 @@ fn only_a_file_without_claims_is_told_that_they_were_assumed() {
     };
     let mut base = system(Path::new("redis")).unwrap().unwrap();
     assert_eq!(notice(&base), None);
-    base.system.described_mut().unwrap().promises.clear();
+    base.system.described_mut().unwrap().quotes.clear();
     assert_eq!(
         notice(&base).unwrap().1,
-        r#"explore.claims = ["linearizable", "no-lost-writes", "no-stale-reads"]"#
+        r#"promises.claims = ["linearizable", "no-lost-writes", "no-stale-reads"]"#
     );
 }
 
@@ -332,7 +332,7 @@ fn versions_that_cannot_mix_are_upgraded_only_at_once() {
         ["postgresql-full-upgrade", "postgresql-single-upgrade"]
     );
     // That holds for the old version of the promise, and for no other.
-    base.system.described_mut().unwrap().explore.upgrade_from =
+    base.system.described_mut().unwrap().operations.upgrade_from =
         crate::settings::of_data(serde_json::json!({"version": "15.0"})).unwrap();
     assert_eq!(upgrades(&base)[0], "postgresql-rolling-upgrade");
 }

@@ -55,7 +55,7 @@ described! {
         /// Turns TLS on; `{}` verifies the name against the system's certificates.
         #[serde(skip_serializing_if = "Option::is_none")]
         tls: Option<Tls>,
-        /// Commands for each new connection, such as `["AUTH", "{env.PASSWORD}"]`.
+        /// Commands for each new connection, such as `["AUTH", "{env.PASSWORD}"]`. One whose last word is empty is left out.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         hello: Vec<Vec<String>>,
         /// Follows each change, such as `["WAIT", "1", "200"]`. If it answers less than its first
@@ -289,6 +289,9 @@ impl Redis {
             let words = places
                 .fill_words(words)
                 .map_err(|why| Answer::Fail(OpError::other(why)))?;
+            if words.last().is_some_and(|word| word.is_empty()) {
+                continue;
+            }
             match open.ask(&words).await {
                 // Only Redis Cluster needs it.
                 Ok(RedisReply::Error(_)) if words == [READ_AT_REPLICAS] => {}

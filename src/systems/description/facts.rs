@@ -1,4 +1,4 @@
-//! What a system file says besides its steps and its client: other images, and facts for `probe` and `explore`.
+//! What a system file says besides its steps and its client: other images, and facts for `probe`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::Value as Data;
 
 use super::roles::Role;
-use super::survival::{After, Workaround};
+
 use super::{SystemFile, Word};
 use crate::hosts::image::Recipe;
 use crate::settings::Pattern;
@@ -82,99 +82,15 @@ impl Default for Probing {
     }
 }
 
-/// Facts for the standard trials and for `schism explore`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct Exploring {
-    /// What it promises, besides its isolation level. Default: the claims of each `[[promise]]`, or else all that its workloads check.
-    pub claims: Vec<String>,
-    /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`, `torn-write`, and on one
-    /// node `disk-full`, `disk-error`, `disk-read-only`, `disk-old` and `damage`. `power-loss:one` means one node, but not all.
-    /// `rollback` promises that an upgrade can be undone, and `rollback:one` that it can while the other nodes are still old.
-    /// Without this key `power-loss`, `disk-error` and `clock` are tried, and what needs them is reported without failing the run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub survives: Option<Vec<String>>,
-    /// For a claim, the event after which it need not hold: `kill`, `kill:all`, `torn-write` or `failover`.
-    #[serde(rename = "except-after", skip_serializing_if = "BTreeMap::is_empty")]
-    pub except_after: BTreeMap<String, After>,
-    /// Where the file departs from the makers' defaults to avoid a known bug. The summary of a pass names each.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub workarounds: Vec<Workaround>,
-    /// The options of the standard trials and of searches, unless `--options` names others.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub options: BTreeMap<String, Word>,
-    /// Whether another node takes over by itself. Default: automatic if it is seen to elect a leader.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub failover: Option<Failover>,
-    /// How long an automatic failover may take. Default: 40 s.
-    #[serde(
-        rename = "failover-within",
-        with = "humantime_serde::option",
-        skip_serializing_if = "Option::is_none"
-    )]
-    #[schemars(with = "Option<String>")]
-    pub failover_within: Option<Duration>,
-    /// Whether its nodes keep their data in memory only. No standard trial or search then restarts one.
-    #[serde(rename = "in-memory", skip_serializing_if = "std::ops::Not::not")]
-    pub in_memory: bool,
-    /// Whether a key must get either conditional or plain writes, as with Cassandra's lightweight transactions.
-    #[serde(rename = "separate-cas", skip_serializing_if = "std::ops::Not::not")]
-    pub separate_cas: bool,
-    /// How long it may take to recover after the faults. Default: 60 s.
-    #[serde(with = "humantime_serde", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
-    pub recovery: Option<Duration>,
-    /// The files that a search corrupts, with wildcards. Default, in a lab: all that the servers write.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub files: Option<String>,
-    /// The options of the old version in upgrades, such as `{ version = "1.2.0" }`. The new one is that of the other trials.
-    #[serde(rename = "upgrade-from", skip_serializing_if = "BTreeMap::is_empty")]
-    pub upgrade_from: BTreeMap<String, Word>,
-    /// Whether nodes of the old and the new version can work together. Default: true.
-    #[serde(rename = "rolling-upgrades", skip_serializing_if = "Option::is_none")]
-    pub rolling_upgrades: Option<bool>,
-    /// Whether its first contact failed, so that a failed start after an upgrade would prove nothing.
-    #[serde(skip)]
-    pub does_not_start: bool,
-    /// The options of the new version in upgrades, if the other trials run the old one.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub upgrade: BTreeMap<String, Word>,
-    /// Options that weaken no promise, with the values to draw from.
-    pub vary: BTreeMap<String, Vec<Word>>,
-    /// Maintenance commands for the shell of a node, by name.
-    pub actions: BTreeMap<String, String>,
-    /// For an action, a command that succeeds once it has taken effect. Default: its exit status is the evidence.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub proofs: BTreeMap<String, String>,
-    /// Regular expressions for log lines that count as a crash. Default, if it is deployed and never restarts by
-    /// design: a panic of Go or Rust, and the lines `Aborted` and `Segmentation fault` of a shell.
-    pub fatal: Vec<Pattern>,
-    /// The cluster sizes to draw from, in a lab. Default: 3.
-    pub nodes: Vec<u8>,
-    /// Whether it needs an operator after it has lost its majority. Faults then hit one node at a time.
-    #[serde(rename = "needs-majority")]
-    pub needs_majority: bool,
-}
-
-/// Who replaces a leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Failover {
-    /// The system itself, so the claim `fails-over` counts.
-    Automatic,
-    /// An operator.
-    Manual,
-}
-
 impl SystemFile {
     pub(crate) fn followers_refuse_reads(&self) -> bool {
         self.client.final_reads == Some(super::FinalReads::Leader)
     }
 
-    /// `explore.upgrade-from`, or else that of a promise.
+    /// `operations.upgrade-from`, or else that of a promise.
     pub(crate) fn old_version(&self) -> BTreeMap<String, Word> {
         let promised = self.fitting_promises().map(|one| &one.upgrade_from);
-        let mut all = [&self.explore.upgrade_from].into_iter().chain(promised);
+        let mut all = [&self.operations.upgrade_from].into_iter().chain(promised);
         all.find(|options| !options.is_empty())
             .cloned()
             .unwrap_or_default()
@@ -186,7 +102,7 @@ impl SystemFile {
         let mut of_old = self
             .fitting_promises()
             .filter(|promise| promise.upgrade_from == old);
-        (self.explore.rolling_upgrades)
+        (self.operations.rolling_upgrades)
             .or_else(|| of_old.find_map(|promise| promise.rolling_upgrades))
             .unwrap_or(true)
     }
@@ -237,13 +153,11 @@ impl SystemFile {
 
     pub(super) fn check_facts(&self) -> Result<(), String> {
         if self
-            .explore
+            .timing
             .failover_within
             .is_some_and(|time| !(1..=3600).contains(&time.as_secs()))
         {
-            return Err(
-                "explore.failover-within is out of range; give a time from 1s to 1h".into(),
-            );
+            return Err("timing.failover-within is out of range; give a time from 1s to 1h".into());
         }
         let mut operations = self
             .refusals
@@ -273,15 +187,15 @@ impl SystemFile {
         self.clone()
             .choose(self.old_version())
             .map_err(|why| format!("upgrade-from: {why}"))?;
-        let actions = &self.explore.actions;
+        let actions = &self.operations.actions;
         if let Some(name) = self
-            .explore
+            .operations
             .proofs
             .keys()
             .find(|name| !actions.contains_key(*name))
         {
             return Err(format!(
-                "explore.proofs has {name:?}, and explore.actions does not; give both the same name"
+                "operations.proofs has {name:?}, and operations.actions does not; give both the same name"
             ));
         }
         for (name, values) in &self.explore.vary {

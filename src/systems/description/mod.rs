@@ -4,6 +4,7 @@ mod application;
 mod facts;
 mod images;
 mod like;
+pub(crate) mod moved;
 mod named;
 pub(crate) mod own;
 pub(crate) mod peers;
@@ -14,6 +15,7 @@ pub(crate) mod roles;
 pub(crate) mod shipped;
 mod steps;
 pub(crate) mod survival;
+mod tables;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,13 +24,13 @@ use std::path::{Path, PathBuf};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::facts::{Exploring, Failover};
 use self::facts::{ImageFor, Probing};
 use self::process::Process;
 use self::refusals::Refusal;
 use self::roles::Role;
 pub use self::steps::Step;
 pub(crate) use self::steps::Steps;
+pub(crate) use self::tables::{Exploring, Failover, Guarantees, Operating, Timing};
 use super::clients::http::Http;
 use super::clients::redis::Redis;
 use super::clients::sql::Sql;
@@ -46,8 +48,13 @@ pub(crate) const READ_THE_LEADER: &str =
 
 /// A system of the user's own: how to steer its nodes, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-#[schemars(title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["name", "client", "localhost"]}, {"required": ["name", "load"]}, {"required": ["hosts"]}, {"required": ["extends"]}]))]
+#[serde(
+    deny_unknown_fields,
+    rename_all = "kebab-case",
+    default,
+    remote = "Self"
+)]
+#[schemars(rename = "SystemFile", title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["name", "client", "localhost"]}, {"required": ["name", "load"]}, {"required": ["hosts"]}, {"required": ["extends"]}]))]
 pub(crate) struct SystemFile {
     /// What reports call it.
     pub name: String,
@@ -113,7 +120,7 @@ pub(crate) struct SystemFile {
     pub guard: Option<Step>,
     /// What its makers promise. Reports show the first quote that fits the options.
     #[serde(rename = "promise", skip_serializing_if = "Vec::is_empty")]
-    pub promises: Vec<Quote>,
+    pub quotes: Vec<Quote>,
     /// The shell commands that manage its nodes.
     pub steps: Steps,
     /// Its process on a node, or several by name.
@@ -168,8 +175,20 @@ pub(crate) struct SystemFile {
     /// What `schism probe` needs to know.
     #[serde(skip_serializing_if = "is_default")]
     pub probe: Probing,
-    /// What `schism explore` needs to know.
+    /// What it promises.
     #[serde(skip_serializing_if = "is_default")]
+    pub promises: Guarantees,
+    /// Its maintenance and its upgrades.
+    #[serde(skip_serializing_if = "is_default")]
+    pub operations: Operating,
+    /// How long it may take to fail over and to recover.
+    #[serde(skip_serializing_if = "is_default")]
+    pub timing: Timing,
+    /// The configurations that are tested.
+    #[serde(rename = "explore", skip_serializing)]
+    pub written: Option<Box<moved::Written>>,
+    #[serde(skip_deserializing, skip_serializing_if = "is_default")]
+    #[schemars(skip)]
     pub explore: Exploring,
 }
 
@@ -183,19 +202,19 @@ pub(crate) struct Quote {
     /// Their words.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub quote: String,
-    /// The claims that follow. Those of all promises that fit must hold, unless `explore.claims` names others.
+    /// The claims that follow. Those of all promises that fit must hold, unless `promises.claims` names others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<String>,
-    /// Faults to add to `explore.survives` with these options.
+    /// Faults to add to `promises.survives` with these options.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub survives: Vec<String>,
-    /// Exceptions to add to `explore.except-after` with these options.
+    /// Exceptions to add to `promises.except-after` with these options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub except_after: BTreeMap<String, survival::After>,
-    /// The default of `explore.upgrade-from` with these options.
+    /// The default of `operations.upgrade-from` with these options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub upgrade_from: BTreeMap<String, Word>,
-    /// The default of `explore.rolling-upgrades` in upgrades from that version.
+    /// The default of `operations.rolling-upgrades` in upgrades from that version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rolling_upgrades: Option<bool>,
     /// Where they stand.

@@ -7,7 +7,7 @@ use crate::systems::Promise;
 
 impl SystemFile {
     pub(super) fn fitting_promises(&self) -> impl Iterator<Item = &Quote> {
-        self.promises
+        self.quotes
             .iter()
             .filter(|promise| self.has_options(&promise.when))
     }
@@ -32,12 +32,12 @@ impl SystemFile {
 
     /// The claims that it states. Without any, the usual ones are assumed.
     pub(crate) fn claims(&self) -> Vec<String> {
-        let mut all: Vec<String> = if self.explore.claims.is_empty() {
+        let mut all: Vec<String> = if self.promises.claims.is_empty() {
             self.fitting_promises()
                 .flat_map(|promise| promise.claims.clone())
                 .collect()
         } else {
-            self.explore.claims.clone()
+            self.promises.claims.clone()
         };
         all.extend(
             Some("no-lost-writes".to_owned())
@@ -48,7 +48,7 @@ impl SystemFile {
 
     /// A misspelt condition would silently drop its claims. An attached system takes its promises from a file with more options.
     pub(super) fn check_promises(&self) -> Result<(), String> {
-        let stated = self.promises.iter().filter(|promise| {
+        let stated = self.quotes.iter().filter(|promise| {
             self.deploy
                 && promise.claims.len() + promise.survives.len() + promise.except_after.len() > 0
         });
@@ -58,15 +58,15 @@ impl SystemFile {
                 .map_err(|why| format!("promise.when: {why}"))?;
         }
         let workarounds = self
-            .explore
+            .promises
             .workarounds
             .iter()
-            .map(|one| ("workarounds.when", &one.when));
-        for (key, options) in workarounds.chain([("options", &self.explore.options)]) {
+            .map(|one| ("promises.workarounds.when", &one.when));
+        for (key, options) in workarounds.chain([("explore.options", &self.explore.options)]) {
             if self.deploy && !options.is_empty() {
                 self.clone()
                     .choose(options.clone())
-                    .map_err(|why| format!("explore.{key}: {why}"))?;
+                    .map_err(|why| format!("{key}: {why}"))?;
             }
         }
         Ok(())

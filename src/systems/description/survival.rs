@@ -53,10 +53,10 @@ pub(crate) struct Workaround {
 }
 
 impl SystemFile {
-    /// The entries of `explore.survives`, and those of the promises that fit the options.
+    /// The entries of `promises.survives`, and those of the promises that fit the options.
     pub(crate) fn survived(&self) -> BTreeSet<&str> {
         let promised = self.fitting_promises().flat_map(|one| &one.survives);
-        let all = self.explore.survives.iter().flatten().chain(promised);
+        let all = self.promises.survives.iter().flatten().chain(promised);
         all.map(String::as_str).collect()
     }
 
@@ -72,12 +72,12 @@ impl SystemFile {
     /// Each claim with an event after which it need not hold.
     pub(crate) fn exceptions(&self) -> impl Iterator<Item = (&String, &After)> {
         let promised = self.fitting_promises().flat_map(|one| &one.except_after);
-        self.explore.except_after.iter().chain(promised)
+        self.promises.except_after.iter().chain(promised)
     }
 
     /// The notes of the workarounds that are in force.
     pub(crate) fn workarounds(&self) -> Vec<String> {
-        let all = self.explore.workarounds.iter();
+        let all = self.promises.workarounds.iter();
         let in_force = all.filter(|one| self.has_options(&one.when));
         in_force.map(|one| one.note.clone()).collect()
     }

@@ -336,7 +336,10 @@ impl Operator {
                     let took = said.map_or(every, |_| asked.elapsed());
                     tokio::time::sleep(every.max(took)).await;
                     for _ in 0..3 {
-                        if directory.steering.idles.is_on() && group.iter().any(is_leader) {
+                        // While no fault is in force, the leader's own answer is enough.
+                        let steering = &directory.steering;
+                        let is_calm = !is_attached && !led && !steering.has_faults.is_on();
+                        if (is_calm || steering.idles.is_on()) && group.iter().any(is_leader) {
                             tokio::time::sleep(EVERY).await;
                         }
                     }

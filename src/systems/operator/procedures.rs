@@ -22,7 +22,7 @@ const SERVERS: Library = Library(&[include_str!("../../hosts/scripts/servers.sh"
 
 impl Operator {
     fn step_of(&self, act: &Act) -> Option<Step> {
-        let (steps, facts) = (&self.shared.options.steps, &self.shared.options.explore);
+        let (steps, facts) = (&self.shared.options.steps, &self.shared.options.operations);
         match act {
             Act::Action(name) => Some(Step {
                 run: format!(
@@ -98,7 +98,7 @@ impl Procedures for Operator {
     }
 
     fn actions(&self) -> Vec<(String, bool)> {
-        let facts = &self.shared.options.explore;
+        let facts = &self.shared.options.operations;
         Vec::from_iter(
             facts
                 .actions

@@ -285,7 +285,7 @@ impl Operator {
     /// Those that stay unknown are read on every node.
     pub(super) async fn place_the_rest(&self, nodes: &[Node]) {
         let shards = &self.shared.names.shards;
-        if !self.shared.options.explore.actions.is_empty() {
+        if !self.shared.options.operations.actions.is_empty() {
             shards
                 .keys()
                 .placed

@@ -700,7 +700,14 @@ impl Stage {
             );
         }
         // A stack or a usage text follows its error.
-        let lines = uncaught::last_messages(&said.stdout, 5);
+        let mut lines = uncaught::last_messages(&said.stdout, 5);
+        // A supervisor may log much after the failure.
+        let fatal = said
+            .stdout
+            .lines()
+            .find(|line| line.contains("FATAL"))
+            .filter(|line| !lines.contains(line));
+        lines.splice(..0, fatal.into_iter().flat_map(|line| [line, "…"]));
         match lines.join(" | ") {
             nothing if nothing.is_empty() => format!("; its {name} is empty"),
             lines => format!(

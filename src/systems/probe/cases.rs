@@ -150,7 +150,7 @@ impl Probe<'_> {
             let (mark, advice) = if system.has_late_effects() {
                 (
                     Mark::Fine,
-                    "a job counts as lost if none runs for explore.recovery, unless the step settled fails",
+                    "a job counts as lost if none runs for timing.recovery, unless the step settled fails",
                 )
             } else {
                 (

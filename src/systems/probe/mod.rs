@@ -419,7 +419,7 @@ impl Probe<'_> {
         let limit = self
             .shared
             .options
-            .explore
+            .timing
             .recovery
             .unwrap_or(READY_LIMIT * 4);
         let is_well = || async {

@@ -68,11 +68,13 @@ pub(super) fn system(url: &Url) -> Result<SystemFile, String> {
         .find(|(other, _)| *other == name)
         .map_or("", |(_, text)| text);
     let deployed: SystemFile = settings::read(text).map_err(|wrong| wrong.to_string())?;
-    (system.explore, system.promises) = (deployed.explore, deployed.promises);
+    (system.explore, system.quotes) = (deployed.explore, deployed.quotes);
+    (system.promises, system.operations, system.timing) =
+        (deployed.promises, deployed.operations, deployed.timing);
     // Of a setting that is no option here, nothing is known.
     let options = system.chosen();
     system
-        .promises
+        .quotes
         .retain(|promise| promise.when.keys().all(|name| options.contains_key(name)));
     if !system.client.chooses && !system.client.forwards {
         system.client.final_reads = Some(FinalReads::EachNode);

@@ -389,11 +389,11 @@ impl SystemFile {
         shipped.options.append(&mut self.options);
         (self.options, self.equals) = (shipped.options, self.equals || shipped.equals);
         self.refusals = self.refusals.take().or(shipped.refusals);
-        self.promises.extend(shipped.promises);
-        self.explore.recovery = self.explore.recovery.or(shipped.explore.recovery);
-        self.explore.fatal.extend(shipped.explore.fatal);
-        if self.explore.claims.is_empty() {
-            self.explore.claims = shipped.explore.claims;
+        self.quotes.extend(shipped.quotes);
+        self.timing.recovery = self.timing.recovery.or(shipped.timing.recovery);
+        self.promises.fatal.extend(shipped.promises.fatal);
+        if self.promises.claims.is_empty() {
+            self.promises.claims = shipped.promises.claims;
         }
     }
 

@@ -75,7 +75,7 @@ impl Absence {
             ops: vec![self.index],
             because: vec![
                 format!(
-                    "Failover counts as automatic, since {promised}. explore.failover and explore.failover-within change that."
+                    "Failover counts as automatic, since {promised}. promises.failover and timing.failover-within change that."
                 ),
                 format!("Fresh clients tried {errors}."),
                 format!(

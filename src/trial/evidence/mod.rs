@@ -279,7 +279,7 @@ impl Evidence {
             observed,
             differ: differ.is_some(),
             limit: if plan.policy().is_of_set && plan.system.described().is_some() {
-                "explore.recovery"
+                "timing.recovery"
             } else {
                 "load.recovery"
             },

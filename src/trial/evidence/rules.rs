@@ -127,7 +127,7 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
     let said = entries.find_map(|op| op.value.get("untested")?.as_str());
     let tally = facts.seen().and_then(|seen| seen.at_points.as_ref());
     let no_files = tally.filter(|tally| tally.coverage.points.is_empty() && tally.coverage.elections.is_none() && tally.operations.is_none()).map(
-        |_| "no server was seen to change a file; if it has none, write explore.in-memory = true",
+        |_| "no server was seen to change a file; if it has none, write promises.in-memory = true",
     );
     let is_abandoned = |(_, error)| ErrorKind::parse(error) == ErrorKind::Abandoned;
     let too_fast = (facts.plan.load.abandon_percent > 0 && !facts.calls.errors().any(is_abandoned))

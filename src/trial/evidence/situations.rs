@@ -267,7 +267,8 @@ impl<'c> Course<'c> {
         match situation {
             Situation::CutFromRole | Situation::RoleDown => layout.roles.len() > 1,
             Situation::CrashPoint => {
-                self.coverage.is_some() || self.plan.reach.contains(&situation)
+                self.coverage.is_some() && self.plan.rounds().is_none()
+                    || self.plan.reach.contains(&situation)
             }
             Situation::ProcessDown => self.plan.services().all.len() > layout.nodes.len(),
             _ => true,
@@ -326,7 +327,7 @@ impl<'c> Course<'c> {
             {
                 return None;
             }
-            PowerLoss => "explore.survives does not name power-loss",
+            PowerLoss => "promises.survives does not name power-loss",
             OldWritesRead if self.read_at_end.is_empty() => "the workload has no final reads",
             OldWritesRead => return None,
             _ if nodes < 2 => "there is one node",

@@ -54,7 +54,7 @@ fn still_failing(facts: &Facts<'_>) -> Option<String> {
 fn no_failover(facts: &Facts<'_>) -> Option<String> {
     facts.situations.as_ref()?.no_failover_ms?;
     (facts.plan.policy().is_of_set && facts.plan.stated_failover().is_none()).then(|| {
-        "no node took over from the leader; write explore.failover = \"manual\" if none should, \
+        "no node took over from the leader; write promises.failover = \"manual\" if none should, \
          or else \"automatic\""
             .to_owned()
     })
@@ -63,7 +63,7 @@ fn no_failover(facts: &Facts<'_>) -> Option<String> {
 fn no_second_failover(facts: &Facts<'_>) -> Option<String> {
     facts.situations.as_ref()?.no_second_failover.then(|| {
         "no second failover followed the first; if none need, write \
-         explore.except-after.fails-over = \"failover\""
+         promises.except-after.fails-over = \"failover\""
             .to_owned()
     })
 }

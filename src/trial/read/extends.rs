@@ -23,6 +23,7 @@ pub(super) fn whole(path: &Path, depth: usize) -> Result<Table, PlanError> {
         checked(&written, path)?,
         written.parse::<Table>().unwrap_or_default(),
     );
+    crate::systems::description::moved::move_keys(&mut own).map_err(wrong)?;
     let Some(name) = &name else {
         return Ok(own);
     };
@@ -126,7 +127,9 @@ fn drop_client(base: &mut Table) {
     table(base, "steps").retain(|key, _| !["backup", "restore", "import"].contains(&key));
     let is_kept =
         |key: &str, _: &mut Value| !["claims", "vary", "upgrade-from", "nodes"].contains(&key);
-    table(base, "explore").retain(is_kept);
+    for name in ["promises", "operations", "explore"] {
+        table(base, name).retain(is_kept);
+    }
     base.get_mut("promise")
         .and_then(Value::as_array_mut)
         .into_iter()

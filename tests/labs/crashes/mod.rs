@@ -102,10 +102,10 @@ fn a_missing_sync_fails_a_run_only_if_power_loss_is_promised() {
         ],
     );
     has(
-        &run(&store("explore.survives = ['power-loss']"), 1, arguments),
+        &run(&store("promises.survives = ['power-loss']"), 1, arguments),
         &["VIOLATED", "n1 lost power"],
     );
-    let place = store("explore.survives = []");
+    let place = store("promises.survives = []");
     has(
         &output(0, place.command("plan system.toml").envs(std::env::vars())),
         &["does not name power-loss"],

@@ -70,7 +70,7 @@ impl Inspector {
 
     /// An invariant must hold on a healthy cluster, and must not hold without one.
     pub(super) async fn try_invariant(&self, invariant: &Invariant) -> Result<(), (usize, String)> {
-        let (begun, recovery) = (Instant::now(), self.stage.shared.options.explore.recovery);
+        let (begun, recovery) = (Instant::now(), self.stage.shared.options.timing.recovery);
         let said = self
             .await_holding(invariant, |_| begun.elapsed() >= recovery.unwrap_or(FIRST))
             .await;

@@ -91,6 +91,7 @@ impl<B: Backend> Operator<'_, B> {
             _ => {}
         }
         self.director.tell(format!("{} ran {act}", self.name(node)));
+        scene.life.shared.directory.steering.has_news.set(true);
         let has_ended = Cell::new(false);
         let command = async {
             let result = command.await;
