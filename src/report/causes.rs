@@ -37,7 +37,7 @@ impl Causes {
             run.iter()
                 .map(|one| format!("{} of {} {}", one.shown, one.runs, one.words)),
         );
-        if !left.is_empty() {
+        if !left.is_empty() && !run.is_empty() {
             all.push(format!(
                 "no result {}",
                 Vec::from_iter(left.iter().map(|one| &*one.words)).join(", or ")

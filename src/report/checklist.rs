@@ -37,6 +37,11 @@ impl Aims {
             };
             items.retain(|item| item.kind != Topic::Fault || was_proven(&item.name));
         }
+        // Nobody knows before which rounds there is time for.
+        let played = verdict.faults.iter().filter(|one| {
+            plan.rounds().is_some() && plan.unpromised().is_none() && one.record().proven
+        });
+        items.extend(played.map(|one| Topic::Fault.named(&one.fault)));
         Some(Self {
             system: plan.subject().to_owned(),
             items,

@@ -76,7 +76,9 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
     let kept_leader = kept_leader && (plan.operations().is_none() || plan.rounds().is_some());
     if !plan.faults.iter().any(is_crash) && !plan.has_failover() {
         vec![Event::Failover]
-    } else if plan.faults.iter().all(is_crash) && kept_leader {
+    } else if plan.faults.iter().all(is_crash)
+        && (kept_leader || plan.node_count() == 1 && plan.uses_lab())
+    {
         vec![Event::Crash]
     } else {
         vec![Event::Failover, Event::Crash]

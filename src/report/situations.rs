@@ -82,7 +82,7 @@ pub(super) fn short_lines(all: &Situations, is_alone: bool) -> String {
             &format!("{missed}; the page has the remedies"),
         )
     });
-    let kept = all.leader_kept_ms.map(|ms| {
+    let kept = all.leader_kept_ms.filter(|ms| *ms >= 500).map(|ms| {
         let seconds = std::time::Duration::from_millis(ms).as_secs_f64();
         line(
             "no failover",

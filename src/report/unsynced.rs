@@ -47,7 +47,13 @@ pub(super) fn hints(verdict: &RunVerdict) -> impl Iterator<Item = (&'static str,
     let Unsynced {
         renamed,
         beyond_ext4,
-    } = verdict.section().unwrap_or_default();
+    } = verdict
+        .section()
+        .filter(|_| {
+            verdict.word() != super::verdict::word::Word::Held
+                || verdict.exposure().proved.is_empty()
+        })
+        .unwrap_or_default();
     let renamed = renamed.map(|names| {
         format!("The server renamed {names} without a sync, and a power loss kept the name but not the data. If the server needs that data, call fsync on the file before the rename.")
     });

@@ -168,13 +168,21 @@ impl<'r> Faults<'r> {
         write: &Operation,
         missed: Nanos,
     ) -> Option<(String, Vec<Step>)> {
-        let (old, all) = (
-            write.node.as_ref()?,
-            crate::report::html::leaders::leads(&self.run.calls),
-        );
+        let all = crate::report::html::leaders::leads(&self.run.calls);
+        // A proxy or a follower passed it on to the leader, if there was only one.
+        let only = || match Vec::from_iter(
+            all.iter()
+                .filter(|lead| (lead.from..=lead.to).contains(&write.ended)),
+        )[..]
+        {
+            [only] => Some(only),
+            _ => None,
+        };
         let own = all
             .iter()
-            .rfind(|lead| lead.node == *old && lead.from <= write.ended)?;
+            .rfind(|lead| Some(&lead.node) == write.node.as_ref() && lead.from <= write.ended)
+            .or_else(only)?;
+        let old = &own.node;
         let next = all.iter().find(|lead| {
             lead.node != *old
                 && lead.from > own.from

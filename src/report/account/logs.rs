@@ -278,7 +278,13 @@ impl Account {
                     usual.extend((last < healthy_until).then(|| form(text)));
                     continue;
                 }
-                let has_key = self.key.as_ref().is_some_and(|key| has_word(text, key));
+                let has_key = self
+                    .key
+                    .as_ref()
+                    .is_some_and(|key| match key.parse::<u64>() {
+                        Ok(_) => has_word(text, &format!("{}{key}", times.prefix)),
+                        Err(_) => has_word(text, key),
+                    });
                 // A short number alone is more often a term or a node.
                 let has_value = self
                     .values

@@ -91,6 +91,7 @@ fn chains(run: &Recorded, from: Nanos, to: Nanos) -> Vec<Step> {
     let chains = [from, to].map(|at| {
         all.iter()
             .rfind(|one| one.at_ms <= at / 1_000_000)
+            .or(all.first())
             .map(|one| one.chain)
     });
     let told = all

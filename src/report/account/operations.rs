@@ -209,9 +209,9 @@ impl Shape {
                 .collect(),
         );
         let shape = match &*finding.anomaly {
-            "lost-write" | "lost-element" => {
-                register.lost(&proof).or_else(|| undelivered(calls, &proof))
-            }
+            "lost-write" | "lost-element" => unappended(calls, &proof)
+                .or_else(|| register.lost(&proof))
+                .or_else(|| undelivered(calls, &proof)),
             "stale-read" | "stale-cas" | "not-linearizable" => register
                 .overwritten(&proof)
                 .or_else(|| register.went_back(&proof))
@@ -275,6 +275,15 @@ impl Shape {
                 if !write.is_of_register() =>
             {
                 Some(&write.value)
+            }
+            Self::Other(all) if all.len() > 1 && all.iter().all(|op| op.f == "final-read-set") => {
+                let sets = Vec::from_iter(all.iter().map(|op| {
+                    std::collections::BTreeSet::from_iter(op.value.as_list().unwrap_or_default())
+                }));
+                sets.iter()
+                    .flatten()
+                    .find(|one| sets.iter().any(|set| !set.contains(*one)))
+                    .copied()
             }
             _ => None,
         }
@@ -346,6 +355,54 @@ fn undelivered(calls: &Calls, proof: &[Operation]) -> Option<Shape> {
         write: write.clone(),
         miss: Operation::of(calls, last, true),
         last: None,
+    })
+}
+
+/// The keys and values of a transaction's steps with this function.
+fn steps<'v>(txn: &'v Value, f: &'v str) -> impl Iterator<Item = (&'v Value, &'v Value)> {
+    txn.as_list()
+        .into_iter()
+        .flatten()
+        .filter_map(move |step| match step.as_list()? {
+            [own, key, value] if own.as_str() == Some(f) => Some((key, value)),
+            _ => None,
+        })
+}
+
+/// A lost append, with the read from which on its list lacks it.
+fn unappended(calls: &Calls, proof: &[Operation]) -> Option<Shape> {
+    let [write, last] = proof else { return None };
+    let has =
+        |list: &Value, element: &Value| list.as_list().is_some_and(|all| all.contains(element));
+    let (key, element) = steps(&write.value, "append").find(|(key, element)| {
+        steps(&last.value, "r").any(|(read, list)| read == *key && !has(list, element))
+    })?;
+    let reads = (write.call + 1..=last.call)
+        .rev()
+        .filter(|call| calls.name(*call) == write.f)
+        .filter_map(|call| {
+            let end = calls.ops(call).1.filter(|end| end.kind == Kind::Ok)?;
+            let value = steps(&end.value, "r")
+                .find(|(read, _)| *read == key)?
+                .1
+                .clone();
+            Some(Operation {
+                value,
+                is_write: false,
+                ..Operation::of(calls, call, call == last.call)
+            })
+        });
+    let mut misses = Vec::from_iter(
+        reads.take_while(|read| !has(&read.value, element) && read.began > write.ended),
+    );
+    Some(Shape::Lost {
+        write: Operation {
+            what: format!("the transactional append of {element}"),
+            value: element.clone(),
+            ..write.clone()
+        },
+        miss: misses.pop()?,
+        last: misses.into_iter().next(),
     })
 }
 
