@@ -181,6 +181,23 @@ impl Daemon {
         processes: &str,
         grace: Duration,
     ) -> Result<bool, DbError> {
+        let (begun, ids) = (
+            std::time::Instant::now(),
+            Vec::from_iter(processes.split_whitespace().flat_map(str::parse)),
+        );
+        while node.agent().is_some() && begun.elapsed() < grace {
+            if direct::ask::<String>(node, Order::States(ids.clone()))
+                .await?
+                .is_empty()
+            {
+                return Ok(true);
+            }
+            tokio::time::sleep(
+                (begun.elapsed() / 8).clamp(Duration::from_millis(10), Duration::from_millis(200)),
+            )
+            .await;
+        }
+        let grace = grace.saturating_sub(begun.elapsed());
         let script = call("await_exit", &[processes, &grace.as_millis().to_string()]);
         let command = Command::shell(script).timeout(grace + TIMEOUT).as_root();
         Ok(node.remote.run(&command).await?.stdout.is_empty())

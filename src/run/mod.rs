@@ -185,6 +185,7 @@ async fn record(
                 offsets: None,
                 needs_agent: plan.needs_agent(),
                 watches_all_but: plan.watches_files().then(|| plan.files_without_data()),
+                is_untraced: plan.has_only_untraced_rounds(),
                 has_concurrent_faults: plan.has_concurrent_faults(),
             };
             routes.notebook.open(Opening {
@@ -333,6 +334,7 @@ struct HostTestbed {
     needs_agent: bool,
     /// Set if file calls are traced: the files that are left out.
     watches_all_but: Option<Vec<String>>,
+    is_untraced: bool,
     has_concurrent_faults: bool,
     /// Whether the hosts have the clock of this machine.
     shares_clock: bool,
@@ -392,6 +394,9 @@ impl Testbed for HostTestbed {
                 }
             })
             .await?;
+        }
+        if is_new && self.is_untraced {
+            on_all(nodes, agent::files::look_away).await?;
         }
         on_all(nodes, async |node| db.setup(node, nodes).await).await?;
         db.await_ready(nodes, READY_LIMIT).await?;

@@ -19,6 +19,9 @@ use crate::store;
 use crate::trial::Scenario;
 use crate::trial::situation::Situations;
 
+/// The present number of labs counts as if it had lasted this much longer.
+const PRIOR: Duration = Duration::from_secs(90);
+
 /// What follows a run.
 pub(super) enum Sequel {
     Ended,
@@ -387,10 +390,18 @@ impl<'a> Planner<'a> {
             .values()
             .map(|one| (one.since + self.corrected(one.estimate)).saturating_sub(now));
         let all = Vec::from_iter(open.chain(running));
-        let needed = all.iter().copied().fold(
-            all.iter().sum::<Duration>().div_f64(labs as f64),
-            Duration::max,
-        );
+        // The number of labs swings with the load. Its mean tells more, once the first runs have ended.
+        let used = self.times[1]
+            + self
+                .begun
+                .values()
+                .map(|one| now.saturating_sub(one.since))
+                .sum();
+        let labs = (used + PRIOR.mul_f64(labs as f64)).div_duration_f64(now + PRIOR);
+        let needed = all
+            .iter()
+            .copied()
+            .fold(all.iter().sum::<Duration>().div_f64(labs), Duration::max);
         let left = match budget.time.map(|time| time.saturating_sub(now)) {
             Some(left) if budget.stride.is_some() || left < needed => left,
             _ => needed,

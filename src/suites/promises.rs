@@ -107,7 +107,9 @@ impl Promises {
             .0
             .iter()
             .any(|claim| Level::find(claim.checker()).is_some());
-        let keeps_appends = plan.system.is(|system| is_isolated || !system.equals);
+        let keeps_appends = plan
+            .system
+            .is(|system| is_isolated || !system.equals || plan.data_count() == 1);
         let checkers = Vec::from_iter(
             plan.each_workload()
                 .iter()

@@ -25,7 +25,7 @@ pub(crate) mod read;
 pub(crate) mod received;
 mod resolve;
 mod roles;
-mod rounds;
+pub(crate) mod rounds;
 pub(crate) mod scenario;
 pub(crate) mod situation;
 mod transfer;

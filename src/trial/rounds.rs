@@ -18,6 +18,9 @@ use crate::systems::workload::Properties;
 /// Some bugs need a young cluster, and others an old one.
 const OF_ONE_CLUSTER: usize = 20;
 
+/// What needs the tracer, as `without` names it.
+pub(crate) const TRACED: [&str; 2] = ["crashes", "power-loss"];
+
 impl Scenario {
     pub(crate) fn rounds(&self) -> Option<&Operations> {
         self.faults.iter().find_map(|fault| match &fault.effect {
@@ -136,6 +139,18 @@ impl Scenario {
                 rounds.round.push(round);
             }
         }
+    }
+
+    /// Whether none of its faults needs the tracer, which makes servers slower and hides some of their races.
+    pub(crate) fn has_only_untraced_rounds(&self) -> bool {
+        let is_traced = |one: Ingredient| names(&one).iter().any(|name| TRACED.contains(&&**name));
+        self.faults.len() == 1
+            && self.rounds().is_some_and(|all| {
+                !all.round
+                    .iter()
+                    .flat_map(|round| round.values())
+                    .any(is_traced)
+            })
     }
 
     /// The words that `without` takes.

@@ -6,6 +6,7 @@ mod support;
 mod applications;
 mod audit;
 mod conformance;
+mod contract;
 mod crashes;
 mod databases;
 mod defaults;

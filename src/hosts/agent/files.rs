@@ -263,6 +263,14 @@ pub(crate) async fn watch(
     Ok(())
 }
 
+/// Servers start untraced from now on. The agent still takes orders, and reports no calls.
+pub(crate) async fn look_away(node: &Node) -> Result<(), DbError> {
+    node.remote
+        .run(&Command::args(["rm", WATCHING]).as_root())
+        .await?;
+    Ok(())
+}
+
 pub(crate) async fn is_watched(node: &Node) -> Result<bool, DbError> {
     let test = Command::shell(format!("[ ! -e {WATCHING} ] || echo yes")).as_root();
     Ok(!node.remote.run(&test).await?.stdout.is_empty())

@@ -2,7 +2,7 @@
 //!
 //! Only invocations outside faults count. An overload has both successes and failures, which tells it from an outage.
 
-use checkers::calls::functions::Function;
+use checkers::calls::functions::{Access, Function};
 use checkers::history::{Kind, Nanos, Op};
 
 use crate::run::interpreter::nanos;
@@ -23,6 +23,8 @@ pub(super) struct Controller {
     since: Option<Nanos>,
     served: u32,
     failed: u32,
+    /// No write has succeeded since the last fault.
+    is_down: bool,
 }
 
 impl Controller {
@@ -34,12 +36,14 @@ impl Controller {
             since: None,
             served: 0,
             failed: 0,
+            is_down: false,
         }
     }
 
     pub(super) fn take(&mut self, op: &Op, has_faults: bool) {
         let Some(period) = self.period else { return };
         if has_faults {
+            self.is_down = true;
             // Invocations from the time of the fault are still to time out.
             (self.since, self.served, self.failed) = (Some(op.time + 2 * period), 0, 0);
         }
@@ -50,8 +54,13 @@ impl Controller {
         let may_be_refused = op.kind == Kind::Fail
             && Function::named(op.f.as_str()).is_some_and(|f| f.is_conditional);
         match ErrorKind::of(op) {
-            None => self.served += 1,
+            None => {
+                self.served += 1;
+                self.is_down &= Access::of(op.f.as_str(), &op.value) != Access::Writes;
+            }
             Some(ErrorKind::NotConnected | ErrorKind::NotLeader | ErrorKind::Abandoned) => {}
+            // An outage can outlast its fault.
+            Some(_) if self.is_down => {}
             Some(kind) => {
                 self.failed +=
                     u32::from(!(may_be_refused || kind.blames_request() || kind.is_conflict()))

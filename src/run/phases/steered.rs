@@ -4,7 +4,7 @@ use rand::RngExt;
 
 use std::sync::atomic::Ordering;
 
-use checkers::history::{F, Nanos, Op};
+use checkers::history::{F, Kind, Nanos, Op};
 use workloads::generator::{Context, Generator, Invocation, Next};
 
 use super::controller::Controller;
@@ -25,7 +25,7 @@ const AUDIT: u32 = 100;
 const REST_POLL: Nanos = SECOND / 100;
 
 /// In rounds the rate applies for this long after each event, and then falls by this factor.
-const EVENTFUL: (Nanos, u32) = (SECOND * 2 / 3, 10);
+const EVENTFUL: (Nanos, u32) = (SECOND / 3, 10);
 
 pub(super) struct Steered<'s, G> {
     operations: G,
@@ -169,7 +169,11 @@ impl<G: Generator> Generator for Steered<'_, G> {
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {
-        self.controller.take(op, self.steering.has_faults.is_on());
+        let steering = self.steering;
+        // So thin a load overloads nothing.
+        if op.kind == Kind::Ok || !(steering.idles.is_on() || steering.trickles.is_on()) {
+            self.controller.take(op, steering.has_faults.is_on());
+        }
         self.operations.update(ctx, op);
     }
 }

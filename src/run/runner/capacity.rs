@@ -28,6 +28,7 @@ impl Sample {
 
 pub(super) struct Capacity {
     limit: usize,
+    cores: usize,
     /// None if the user chose the limit.
     most: Option<usize>,
     target_percent: u64,
@@ -55,6 +56,7 @@ impl Capacity {
                 TARGET_PERCENT
             },
             free_before_mb: free_mb,
+            cores,
             each_mb: 64,
             busy: Vec::new(),
             overloaded: 0,
@@ -89,7 +91,13 @@ impl Capacity {
             0
         };
         if self.overloaded >= TO_SHRINK && running <= self.limit {
-            (self.limit, self.overloaded) = ((running * 3 / 4).max(1), 0);
+            // A lab mostly waits, so each core keeps one even if other programs cause the load.
+            let least = if sample.free_mb < RESERVE_MB {
+                1
+            } else {
+                running.min(self.cores)
+            };
+            (self.limit, self.overloaded) = ((running * 3 / 4).max(least), 0);
         }
         if !are_loaded || running < self.limit {
             return self.busy.clear();

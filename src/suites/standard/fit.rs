@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::target::Target;
 use crate::systems::client::Route;
+use crate::systems::description::Word;
 use crate::systems::workload::Properties;
 use crate::trial::Scenario;
 use crate::trial::load::CasKeys;
@@ -42,12 +43,12 @@ pub(super) fn operations(trial: &mut Scenario, speaks: &[&str]) {
             Some(15),
             Some(load.rate.unwrap_or(u32::MAX).min(40)),
         );
-        // The workers need time to follow a failover.
+        // The workers need time to follow a failover. Many drivers first try an old address for 10 s.
         if let [fault] = &mut trial.faults[..]
             && fault.reaction.heal_when.is_some()
         {
             fault.reaction.heal_delay =
-                fault.reaction.heal_delay.max(Some(Duration::from_secs(10)));
+                fault.reaction.heal_delay.max(Some(Duration::from_secs(20)));
         }
     }
     if trial.system.is(|system| system.deploy) {
@@ -160,14 +161,18 @@ pub(super) fn faults(trial: &mut Scenario) {
 
 /// With its usual thresholds a database takes no snapshot within a trial.
 pub(super) fn lower_thresholds(trial: &mut Scenario) {
+    choose_varied(trial, <[Word]>::first);
+}
+
+pub(super) fn choose_varied(trial: &mut Scenario, pick: fn(&[Word]) -> Option<&Word>) {
     let vary = trial
         .system
         .described()
         .into_iter()
         .flat_map(|system| &system.explore.vary);
-    let first = vary.filter_map(|(name, values)| Some((name.clone(), values.first()?.clone())));
+    let picked = vary.filter_map(|(name, values)| Some((name.clone(), pick(values)?.clone())));
     trial
-        .choose(first.collect())
+        .choose(picked.collect())
         .expect("the system file was checked");
 }
 

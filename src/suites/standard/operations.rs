@@ -75,6 +75,9 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
         .any(|one| fitted.has(one))
     {
         super::fit::lower_thresholds(trial);
+    } else if fitted.procedures == [Procedure::Actions] {
+        // Maintenance takes time only with much data.
+        super::fit::choose_varied(trial, <[_]>::last);
     }
     match trial.rounds_mut() {
         Some(rounds) => rounds.quorum = fitted.quorum,

@@ -62,7 +62,13 @@ pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
                 After::Kill | After::KillAll => &["kill", "power-loss", "disk-error"],
                 After::TornWrite | After::Failover => &[],
             });
-        rounds.without = std::collections::BTreeSet::from_iter(excused)
+        // Half of the clusters run untraced. The others leave them the faults of links, to have more of their own.
+        let of_others: &[&str] = match (at + at / 4) % 2 {
+            _ if count == CLUSTERS.0 || system.promises.in_memory => &[],
+            1 if rounds.by == Harm::Kill => &crate::trial::rounds::TRACED,
+            _ => &["lost-replies", "hold", "slow", "loss", "reset"],
+        };
+        rounds.without = std::collections::BTreeSet::from_iter(excused.chain(of_others))
             .into_iter()
             .map(|name| (*name).to_owned())
             .collect();

@@ -226,7 +226,10 @@ impl<B: Backend> Director<'_, B> {
                 .first_error_ms
                 .get_or_insert(life.stamp(life.board.now()));
             scene.hosts.release(victim, true).await?;
-            life.board.sleep(AFTER_ERROR).await;
+            // Outside the load, it needs time to act on what it has not stored.
+            life.board
+                .sleep(AFTER_ERROR * if during == Moment::Load { 1 } else { 6 })
+                .await;
         }
         let mut crash = Crash {
             fault_id: 0,

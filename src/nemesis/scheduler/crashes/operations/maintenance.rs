@@ -21,7 +21,7 @@ impl<B: Backend> Operator<'_, B> {
         let share = self.plan.time() / u32::try_from(all.len()).unwrap_or(1).max(1);
         for (name, has_proof) in all {
             let (act, mut successes) = (Act::Action(name.clone()), 0);
-            for under in self.conditions() {
+            'conditions: for under in self.conditions() {
                 let deadline = self.now() + share * AT_POINTS;
                 loop {
                     self.director.tally.coverage.episodes += 1;
@@ -30,7 +30,12 @@ impl<B: Backend> Operator<'_, B> {
                     } else {
                         self.leader()
                     };
-                    let tried = self.finish(&act, node, under).await?;
+                    // Online maintenance goes wrong when writes overtake it.
+                    let surges = &self.scene().life.shared.directory.steering.surges;
+                    surges.set(under == Condition::Nothing);
+                    let tried = self.finish(&act, node, under).await;
+                    surges.set(false);
+                    let tried = tried?;
                     let has_failed = tried.result.is_err();
                     match tried.result {
                         Ok(()) => successes += 1,
@@ -41,17 +46,18 @@ impl<B: Backend> Operator<'_, B> {
                         Err(_) => {}
                     }
                     self.director.audit().await?;
+                    // Further failures would only pile up what each leaves behind.
+                    if has_failed {
+                        break 'conditions;
+                    }
                     // Only a second success shows that it can be repeated.
-                    if successes == 1 && !has_failed && !self.round.is_prelude {
+                    if successes == 1 && !self.round.is_prelude {
                         continue;
                     }
                     // Each try crashes at another point. The load comes to those of a checkpoint too rarely.
-                    if has_failed || tried.met != Condition::CrashPoint || self.now() >= deadline {
+                    if tried.met != Condition::CrashPoint || self.now() >= deadline {
                         break;
                     }
-                }
-                if successes == 0 {
-                    break;
                 }
             }
             let evidence = if has_proof { "" } else { " by its exit status" };

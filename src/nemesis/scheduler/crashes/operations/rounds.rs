@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use rand::RngExt;
 
-use super::super::{End, Part};
+use super::super::{End, Part, STRIKES};
 use super::{Operator, POLL};
 use crate::hosts::health::Member;
 use crate::hosts::procedures::Act;
@@ -180,7 +180,8 @@ impl<'a, B: Backend> Operator<'a, B> {
         let (was_leader, begun) = (self.director.leader == Some(victim), self.now());
         self.played().missed = Missed::Nothing;
         self.partition(vec![victim]).await?;
-        if !(if self.elects() {
+        // A system that names no leader may still have to elect one.
+        if !(if self.director.strikes < STRIKES {
             self.director.settle().await?
         } else {
             self.write(WRITES.0).await
@@ -226,7 +227,12 @@ impl<'a, B: Backend> Operator<'a, B> {
         );
         act.iter()
             .for_each(|act| self.director.tell(format!("{} ran {act}", node.name)));
+        let (steering, load) = (self.steering(), round.load);
         async move {
+            // Online maintenance goes wrong when writes overtake it.
+            let _busy = matches!(load, Pressure::Steady | Pressure::Large)
+                .then(|| Arc::clone(&steering.awaits_writes));
+            steering.surges.set(load == Pressure::Burst);
             let mut successes = 0;
             while successes < times
                 && let Some(act) = &act
@@ -234,6 +240,7 @@ impl<'a, B: Backend> Operator<'a, B> {
             {
                 successes += 1;
             }
+            steering.surges.set(false);
             successes > 0
         }
     }
