@@ -81,7 +81,7 @@ pub(crate) fn note_later(run: &Path, line: &str) {
         &run.join(LATER),
         String::from_iter(lines.map(|line| line + "\n")).as_bytes(),
     ) {
-        Ok(()) => drop(super::html::write_or_warn(run)),
+        Ok(()) => super::html::write_or_warn(run),
         Err(error) => tracing::debug!("failed to {error}"),
     }
 }

@@ -149,12 +149,23 @@ impl Menu {
         for values in Vec::from_iter(&self.0)
             .chunk_by(|one, other| discriminant(*one) == discriminant(*other))
         {
-            drawn.extend(
+            let mut values = Vec::from_iter(
                 values
                     .iter()
-                    .filter(|value| drawn.iter().all(|one| self.allows(one, value)))
-                    .choose(rng),
+                    .copied()
+                    .filter(|value| drawn.iter().all(|one| self.allows(one, value))),
             );
+            // A restart of all is one value, of three kinds. It also repairs whatever is wrong only in memory.
+            let restarts = values.extract_if(.., |value| {
+                matches!(
+                    value,
+                    Ingredient::Aftermath(
+                        Aftermath::StopAll | Aftermath::KillAll | Aftermath::PowerOffAll
+                    )
+                )
+            });
+            let restart = restarts.choose(rng);
+            drawn.extend(values.into_iter().chain(restart).choose(rng));
         }
         drawn
             .into_iter()

@@ -94,11 +94,20 @@ fn chains(run: &Recorded, from: Nanos, to: Nanos) -> Vec<Step> {
             .or(all.first())
             .map(|one| one.chain)
     });
-    let told = all
-        .into_iter()
-        .filter(|one| chains.contains(&Some(one.chain)) && one.at_ms <= to / 1_000_000);
-    told.map(|one| Step::meanwhile(one.at_ms * 1_000_000, one.words))
-        .collect()
+    let told = Vec::from_iter(
+        all.into_iter()
+            .filter(|one| chains.contains(&Some(one.chain)) && one.at_ms <= to / 1_000_000),
+    );
+    Vec::from_iter(
+        told.chunk_by(|one, next| one.words == next.words)
+            .map(|same| {
+                let times = (same.len() > 1).then(|| format!(", {} times", same.len()));
+                Step::meanwhile(
+                    same[0].at_ms * 1_000_000,
+                    same[0].words.clone() + &times.unwrap_or_default(),
+                )
+            }),
+    )
 }
 
 /// When a procedure went wrong. No event of the history has that time.

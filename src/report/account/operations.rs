@@ -40,7 +40,9 @@ impl Operation {
     fn of(calls: &Calls, call: u32, is_proof: bool) -> Self {
         let (invocation, completion) = calls.ops(call);
         let end = completion.as_ref().unwrap_or(&invocation);
-        let is_write = Access::of(invocation.f.as_str(), &invocation.value) == Access::Writes;
+        // A renewal without a TTL has changed nothing.
+        let is_write = Access::of(invocation.f.as_str(), &invocation.value) == Access::Writes
+            && !(end.f == "renew" && end.kind == Kind::Ok && end.value == Value::Nil);
         Self {
             call,
             index: invocation.index,

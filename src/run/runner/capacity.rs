@@ -38,6 +38,8 @@ pub(super) struct Capacity {
     /// The latest samples in which all labs were under load.
     busy: Vec<u64>,
     overloaded: usize,
+    /// The number of labs at the last overload. More labs than fit get less done.
+    too_many: usize,
 }
 
 impl Capacity {
@@ -60,6 +62,7 @@ impl Capacity {
             each_mb: 64,
             busy: Vec::new(),
             overloaded: 0,
+            too_many: usize::MAX,
         }
     }
 
@@ -91,6 +94,7 @@ impl Capacity {
             0
         };
         if self.overloaded >= TO_SHRINK && running <= self.limit {
+            self.too_many = running;
             // A lab mostly waits, so each core keeps one even if other programs cause the load.
             let least = if sample.free_mb < RESERVE_MB {
                 1
@@ -117,7 +121,11 @@ impl Capacity {
         let by_cpu = (labs * self.target_percent / busy).max(labs + u64::from(busy < 45));
         // Servers grow while they run.
         let by_memory = labs + sample.free_mb.saturating_sub(RESERVE_MB) / (self.each_mb * 2);
-        let fit = usize::try_from(by_cpu.min(by_memory)).unwrap_or(most);
+        let mut fit = usize::try_from(by_cpu.min(by_memory)).unwrap_or(most);
+        // Labs wait for their timeouts together, so only a deep lull shows that the work has changed.
+        if busy * 2 > self.target_percent {
+            fit = fit.min(self.too_many - 1);
+        }
         if fit > running {
             self.limit = fit.min(running * GROWTH).min(most);
             self.busy.clear();
@@ -162,6 +170,15 @@ mod tests {
                 "{percent} {mb}"
             );
         }
+    }
+
+    #[test]
+    fn a_lull_does_not_bring_an_overload_back() {
+        let mut capacity = Capacity::new(None, false, 2, 8000);
+        assert_eq!(
+            [15, 20, 13, 5].map(|percent| settled(&mut capacity, percent, 100, true)),
+            [5, 3, 4, 15]
+        );
     }
 
     #[test]

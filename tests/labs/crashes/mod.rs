@@ -77,7 +77,12 @@ fn a_loss_between_two_calls_is_found_and_its_trial_repeats_it() {
             "at-point.toml",
         ],
     );
+    let found = place.0.join("runs/latest").canonicalize().unwrap();
     has(&run(&place, 1, "runs/latest/at-point.toml"), &["were lost"]);
+    has(
+        &std::fs::read_to_string(found.join("replays.txt")).unwrap(),
+        &["at-point.toml: shown in 1 of 1 runs"],
+    );
 }
 
 #[test]

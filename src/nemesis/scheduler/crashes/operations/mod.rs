@@ -62,7 +62,7 @@ struct Round {
     met: BTreeMap<Condition, usize>,
     /// What did not go as planned, though the procedure went on.
     shortfall: Option<String>,
-    /// The longest failover so far.
+    /// How long the last failover took.
     failover: Option<Duration>,
 }
 

@@ -154,6 +154,7 @@ impl<'a, B: Backend> Operator<'a, B> {
     }
 
     async fn heal_and_settle(&mut self) -> Result<(), End> {
+        self.director.tell("the partition healed".to_owned());
         self.director.cut(Vec::new()).await?;
         self.director.settle().await.map(drop)
     }
@@ -188,10 +189,9 @@ impl<'a, B: Backend> Operator<'a, B> {
         }) {
             return self.heal_and_settle().await;
         }
-        self.round.failover = self
-            .round
-            .failover
-            .max(was_leader.then(|| self.now() - begun));
+        self.round.failover = was_leader
+            .then(|| self.now() - begun)
+            .or(self.round.failover);
         let is_far = matches!(missed, Missed::Snapshot | Missed::Everything)
             && self
                 .steering()

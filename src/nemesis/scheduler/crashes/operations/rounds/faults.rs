@@ -83,6 +83,9 @@ impl<B: Backend> Operator<'_, B> {
                 )
                 .await?;
         }
+        if moment == When::CatchUp {
+            self.director.tell("the partition healed".to_owned());
+        }
         let moved = match leader.filter(|_| moment == When::Election) {
             Some(leader) => self.partition(vec![leader]).await,
             None => self.director.cut(Vec::new()).await,
@@ -264,7 +267,7 @@ impl<B: Backend> Operator<'_, B> {
                 .await_writes(&[victim], self.patience(), &mut self.director.leader)
                 .await
         {
-            self.round.failover = self.round.failover.max(Some(self.now() - begun));
+            self.round.failover = Some(self.now() - begun);
         } else {
             scene.within(lasts, |_| false).await;
         }
