@@ -229,6 +229,7 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
         }
         _ if shows("repeated-job") => "a job ran twice".into(),
         _ if shows("late-job") => "a job waited too long".into(),
+        _ if shows("lease-ended-early") => "a lease ended before its TTL".into(),
         "invariants" => "an invariant was broken".into(),
         "assertions" => "an assertion in the server failed".into(),
         "procedures" => {

@@ -206,7 +206,7 @@ impl Budget {
                 Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
                 None if plan.rounds().is_some() => plan.rounds().map_or(start, |all| {
                     all.time().min(
-                        Duration::from_secs(50) * u32::try_from(plan.data_count()).unwrap_or(1)
+                        Duration::from_secs(65) * u32::try_from(plan.data_count()).unwrap_or(1)
                             + start * 20,
                     ) + start
                 }),

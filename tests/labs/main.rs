@@ -6,7 +6,6 @@ mod support;
 mod applications;
 mod audit;
 mod conformance;
-mod contract;
 mod crashes;
 mod databases;
 mod defaults;

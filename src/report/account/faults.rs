@@ -5,8 +5,8 @@ use checkers::history::Nanos;
 
 use super::Step;
 use super::operations::{Operation, Shape};
-use crate::nemesis::effects::Kind;
-use crate::report::html::windows::{Window, windows};
+
+use crate::report::html::windows::{Window, single_faults};
 use crate::report::recorded::Recorded;
 use crate::report::words::spaced;
 
@@ -50,14 +50,10 @@ impl<'r> Faults<'r> {
         {
             record.done_ms = record.number(AT_MS).or(record.done_ms);
         }
-        let mut windows = windows(&records);
-        // Its kills and partitions have windows of their own.
-        windows.retain(|window| {
-            [Kind::Crashes, Kind::Operations, Kind::Rounds]
-                .iter()
-                .all(|kind| window.fault != kind.row().name)
-        });
-        Self { run, windows }
+        Self {
+            run,
+            windows: single_faults(&records),
+        }
     }
 
     /// When the last restart began, and when it had succeeded or failed.
@@ -169,13 +165,12 @@ impl<'r> Faults<'r> {
         missed: Nanos,
     ) -> Option<(String, Vec<Step>)> {
         let all = crate::report::html::leaders::leads(&self.run.calls);
-        // A proxy or a follower passed it on to the leader, if there was only one.
-        let only = || match Vec::from_iter(
-            all.iter()
-                .filter(|lead| (lead.from..=lead.to).contains(&write.ended)),
-        )[..]
+        // A proxy passed it on to the leader, if there was only one. A new leader serves before a poll sees it.
+        let only = || match Vec::from_iter(all.iter().filter(|lead| {
+            (lead.from.saturating_sub(2 * JUST_AFTER)..=lead.to).contains(&write.ended)
+        }))[..]
         {
-            [only] => Some(only),
+            [only] if self.run.verdict.groups().len() > 1 => Some(only),
             _ => None,
         };
         let own = all

@@ -40,7 +40,7 @@ use sha2::{Digest, Sha256};
 use self::data::Bin;
 use self::leaders::Lead;
 use self::markup::Markup;
-use self::windows::Window;
+use self::windows::{Window, single_faults};
 use super::recorded::Recorded;
 use super::verdict::Finding;
 use super::{anomaly, isolation};
@@ -92,7 +92,7 @@ impl<'r> Story<'r> {
         });
         Self {
             recorded,
-            windows: windows(&recorded.verdict.faults),
+            windows: single_faults(&recorded.verdict.faults),
             phases: phases.collect(),
             marks: marks.collect(),
             length,

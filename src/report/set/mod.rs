@@ -77,7 +77,11 @@ impl Found {
         let verdict = &self.run.verdict;
         if verdict.causes().smallest.is_some()
             && let mut run = Recorded::read(&place.join(super::causes::SHORTEST))
-            && let Some(account) = Account::lead(&run).filter(|account| account.name == self.name)
+            && let Some(account) = Account::lead(&run).filter(|account| {
+                self.account
+                    .as_ref()
+                    .is_some_and(|own| own.name == account.name)
+            })
         {
             run.verdict.note_causes(verdict.causes());
             (run.verdict.name, run.verdict.seed, run.verdict.reproduce) = (
@@ -242,6 +246,15 @@ impl<'a> Set<'a> {
         run.verdict.apply(verdict.terms());
         let account = Account::lead(&run);
         let name = match &account {
+            Some(account)
+                if run
+                    .verdict
+                    .finding(&account.id)
+                    .is_some_and(|one| one.claim == crate::trial::claim::Claim::NO_CRASH)
+                    && !run.verdict.exposure().never_started.is_empty() =>
+            {
+                "a node never starts again".to_owned()
+            }
             Some(account) => account.name.clone(),
             None => anomaly::title_of(isolation::lead(&run.verdict).or(first)?),
         };

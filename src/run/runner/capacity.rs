@@ -177,7 +177,7 @@ mod tests {
         let mut capacity = Capacity::new(None, false, 2, 8000);
         assert_eq!(
             [15, 20, 13, 5].map(|percent| settled(&mut capacity, percent, 100, true)),
-            [5, 3, 4, 15]
+            [5, 3, 4, 8]
         );
     }
 

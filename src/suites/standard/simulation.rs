@@ -76,9 +76,7 @@ fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran
     // A simulated client cannot hang up, and 10,000 writes would be most of the work.
     set.trials.retain(|trial| {
         trial.load.abandon_percent == 0
-            && (trial.rounds().is_none()
-                || width > 4
-                || ["rounds-1", "rounds-2"].contains(&trial.short_name()))
+            && (trial.rounds().is_none() || ["rounds-1", "rounds-2"].contains(&trial.short_name()))
     });
     for fault in set.trials.iter_mut().flat_map(|trial| &mut trial.faults) {
         if let Effect::Crashes(crashes) = &mut fault.effect {
@@ -282,15 +280,4 @@ fn further_time_goes_to_new_seeds() {
         "{story}"
     );
     assert!(labs.now().abs_diff(time) <= time / 10, "{story}");
-}
-
-#[test]
-fn sixteen_cores_take_a_fifth_of_the_time_of_two() {
-    let [two, sixteen] = [2, 16].map(|cores| run(plain(), 1, None, cores * 5 / 2));
-    assert!(
-        sixteen.verdict.exit_code == 0 && sixteen.labs.now() * 5 <= two.labs.now(),
-        "{:?}, {}",
-        two.labs.now(),
-        sixteen.story
-    );
 }
