@@ -211,11 +211,14 @@ impl Standard {
                 .filter(may_join)
                 .filter(|_| base.can_watch_files()),
         );
-        trials.extend(
-            of("standard/rounds/")
-                .filter(|_| base.can_watch_files())
-                .flat_map(|file| rounds::clusters(&fit(&file, main))),
-        );
+        for file in of("standard/rounds/").filter(|_| base.can_watch_files()) {
+            let trial = fit(&file, main);
+            let scripted = trials.iter().map(|(_, one)| one).filter(|one| {
+                one.operations().is_some() && obstacle(one, base, true, true).is_none()
+            });
+            let changing = Vec::from_iter(scripted.filter_map(|one| rounds::changing(&trial, one)));
+            trials.extend(rounds::clusters(&trial).into_iter().chain(changing));
+        }
         for (_, trial) in trials.iter_mut().filter(|(_, trial)| {
             trial.rounds().is_some() || trial.takes_backups() || trial.upgrades()
         }) {

@@ -135,7 +135,8 @@ impl Scenario {
                     .filter(|all| all.during.contains(&Moment::TornWrite))
                     .map(|_| TORN_WRITE),
             );
-            let Some(all) = effect.operations() else {
+            // Rounds may never draw theirs.
+            let Some(all) = effect.operations().filter(|_| self.rounds().is_none()) else {
                 continue;
             };
             for procedure in &all.procedures {

@@ -194,7 +194,7 @@ impl Scenario {
                     layout.shards.len()
                 ));
             }
-            if let Effect::Operations(operations) = &mut fault.effect {
+            if let Some(operations) = fault.effect.operations_mut() {
                 self.complete_versions(operations);
             }
             let senders = Vec::from_iter(fault.effect.senders().iter().map(ToString::to_string));

@@ -61,6 +61,15 @@ impl Scenario {
                 has_quorums && has_leader && !facts.in_memory
             }
             Ingredient::Moment(When::Election) => has_quorums && has_leader,
+            Ingredient::Procedure(task @ (Task::Resize | Task::Upgrade)) => {
+                rounds.procedures == task.procedure().as_slice()
+            }
+            // Makers describe these only for a cluster of one version and one size.
+            Ingredient::Procedure(Task::Replace | Task::Backup | Task::Promotion)
+                if !rounds.procedures.is_empty() =>
+            {
+                false
+            }
             Ingredient::Procedure(Task::Replace)
                 if nodes < 3 || system.steps.changes_by_restart() =>
             {
@@ -184,9 +193,16 @@ impl Scenario {
 }
 
 fn all(system: &SystemFile) -> Vec<Ingredient> {
-    let tasks = [Task::None, Task::Replace, Task::Backup, Task::Promotion]
-        .into_iter()
-        .chain(system.operations.actions.keys().cloned().map(Task::Action));
+    let tasks = [
+        Task::None,
+        Task::Replace,
+        Task::Backup,
+        Task::Promotion,
+        Task::Resize,
+        Task::Upgrade,
+    ]
+    .into_iter()
+    .chain(system.operations.actions.keys().cloned().map(Task::Action));
     [
         &Vec::from_iter(tasks.map(Ingredient::Procedure))[..],
         &[false, true].map(Ingredient::Thrice),

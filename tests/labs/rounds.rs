@@ -49,3 +49,14 @@ fn a_correct_raft_store_holds_in_drawn_rounds() {
         &["pairs of ingredients"],
     );
 }
+
+#[test]
+fn an_upgrade_before_the_rounds_takes_effect() {
+    let place = run(STORE, &[], "--plan --only rounds", 0, &[]);
+    place.file("t.toml", "name = 't'\nsystem = 'system.toml'\nload = { workload = 'register', clients = 4, rate = 100, time = '2m', until-recovered = true }\n\
+         fault = [{ kind = 'rounds', target = 'random', at = '1s', procedures = ['rolling-upgrade'], old.bug = 'old', round = [{ fault = 'kill' }] }]");
+    has(
+        &output(0, place.command("run t.toml").envs(std::env::vars())),
+        &["n1 ran", "then"],
+    );
+}

@@ -132,6 +132,13 @@ impl Operations {
         self.procedures.iter().any(|one| one.changes_version())
     }
 
+    pub(super) fn validate_versions(&self) -> Result<(), String> {
+        if self.upgrades() == (self.old.is_empty() && self.options.is_empty()) {
+            return Err("an upgrade and its old version go together; write, for example, procedures = [\"rolling-upgrade\"] and old.version = \"1.0\"".to_owned());
+        }
+        Ok(())
+    }
+
     /// Whether nodes are down or no members for a time, without a fault of their own in the history.
     pub(crate) fn takes_nodes_out(&self) -> bool {
         use Procedure::{Damage, Replace, Resize, Restart};
@@ -183,12 +190,10 @@ impl Injection for Operations {
             "round and without are for the fault rounds; remove them"
         } else if self.by == Harm::DiskError {
             "operations meet no I/O errors; write by = \"kill\" or \"power-loss\""
-        } else if self.upgrades() == (self.old.is_empty() && self.options.is_empty()) {
-            "an upgrade and its old version go together; write, for example, procedures = [\"rolling-upgrade\"] and old.version = \"1.0\""
         } else if self.has(Procedure::Resize) && self.procedures.len() > 1 {
             "resize goes with no other procedure; give it a trial of its own"
         } else {
-            return Ok(());
+            return self.validate_versions();
         };
         Err(why.to_owned())
     }

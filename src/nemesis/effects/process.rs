@@ -212,7 +212,9 @@ impl Effect {
     pub(crate) fn options(&self) -> Options {
         match self {
             Self::Kill(Kill { options, .. }) | Self::Stop(Stop { options, .. }) => options.clone(),
-            Self::Operations(operations) => operations.options.clone(),
+            Self::Operations(operations) | Self::Rounds(super::rounds::Rounds(operations)) => {
+                operations.options.clone()
+            }
             _ => Options::new(),
         }
     }

@@ -37,7 +37,7 @@ pub(crate) struct Round {
     /// What it misses before that. Default: `nothing`.
     #[serde(skip_serializing_if = "is_default")]
     pub missed: Missed,
-    /// `"replace"`, `"backup"`, `"promotion"` or `{ action = "NAME" }`.
+    /// `"replace"`, `"backup"`, `"promotion"`, `"resize"`, `"upgrade"` or `{ action = "NAME" }`.
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(with = "serde_json::Value", extend("type" = ["string", "object"]))]
     pub procedure: Task,
@@ -126,7 +126,10 @@ impl Ingredient {
                 )
                 | (Self::Victim(Who::Leader), Self::Moment(When::Election))
                 | (Self::Missed(Missed::Nothing), Self::Moment(When::CatchUp))
-                | (Self::Procedure(Task::None), Self::Moment(When::AfterProcedure)) => false,
+                | (
+                    Self::Procedure(Task::None | Task::Resize),
+                    Self::Moment(When::AfterProcedure),
+                ) => false,
                 (Self::Victim(Who::Leader), Self::Missed(_) | Self::Moment(When::CatchUp))
                 | (Self::Procedure(Task::Replace), Self::On(Who::Leader)) => elects,
                 (Self::Procedure(task), Self::Moment(When::InsideProcedure)) => {
@@ -260,6 +263,8 @@ impl Task {
             Self::Replace => Procedure::Replace,
             Self::Backup => Procedure::Backup,
             Self::Promotion => Procedure::Promotion,
+            Self::Resize => Procedure::Resize,
+            Self::Upgrade => Procedure::RollingUpgrade,
             Self::Action(_) => Procedure::Actions,
         })
     }
@@ -337,10 +342,14 @@ impl Injection for Rounds {
 
     fn validate(&self) -> Result<(), String> {
         let all = &self.0;
-        match all.procedures.is_empty() && all.under.is_empty() && all.old.is_empty() && all.options.is_empty() {
-            true => Ok(()),
-            false => Err("procedures, under, old and options are for the fault operations; remove them, and use without".to_owned()),
+        let is_lasting = matches!(
+            all.procedures[..],
+            [] | [Procedure::Resize | Procedure::RollingUpgrade]
+        );
+        if !(is_lasting && all.under.is_empty()) {
+            return Err("rounds take no under, and of procedures only resize or rolling-upgrade; they draw the others, unless without names them".to_owned());
         }
+        all.validate_versions()
     }
 
     async fn inject(&self, _: &Site<'_>) -> Proof {

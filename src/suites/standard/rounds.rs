@@ -1,13 +1,14 @@
 //! The clusters on which the default run plays rounds.
 
 use crate::nemesis::effects::crashes::Harm;
+use crate::nemesis::effects::operations::Procedure;
 use crate::systems::description::survival::After;
 use crate::trial::Scenario;
 
 /// The name of all of them.
 pub(super) const ALL: &str = "rounds";
 /// One node has fewer combinations, and the user's hosts take one cluster at a time.
-const CLUSTERS: (usize, usize) = (4, 16);
+const CLUSTERS: (usize, usize) = (4, 14);
 
 /// Settings are dealt and not drawn, since each kind has bugs of its own.
 pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
@@ -74,4 +75,28 @@ pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
             .collect();
         (format!("{ALL}-{}", at + 1), cluster)
     }))
+}
+
+/// A cluster that is in the middle of the upgrade or the resizing of `scripted` during its rounds.
+pub(super) fn changing(trial: &Scenario, scripted: &Scenario) -> Option<(String, Scenario)> {
+    let all = scripted
+        .operations()
+        .filter(|_| scripted.data_count() > 1)?;
+    let (procedure, name) = [
+        (Procedure::RollingUpgrade, "upgrade"),
+        (Procedure::Resize, "resize"),
+    ]
+    .into_iter()
+    .find(|(procedure, _)| all.has(*procedure))?;
+    let (_, mut cluster) = clusters(trial).into_iter().next()?;
+    if let Some(size) = scripted
+        .lab_size()
+        .filter(|size| Some(*size) != cluster.lab_size())
+    {
+        cluster.resize(size);
+    }
+    let rounds = cluster.rounds_mut()?;
+    (rounds.procedures, rounds.old, rounds.options) =
+        (vec![procedure], all.old.clone(), all.options.clone());
+    Some((format!("{ALL}-{name}"), cluster))
 }

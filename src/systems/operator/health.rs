@@ -46,8 +46,19 @@ impl Operator {
         Condition::Well
     }
 
+    /// Two versions may print different states for the same data.
+    fn is_amid_upgrade(&self, nodes: &[Node]) -> bool {
+        let changed = held(&self.shared.changed);
+        let all = self
+            .with_data(nodes)
+            .iter()
+            .map(|node| changed.get(&node.name));
+        Option::<Vec<_>>::from_iter(all).is_some_and(|all| all.iter().any(|one| *one != all[0]))
+    }
+
     pub(in crate::systems) async fn ask_health(&self, nodes: &[Node], phase: &str) -> Health {
         let (stage, groups) = (self.stage(), self.groups());
+        let is_mixed = self.is_amid_upgrade(nodes);
         let members = ask_all(nodes, async |node| {
             let group = groups
                 .iter()
@@ -59,7 +70,7 @@ impl Operator {
                 .steps
                 .state
                 .as_ref()
-                .filter(|_| group.is_some())
+                .filter(|_| group.is_some() && !is_mixed)
             {
                 Some(step) => Some(stage.state(step, node).await.map(|state| scrub(&state))),
                 None => None,

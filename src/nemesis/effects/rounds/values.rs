@@ -243,6 +243,10 @@ pub(crate) enum Task {
     Backup,
     /// Promotes a follower.
     Promotion,
+    /// Adds a member, or removes one that was added. It needs `procedures = ["resize"]`.
+    Resize,
+    /// Upgrades one more member. It needs `procedures = ["rolling-upgrade"]`.
+    Upgrade,
     /// Runs the file's action of this name.
     Action(String),
 }

@@ -15,6 +15,14 @@ type List = Option<Vec<String>>;
 
 impl<B: Backend> Operator<'_, B> {
     pub(super) async fn replacements(&mut self) -> Result<String, End> {
+        if self.round.is_prelude
+            && self.system.members(&self.nodes[0]).is_some()
+            && !self.has_changed(&None, usize::MAX, true).await?
+        {
+            return Ok(
+                "replaced no member, since the step members fails on the old version".to_owned(),
+            );
+        }
         let mut replaced = Vec::new();
         // A follower, and a leader if there is one.
         while replaced.len() <= usize::from(self.elects())
@@ -48,27 +56,20 @@ impl<B: Backend> Operator<'_, B> {
     }
 
     pub(super) async fn resize(&mut self) -> Result<String, End> {
-        let (size, roster) = (
-            self.director.scene.group.len(),
-            &self.director.scene.life.shared.directory.roster,
-        );
+        let size = self.director.scene.group.len();
         let new = size..size + self.plan.spare() as usize;
         loop {
-            for node in new.clone() {
+            for _ in new.clone() {
                 self.director.tally.coverage.episodes += 1;
-                roster.spare.set(roster.spare.get() - 1);
-                self.add(node).await?;
+                self.grow().await?;
             }
             // A quorum of the old members must be none any more.
             let mut old = self.director.scene.others(&Vec::from_iter(new.clone()));
             old.sort_by_key(|node| Some(*node) != self.director.leader);
             self.isolate(old).await?;
-            for node in new.clone().rev() {
+            for _ in new.clone() {
                 self.director.tally.coverage.episodes += 1;
-                let is_dead = self.director.scene.life.shared.rng.borrow_mut().random();
-                self.remove(node, is_dead).await?;
-                roster.spare.set(roster.spare.get() + 1);
-                self.tell_members().await?;
+                self.shrink().await?;
             }
             self.isolate(vec![self.leader()]).await?;
             if !self.has_time() {
@@ -78,6 +79,37 @@ impl<B: Backend> Operator<'_, B> {
                     self.evidence()
                 ));
             }
+        }
+    }
+
+    async fn grow(&mut self) -> Result<(), End> {
+        let spare = &self.scene().life.shared.directory.roster.spare;
+        spare.set(spare.get() - 1);
+        self.add(self.director.scene.group.len()).await
+    }
+
+    /// Removes the member that was added last.
+    async fn shrink(&mut self) -> Result<(), End> {
+        let shared = self.scene().life.shared;
+        let (is_dead, spare) = (
+            shared.rng.borrow_mut().random(),
+            &shared.directory.roster.spare,
+        );
+        self.remove(self.director.scene.group.len() - 1, is_dead)
+            .await?;
+        spare.set(spare.get() + 1);
+        self.tell_members().await
+    }
+
+    pub(super) async fn grow_or_shrink(&mut self) -> Result<(), End> {
+        let shared = self.scene().life.shared;
+        let grows = shared
+            .rng
+            .borrow_mut()
+            .random_ratio(shared.directory.roster.spare.get(), self.plan.spare());
+        match grows {
+            true => Box::pin(self.grow()).await,
+            false => Box::pin(self.shrink()).await,
         }
     }
 

@@ -48,6 +48,8 @@ struct Operator<'a, B: Backend> {
     has_writes: bool,
     /// Whether a node has joined, which shows that the file's steps for that work.
     has_joined: bool,
+    /// The members that rounds have yet to upgrade, the next one last.
+    outdated: Vec<usize>,
     round: Round,
 }
 
@@ -82,6 +84,7 @@ impl<B: Backend> Life<'_, B> {
             results: Results::default(),
             has_writes: true,
             has_joined: false,
+            outdated: Vec::new(),
             round: Round::default(),
         };
         let ended = operator.run().await;

@@ -32,7 +32,13 @@ impl<'a, B: Backend> Operator<'a, B> {
         (self.round.begun, self.round.is_prelude) = (self.now(), true);
         self.director.settle().await?;
         let (plan, shared) = (self.plan, self.director.scene.life.shared);
+        if plan.upgrades() {
+            Box::pin(self.mix_versions()).await?;
+        } else if plan.spare() > 0 {
+            Box::pin(self.grow_or_shrink()).await?;
+        }
         let compares = shared.replicas_agree
+            && !plan.upgrades()
             && self.director.scene.group.len() > 1
             && self.is_well(true, self.patience() / 4).await?;
         let mut ended = Ok(());
@@ -52,9 +58,13 @@ impl<'a, B: Backend> Operator<'a, B> {
                 break;
             }
         }
+        while ended.is_ok() && !self.outdated.is_empty() {
+            ended = Box::pin(self.upgrade_next()).await.map(drop);
+        }
+        let roster = &shared.directory.roster;
         let (count, has_all) = (
             self.results.rounds.len(),
-            shared.directory.roster.absent().is_empty(),
+            roster.absent().len() == roster.spare.get() as usize,
         );
         self.results.proved.push(format!(
             "{count} round{}",
@@ -116,6 +126,21 @@ impl<'a, B: Backend> Operator<'a, B> {
         }
     }
 
+    /// The old version's own bugs are not what an upgrade tests, so its members are spared.
+    fn victim(&mut self, who: Who) -> usize {
+        let victim = self.choose(who);
+        if !self.outdated.contains(&victim) {
+            return victim;
+        }
+        let victim = self.director.scene.others(&self.outdated)[0];
+        self.played().victim = if self.director.leader == Some(victim) {
+            Who::Leader
+        } else {
+            Who::Follower
+        };
+        victim
+    }
+
     async fn play(&mut self, round: &Round, compares: bool) -> Result<(), End> {
         self.director.turn_to(Moment::Load).await?;
         self.write(WRITES.0).await;
@@ -131,7 +156,7 @@ impl<'a, B: Backend> Operator<'a, B> {
         if is_early && !is_light {
             self.proceed(round).await?;
         }
-        let victim = self.choose(round.victim);
+        let victim = self.victim(round.victim);
         Box::pin(self.miss(victim, round.missed)).await?;
         if round.load == Pressure::Large {
             self.fill().await;
@@ -252,6 +277,8 @@ impl<'a, B: Backend> Operator<'a, B> {
             _ if self.is_short_of_time() => false,
             Task::Backup => Box::pin(self.backup(Condition::Nothing)).await?.is_ok(),
             Task::Promotion => Box::pin(self.promotions()).await.map(|_| true)?,
+            Task::Resize => Box::pin(self.grow_or_shrink()).await.map(|()| true)?,
+            Task::Upgrade => Box::pin(self.upgrade_next()).await?,
             Task::Replace => {
                 let node = if self.elects() {
                     self.choose(round.on)

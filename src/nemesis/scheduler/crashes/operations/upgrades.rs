@@ -18,15 +18,49 @@ enum Version {
 }
 
 impl<B: Backend> Operator<'_, B> {
-    pub(super) async fn upgrade(&mut self, procedure: Procedure) -> Result<String, End> {
+    /// Notes the present builds, and returns the order in which the members change.
+    async fn begin_upgrade(&self, is_rollback: bool) -> Vec<usize> {
         let (scene, leader) = (self.scene(), self.director.leader);
+        ask_all(&self.all_members(), |node| scene.hosts.note_build(*node)).await;
         let mut nodes = scene.others(&[]);
         // A replica must understand what its primary sends.
-        nodes.sort_by_key(|node| {
-            !self.elects() && (Some(*node) == leader) != (procedure == Procedure::Rollback)
-        });
-        let all = self.all_members();
-        ask_all(&all, |node| scene.hosts.note_build(*node)).await;
+        nodes.sort_by_key(|node| !self.elects() && (Some(*node) == leader) != is_rollback);
+        nodes
+    }
+
+    async fn finalize_upgrade(&mut self) -> Result<(), End> {
+        if self.system.has(&Act::Upgraded) && !self.plan.has(Procedure::Rollback) {
+            let under = self.deal(&Act::Upgraded);
+            let tried = self.finish(&Act::Upgraded, self.leader(), under).await?;
+            tried.result.map_err(|why| self.give_up(why))?;
+        }
+        Ok(())
+    }
+
+    /// Upgrades the first member, before the rounds.
+    pub(super) async fn mix_versions(&mut self) -> Result<(), End> {
+        let nodes = self.begin_upgrade(false).await;
+        self.outdated = [&nodes, &self.all_members()[nodes.len()..]].concat();
+        self.outdated.reverse();
+        self.upgrade_next().await.map(drop)
+    }
+
+    /// Returns whether a member was left.
+    pub(super) async fn upgrade_next(&mut self) -> Result<bool, End> {
+        let Some(node) = self.outdated.pop() else {
+            return Ok(false);
+        };
+        self.switch(Part::Stop, &[node], Version::New, false)
+            .await?;
+        if self.outdated.is_empty() {
+            self.finalize_upgrade().await?;
+        }
+        Ok(true)
+    }
+
+    pub(super) async fn upgrade(&mut self, procedure: Procedure) -> Result<String, End> {
+        let (scene, all) = (self.scene(), self.all_members());
+        let nodes = self.begin_upgrade(procedure == Procedure::Rollback).await;
         let proved = match procedure {
             Procedure::PartialRollback => {
                 for version in [Version::New, Version::Old] {
@@ -69,11 +103,7 @@ impl<B: Backend> Operator<'_, B> {
                 "upgraded each node in turn"
             }
         };
-        if self.system.has(&Act::Upgraded) && !self.plan.has(Procedure::Rollback) {
-            let under = self.deal(&Act::Upgraded);
-            let tried = self.finish(&Act::Upgraded, self.leader(), under).await?;
-            tried.result.map_err(|why| self.give_up(why))?;
-        }
+        self.finalize_upgrade().await?;
         if self.allows(Condition::Outage) {
             self.outage().await?;
         }
