@@ -94,7 +94,7 @@ impl Seen {
 }
 
 /// A node ended, and no fault explains that.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct Crash {
     pub node: String,
     /// What showed it.
@@ -158,6 +158,10 @@ struct Watched {
     is_harmed: bool,
     /// How many fatal lines its logs had before the run.
     earlier_fatal: usize,
+    /// How many they had at its last crash.
+    fatal_at_crash: usize,
+    /// The crashes that came with a new fatal line, which takes their place in the end.
+    announced: Vec<Crash>,
     /// Whether it listens on the port of its role.
     serves: bool,
     /// Since when a fault has kept it down, or paused.
@@ -583,6 +587,7 @@ impl Witness {
         let Watched {
             earlier_fatal,
             is_harmed,
+            announced,
             ..
         } = held(&self.parts[part]).clone();
         let lines = self.fatal_lines(part).await.into_iter().skip(earlier_fatal);
@@ -591,7 +596,10 @@ impl Witness {
             return;
         }
         let (mut seen, node) = (held(&self.seen), self.name(part).to_owned());
-        let earlier = seen.crashes.extract_if(.., |crash| crash.node == node);
+        let earlier = seen.crashes.extract_if(.., |crash| {
+            announced.contains(crash)
+                || crash.node == node && matches!(&crash.log[..], [line] if lines.contains(line))
+        });
         let seen_ms = earlier
             .filter_map(|crash| crash.seen_ms)
             .min()
@@ -624,7 +632,7 @@ impl Witness {
             held(&self.seen).unobserved = Some(format!("failed to {error}"));
             return;
         }
-        held(&self.parts[part]).life = Life::Crashed;
+        let was = std::mem::replace(&mut held(&self.parts[part]).life, Life::Crashed);
         let log = match self.logs_of(part).first() {
             Some(log) => {
                 let tail = format!("tail -n {DEEPEST} {} | cut -c 1-300", quote(log));
@@ -632,7 +640,7 @@ impl Witness {
             }
             None => self.observer(part).last_output(DEEPEST).await,
         };
-        held(&self.seen).crashes.push(Crash {
+        let crash = Crash {
             seen_ms: self.now_ms(),
             node: self.name(part).to_owned(),
             how,
@@ -640,7 +648,14 @@ impl Witness {
                 .into_iter()
                 .map(|line| line.replace('\t', " "))
                 .collect(),
-        });
+        };
+        held(&self.seen).crashes.push(crash.clone());
+        let fatal = self.fatal_lines(part).await.len();
+        let mut watched = held(&self.parts[part]);
+        if was == Life::Crashed || fatal > watched.fatal_at_crash.max(watched.earlier_fatal) {
+            watched.announced.push(crash);
+        }
+        watched.fatal_at_crash = fatal;
     }
 
     /// Those of a node's processes that have not ended.

@@ -212,7 +212,7 @@ pub struct ClaimVerdict {
     /// Whether the verdict is as expected; true if nothing is expected.
     #[serde(default = "yes")]
     pub as_expected: bool,
-    /// Why it is undecided.
+    /// Why it is undecided, or what else it leaves open if it is violated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// The findings that refute it.

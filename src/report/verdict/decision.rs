@@ -275,6 +275,11 @@ impl RunVerdict {
             (Verdict::Violated, Some(Word::AsExpected)) => {
                 (allowed, Found::Nothing, "is violated, as expected")
             }
+            (Verdict::Violated, Some(_)) if is_known && claim.why.is_some() => (
+                Word::Undecided,
+                Found::Gap,
+                "is violated by known findings, and otherwise undecided",
+            ),
             (Verdict::Violated, _) if is_known => {
                 (allowed, Found::Allowed, "is violated by known findings")
             }
@@ -303,6 +308,9 @@ impl RunVerdict {
         }
         let why = match &remark {
             Some(remark) => format!("{name} is violated ({remark})"),
+            None if is_known && found == Found::Gap => {
+                format!("{name} {why}: {}", claim.why.as_deref().unwrap_or_default())
+            }
             None => format!("{name} {why}"),
         };
         Test {

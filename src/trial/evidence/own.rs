@@ -63,9 +63,11 @@ fn invariants(plan: &Scenario, calls: &Calls, observed: &Observed) -> Option<Rep
             .iter()
             .find(|one| is_proof(one, invariant, calls, observed));
         broken.extend(proof.map(|sample| finding(name, invariant, sample, calls)));
-        why = why
-            .or_else(|| doubt(name, asked))
-            .or_else(|| gap(name, invariant, asked));
+        if proof.is_none() {
+            why = why
+                .or_else(|| doubt(name, asked))
+                .or_else(|| gap(name, invariant, asked));
+        }
         answers += asked.held + asked.held_last + usize::from(proof.is_some());
         unasked += asked.unasked;
     }
@@ -77,8 +79,9 @@ fn invariants(plan: &Scenario, calls: &Calls, observed: &Observed) -> Option<Rep
 
 pub(super) fn report(claim: Claim, anomalies: Vec<Anomaly>, doubt: Option<String>) -> Report {
     match doubt {
-        _ if !anomalies.is_empty() => Report {
+        why if !anomalies.is_empty() => Report {
             anomalies,
+            why,
             ..Report::new(claim.checker(), Verdict::Violated)
         },
         Some(why) => Report::undecided(claim.checker(), why),

@@ -115,6 +115,22 @@ fn another_panic_fails_the_build_and_no_output_has_a_secret() {
 }
 
 #[test]
+fn a_panic_does_not_hide_a_silent_crash_of_its_node() {
+    let place = leaky();
+    let exits =
+        "if not Path('sessions').exists():\n    __import__('signal').alarm(8)\nif Path(\"sessions";
+    place.file(
+        "server.py",
+        &include_str!("server.py").replace("if Path(\"sessions", exits),
+    );
+    place.file("t.toml", "name = 't'\nsystem = 'system.toml'\nload = { workload = 'register', clients = 2, rate = 30, time = '11s' }\n\
+         fault = [{ kind = 'kill', target = 'all', at = '9s', for = '100ms' }]");
+    schism(&place, 1, "run t.toml");
+    let said = schism(&place, 1, "ci");
+    assert_eq!(said.matches("  no-crash: ").count(), 2, "{said}");
+}
+
+#[test]
 fn disks_with_secrets_are_kept_and_packed_only_on_request() {
     let place = leaky();
     schism(&place, 1, "run system.toml --only all-killed --keep-disks");

@@ -198,3 +198,34 @@ fn claims_must_hold_and_anomalies_be_found() {
     let error = "stale-raed".parse::<Wanted>().expect_err("it is misspelt");
     assert!(error.contains("stale-read"), "{error}");
 }
+
+#[test]
+fn a_known_finding_does_not_decide_the_rest_of_its_claim() {
+    let finding = Finding {
+        id: "F1".into(),
+        claim: "assertions".into(),
+        anomaly: "failed-assertion".into(),
+        ..Finding::default()
+    };
+    let terms = Terms {
+        known: vec![(finding.claim.clone(), finding.bug())],
+        ..Terms::default()
+    };
+    for (why, code) in [(None, 0), (Some("a line is unreadable".to_owned()), 2)] {
+        let claim = ClaimVerdict {
+            claim: finding.claim.clone(),
+            verdict: Verdict::Violated,
+            expected: Some(Expected::Held),
+            as_expected: false,
+            why,
+            findings: vec![finding.id.clone()],
+        };
+        let run = RunVerdict {
+            status: Status::Violated,
+            claims: vec![claim],
+            findings: vec![finding.clone()],
+            ..RunVerdict::default()
+        };
+        assert_eq!(run.decide(&terms).code(), code);
+    }
+}
