@@ -327,6 +327,7 @@ impl SystemFile {
             names,
             changed: Default::default(),
             beside: OnceLock::new(),
+            of_database: OnceLock::new(),
 
             programs,
             left: Default::default(),

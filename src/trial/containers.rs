@@ -116,7 +116,8 @@ impl Scenario {
             } else {
                 &role.name
             };
-            lines.push(format!("  {name:<12} {names}{port}"));
+            // The roles that a file adds are no containers.
+            lines.extend((!names.is_empty()).then(|| format!("  {name:<12} {names}{port}")));
         }
         let jobs = system
             .group

@@ -181,7 +181,7 @@ pub(super) fn unasked(trial: &Scenario) -> Option<String> {
     let system = trial.system.described()?;
     if system.has_late_effects()
         && trial.has_fault(Kind::Crashes)
-        && system.extends.is_some()
+        && (system.extends.is_some() || system.is_on_recognized())
         && trial.faults[0].effect.harm() != Kind::DiskError
     {
         return Some("that tests the database, and not the application".to_owned());

@@ -109,7 +109,11 @@ impl SystemFile {
 
     /// The shipped database of its URL.
     pub(crate) fn database(&self) -> Option<&'static Database> {
-        Some(Url::parse(&self.options.get(URL)?.chosen()).ok()?.system)
+        Some(self.url()?.system)
+    }
+
+    pub(super) fn url(&self) -> Option<Url> {
+        Url::parse(&self.options.get(URL)?.chosen()).ok()
     }
 
     /// Whether the client says who leads.

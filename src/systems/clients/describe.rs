@@ -165,6 +165,21 @@ impl Shared {
             .collect())
     }
 
+    /// An application's client knows nothing of the servers, so that of its database describes them.
+    pub(crate) fn describer(self: &Arc<Self>) -> &Arc<Self> {
+        let share = || {
+            let base = self.options.extended()?;
+            base.share_revealed(
+                self.nodes.clone(),
+                crate::systems::described::ONE_CLIENT,
+                "settings",
+                Default::default(),
+            )
+            .ok()
+        };
+        self.of_database.get_or_init(share).as_ref().unwrap_or(self)
+    }
+
     pub(crate) async fn describe(
         self: &Arc<Self>,
         node: usize,
@@ -183,6 +198,7 @@ impl Shared {
             .into_iter()
             .chain(with_settings.then_some(("settings", Value::Bool(true))));
         let said = self
+            .describer()
             .by_client("describe", node, Value::map(wanted), limit)
             .await?;
         Description::of(&said).inspect(|server| self.servers().hear(node, server))

@@ -96,6 +96,8 @@ pub(super) struct Shared {
     pub(super) programs: Option<Arc<Programs>>,
     /// The same for each further workload, since a client may depend on the one that it was told of.
     pub(super) beside: OnceLock<Vec<Arc<Self>>>,
+    /// See [`Self::describer`].
+    pub(super) of_database: OnceLock<Option<Arc<Self>>>,
     /// The keys that may be there because of this run.
     pub(super) left: Left,
     /// By node: its last count of evicted keys, and how far that has risen during the run.

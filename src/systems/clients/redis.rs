@@ -20,6 +20,9 @@ use crate::systems::client::NoAnswer;
 use crate::systems::error::{ErrorKind, OpError};
 use crate::systems::tls::{self, Tls};
 
+/// It is reported among the settings of the server.
+pub(crate) const WAIT_SETTING: &str = "WAIT of the client";
+
 /// A command follows at most so many redirections of Redis Cluster.
 const REDIRECTIONS: usize = 4;
 

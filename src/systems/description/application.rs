@@ -2,6 +2,8 @@
 
 use super::SystemFile;
 use super::roles::Role;
+use crate::systems::attach::url::Url;
+use crate::systems::recognize::login;
 
 impl SystemFile {
     /// The roles that serve no port, and so only work.
@@ -18,17 +20,54 @@ impl SystemFile {
             .unwrap_or_else(|| self.client.redelivers && self.workers().next().is_some())
     }
 
-    /// The shipped database that it extends, with its options and that database's own client.
+    /// Whether it runs on a database that was recognized in a Compose file.
+    pub(crate) fn is_on_recognized(&self) -> bool {
+        self.has_late_effects() && self.url().is_some()
+    }
+
+    /// The same with the client of its database, which can describe the servers.
     pub(crate) fn extended(&self) -> Option<Self> {
-        let (_, text) =
-            super::shipped::shipped().find(|(name, _)| Some(*name) == self.extends.as_deref())?;
-        let client = crate::settings::read::<Self>(text).ok()?.client;
+        if self.client.redis.is_some() || self.client.sql.is_some() {
+            return None;
+        }
+        let client = if self.is_on_recognized() {
+            login::system(&self.url()?).ok()?.client
+        } else {
+            let (_, text) = super::shipped::shipped()
+                .find(|(name, _)| Some(*name) == self.extends.as_deref())?;
+            Some(crate::settings::read::<Self>(text).ok()?.client)
+                .filter(|client| client.program.is_empty())?
+        };
         Some(Self {
             client: super::Client {
                 role: self.client.role.clone(),
+                through: self.client.through.clone(),
                 ..client
             },
             ..self.clone()
         })
+    }
+
+    /// How drivers name its database at these endpoints.
+    pub(crate) fn driver_url(&self, endpoints: &str) -> Option<String> {
+        let usual = self
+            .known_database()?
+            .base()
+            .url
+            .deployed
+            .as_ref()?
+            .replace("{endpoints}", endpoints);
+        let Some(found) = self.url() else {
+            return Some(usual);
+        };
+        let mut url = Url::parse(&usual).ok()?;
+        (url.user, url.password) = (
+            found.user,
+            found.password.as_deref().map(crate::secrets::reveal),
+        );
+        url.database = found
+            .database
+            .or_else(|| url.database.and(url.user.clone()));
+        Some(url.to_string())
     }
 }

@@ -115,7 +115,10 @@ fn cause(error: &RemoteError) -> String {
     match error {
         RemoteError::Failed {
             exit, stderr_tail, ..
-        } => match Vec::from_iter(stderr_tail.trim().lines()).join("; ") {
+        } => match crate::hosts::uncaught::all(stderr_tail)
+            .pop()
+            .unwrap_or_else(|| Vec::from_iter(stderr_tail.trim().lines().map(str::trim)).join("; "))
+        {
             nothing if nothing.is_empty() => format!("{exit}, and no output"),
             said => format!("{exit}: {said}"),
         },
@@ -403,6 +406,7 @@ impl Db for Operator {
             held(&self.speaks).clone_from(&speaks);
             if options.describes_itself()
                 && options.deploy
+                && !options.is_on_recognized()
                 && speaks.iter().all(|f| f != "describe")
             {
                 return refused("begin", "the step leads is @client, and your client does not say who leads; give it leads() or describe()".to_owned());

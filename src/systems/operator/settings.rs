@@ -5,6 +5,7 @@ use crate::databases::{self, Database};
 use crate::hosts::durability::{Advice, Durability};
 use crate::hosts::{DbError, Node};
 use crate::systems::clients::describe::Description;
+use crate::systems::clients::redis;
 use crate::systems::host::wrong;
 
 /// The file of a run with what the step `settings` printed.
@@ -18,21 +19,8 @@ impl Operator {
             return;
         }
         let mut server = Description::default();
-        // An application's client knows nothing of the settings.
-        let base = system
-            .extended()
-            .filter(|base| base.client.program.is_empty())
-            .and_then(|base| {
-                base.share_revealed(
-                    self.shared.nodes.clone(),
-                    crate::systems::described::ONE_CLIENT,
-                    "settings",
-                    Default::default(),
-                )
-                .ok()
-            });
-        let shared = base.as_ref().unwrap_or(&self.shared);
-        if shared.programs.is_none()
+        let shared = &self.shared;
+        if shared.describer().programs.is_none()
             || system.describes_itself()
             || held(&self.speaks).iter().any(|f| f == "describe")
         {
@@ -51,28 +39,36 @@ impl Operator {
         let lab = (system.deploy && system.is_unpacked())
             .then_some(&*system.name)
             .or(system.extends.as_deref());
-        let remedies = remedies.iter().filter_map(|remedy| {
+        let remedies = Vec::from_iter(remedies.iter().filter_map(|remedy| {
             Some(Advice {
                 at: remedy.at,
                 text: remedy.advice(&settings, lab)?,
             })
-        });
-        let product = system.database().map(|database| {
-            server
-                .product
-                .as_deref()
-                .and_then(databases::find)
-                .unwrap_or(database)
-        });
+        }));
+        // What a program waits for is not known.
+        settings.retain(|name, _| name != redis::WAIT_SETTING || shared.programs.is_none());
+        let product = system
+            .database()
+            .filter(|_| !system.is_on_recognized())
+            .map(|database| {
+                server
+                    .product
+                    .as_deref()
+                    .and_then(databases::find)
+                    .unwrap_or(database)
+            });
         held(&self.known).durability = Some(Durability {
-            remedies: remedies.collect(),
+            remedies,
             settings,
             advice: server.advice,
             unknown: server.unknown.into_keys().collect(),
             product: product
                 .map(|database| database.title().to_owned())
                 .or(database
-                    .filter(|base| system.extends.is_some() && base.name != system.name)
+                    .filter(|base| {
+                        (system.extends.is_some() || system.is_on_recognized())
+                            && base.name != system.name
+                    })
                     .map(|base| format!("{} on {}", system.name, base.title()))),
             ..Durability::default()
         });

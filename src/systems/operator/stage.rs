@@ -332,28 +332,21 @@ impl Stage {
             .roles
             .iter()
             .find(|role| role.name == self.shared.options.data_role())
-            .filter(|_| self.shared.options.extends.is_some());
+            .filter(|_| {
+                self.shared.options.extends.is_some() || self.shared.options.is_on_recognized()
+            });
         let for_drivers = data.into_iter().flat_map(|role| {
             let at = |port: u16| {
                 endpoints(&Vec::from_iter(
                     members(role).into_iter().map(|one| Target { port, ..one }),
                 ))
             };
-            let url = self
-                .shared
-                .options
-                .known_database()
-                .and_then(|database| database.base().url.deployed.as_ref());
+            let url = self.shared.options.driver_url(&at(role.port));
             Vec::from_iter(
                 role.other_ports
                     .iter()
                     .map(|port| (format!("DB_ENDPOINTS_{port}"), at(*port)))
-                    .chain(url.map(|url| {
-                        (
-                            "DB_URL".to_owned(),
-                            url.replace("{endpoints}", &at(role.port)),
-                        )
-                    })),
+                    .chain(url.map(|url| ("DB_URL".to_owned(), url))),
             )
         });
         let set = variables

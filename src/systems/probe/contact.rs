@@ -46,7 +46,7 @@ impl SystemFile {
         let is_shipped = self.directory.as_os_str().is_empty()
             || self.is_unpacked()
             || client.like.is_some()
-            || self.is_by_url();
+            || self.is_by_url() && !self.is_on_recognized();
         !is_shipped && self.has_client() && !client.chooses && client.through.is_none()
     }
 

@@ -59,7 +59,7 @@ pub(super) fn urls(
 }
 
 /// A system without hosts whose client logs in so.
-pub(super) fn system(url: &Url) -> Result<SystemFile, String> {
+pub(in crate::systems) fn system(url: &Url) -> Result<SystemFile, String> {
     let (name, mut system) = (url.system.name, SystemFile::of_url(url)?);
     system
         .options

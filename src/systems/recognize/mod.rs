@@ -3,7 +3,7 @@
 //! `survey` looks at the running containers, and `login` finds a shipped client that gets into them.
 
 pub(crate) mod in_lab;
-mod login;
+pub(super) mod login;
 mod survey;
 
 use std::collections::BTreeMap;
@@ -182,7 +182,9 @@ impl SystemFile {
             let wanted = Wanted {
                 given: parts,
                 data: data.clone(),
-                port: self.has_client().then_some(port),
+                // The workers of an application need to know its database.
+                port: Some(port)
+                    .filter(|port| self.has_client() && (*port != 0 || !self.has_late_effects())),
                 is_starting: own.is_some(),
             };
             let (found, shipped) = match lab {
@@ -367,6 +369,15 @@ impl SystemFile {
 
     /// Takes the client of a shipped database, and what belongs to it. What the file says itself stays.
     fn take_shipped(&mut self, mut shipped: Self) {
+        shipped.options.append(&mut self.options);
+        (self.options, self.equals) = (shipped.options, self.equals || shipped.equals);
+        self.timing.recovery = self.timing.recovery.or(shipped.timing.recovery);
+        self.promises.fatal.extend(shipped.promises.fatal);
+        // An application keeps its own. The database's client only says who leads.
+        if self.has_client() {
+            self.steps.leads = self.steps.leads.take().or(shipped.steps.leads);
+            return;
+        }
         if self.deploy {
             shipped.steps.finish = None;
         }
@@ -386,12 +397,8 @@ impl SystemFile {
             final_reads: own.final_reads.or(shipped.client.final_reads),
             ..shipped.client
         };
-        shipped.options.append(&mut self.options);
-        (self.options, self.equals) = (shipped.options, self.equals || shipped.equals);
         self.refusals = self.refusals.take().or(shipped.refusals);
         self.quotes.extend(shipped.quotes);
-        self.timing.recovery = self.timing.recovery.or(shipped.timing.recovery);
-        self.promises.fatal.extend(shipped.promises.fatal);
         if self.promises.claims.is_empty() {
             self.promises.claims = shipped.promises.claims;
         }

@@ -178,7 +178,7 @@ pub(super) async fn server(mut questions: Questions<'_>, request: &Request) -> i
         );
         let replicas = field("connected_slaves").and_then(|count| count.parse().ok());
         server.settings.insert(
-            "WAIT of the client".into(),
+            super::WAIT_SETTING.into(),
             awaited_in_words(questions.client.replicas_awaited(), replicas),
         );
         if let Some(policy) = field("maxmemory_policy")
