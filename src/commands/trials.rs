@@ -339,7 +339,8 @@ impl TrialArgs {
         plans: &[&Scenario],
     ) -> Vec<String> {
         let mut groups: BTreeMap<_, Vec<&Scenario>> = BTreeMap::new();
-        for plan in plans {
+        // The flags of a search are not those of `run`.
+        for plan in plans.iter().filter(|_| self.searched.is_none()) {
             let source = sources.iter().find(|(_, names)| names.contains(&plan.name));
             source
                 .into_iter()

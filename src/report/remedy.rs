@@ -145,7 +145,7 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
     match prevention(verdict) {
         none if none.is_empty() => Vec::new(),
         advice => Vec::from_iter(
-            labelled("settings", settings(verdict)).chain(labelled("prevention", advice)),
+            labelled("prevention", advice).chain(labelled("settings", settings(verdict))),
         ),
     }
 }

@@ -431,19 +431,29 @@ impl<'a> Set<'a> {
         assumed::notice(self.runs).map(|(sentence, line)| (sentence.to_string(), line.to_string()))
     }
 
-    /// The settings, and each remedy once.
+    /// The settings, and each remedy once. Those of the finding that is told come first.
     pub(crate) fn remedies(&self) -> Vec<(&'static str, String)> {
-        let mut all = Vec::new();
-        for step in self
-            .rows
-            .iter()
-            .filter(|row| row.finding.is_some())
-            .flat_map(|row| describe::next_steps(row.run))
-        {
-            if !all.contains(&step) {
-                all.push(step);
+        let told = self.found.first().and_then(|found| found.trials.first());
+        let mut rows = Vec::from_iter(self.rows.iter().filter(|row| row.finding.is_some()));
+        rows.sort_by_key(|row| Some(&row.name) != told);
+        let (mut groups, mut at) = (Vec::<(&'static str, Vec<String>)>::new(), 0);
+        for (label, step) in rows.iter().flat_map(|row| describe::next_steps(row.run)) {
+            // A line without a label continues the one before.
+            if !label.is_empty() || groups.is_empty() {
+                at = groups
+                    .iter()
+                    .position(|group| group.0 == label)
+                    .unwrap_or(groups.len());
+                groups.extend((at == groups.len()).then(|| (label, Vec::new())));
+            }
+            if !groups[at].1.contains(&step) {
+                groups[at].1.push(step);
             }
         }
-        all
+        Vec::from_iter(
+            groups
+                .into_iter()
+                .flat_map(|(label, steps)| super::remedy::labelled(label, steps)),
+        )
     }
 }
