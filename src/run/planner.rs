@@ -303,7 +303,9 @@ impl<'a> Planner<'a> {
             plan: pace::adapted(&self.fitted(plan, now), &self.seen(plan)),
             directory,
             tenancy,
-            deadline: left.and(self.deadline()).filter(|_| plan.warms_up()),
+            deadline: self.deadline().filter(|end| {
+                plan.warms_up() && (left.is_some() || self.fits(at, end.saturating_sub(now)))
+            }),
         }))
     }
 
@@ -324,6 +326,7 @@ impl<'a> Planner<'a> {
         let begun = self.begun.remove(&job.directory).expect("it was supplied");
         let is_late = job.deadline.is_some_and(|end| now >= end);
         if is_late
+            && !self.verdicts.is_empty()
             && !verdict.has_symptoms()
             && verdict.word() != Word::Held
             && verdict.outcome().attempts.is_empty()
