@@ -82,6 +82,7 @@ power:
 bugs: setup
 	cargo build --release --workspace
 	scripts/bench-bugs
+	scripts/bench-blind
 
 # Figures, side by side with a simple baseline where there is one.
 HISTORIES ?= $(CURDIR)/target/histories
