@@ -32,6 +32,8 @@ const REGISTER: u32 = 1;
 const EQUAL: u32 = 0;
 const UNEQUAL: u32 = 1;
 const LESS: u32 = 2;
+const META_INTERFACE: u32 = 4;
+const LOOPBACK: u32 = 1;
 const META_FAMILY: u32 = 15;
 const META_PROTOCOL: u32 = 16;
 const NETWORK_HEADER: u32 = 1;
@@ -212,6 +214,11 @@ fn chain(table: &str, chain: &Chain) -> Bytes {
         "immediate",
         &[number(1, 0), nested(2, &[nested(2, &[number(1, 0)])])],
     );
+    // A reset that this host makes has the peer's address, and must arrive.
+    let from_outside = match chain.resets {
+        true => Vec::new(),
+        false => matching(meta(META_INTERFACE), UNEQUAL, &LOOPBACK.to_ne_bytes()),
+    };
     for address in BTreeSet::from_iter(&chain.from) {
         let mut all = conditions(&chain.packets);
         if chain.resets {
@@ -233,6 +240,7 @@ fn chain(table: &str, chain: &Chain) -> Bytes {
             let rule = nested(
                 4,
                 &[
+                    from_outside.clone(),
                     peer(*address, chain.resets),
                     condition,
                     expression("counter", &[]),
