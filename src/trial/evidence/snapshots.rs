@@ -131,7 +131,6 @@ impl Writes {
 
     /// Whether these final reads lack writes that may still show.
     pub(crate) fn awaits_effects(&self, reads: &[Op], reads_at_leader: bool) -> bool {
-        let lacks_some = || !self.missing(&Held::of(reads), Nanos::MAX).is_empty();
         // Nothing compares the replicas of a list, so one that lags may have served it.
         let may_lag = !reads_at_leader && reads.iter().any(|op| op.f == "txn");
         may_lag
@@ -139,7 +138,12 @@ impl Writes {
                 .missing(&Held::of(reads), Nanos::MAX)
                 .iter()
                 .any(|write| self.lists.contains(&write.parts[0].0))
-            || self.has_late_effects && lacks_some() && !self.lacks_seen_write(reads)
+            || self.has_late_effects && self.lacks_some(reads) && !self.lacks_seen_write(reads)
+    }
+
+    /// Whether these final reads lack an acknowledged write.
+    pub(crate) fn lacks_some(&self, reads: &[Op]) -> bool {
+        !self.missing(&Held::of(reads), Nanos::MAX).is_empty()
     }
 
     /// Whether these final reads lack a write that had taken effect.

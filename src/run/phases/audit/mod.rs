@@ -122,7 +122,11 @@ impl<T: Observable> Phases<'_, T> {
         let (healed_at, plan, ledger) = (self.now(), self.plan, audit.ledger);
         let mut goal = Goal {
             reads: self.final_reads(ledger),
-            is_complete: &|events| !ledger.awaits_effects(events, plan.reads_at_leader()),
+            // A job may run late even if none did during the load, and run again if a failover has undone it.
+            is_complete: &|events| match plan.has_late_effects() {
+                true => !ledger.lacks_some(events),
+                false => !ledger.awaits_effects(events, plan.reads_at_leader()),
+            },
             // Equal states after faults that ended on writes leave no deposed leader to wait for.
             is_hurried: plan.policy().is_drawn
                 || plan.policy().is_of_set && audit.baseline.had_equal_states,
