@@ -3,6 +3,8 @@
 //! Progress renews a wait, so its timeout bounds a stall and not the work. Time counts less while this machine is short of CPU
 //! time, so a slow machine makes a wait longer and does not change how it ends.
 
+mod starvation;
+
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
@@ -28,6 +30,8 @@ pub(crate) enum Clock {
     Plain,
     /// That of servers which compete for the cores of this machine.
     Shared,
+    /// The same in a lab, where it can be seen whether they wait for a core.
+    Lab,
 }
 
 impl Clock {
@@ -35,7 +39,9 @@ impl Clock {
     pub(crate) fn slowness(self) -> f64 {
         match self {
             Self::Plain => 1.0,
-            Self::Shared => load_per_core().map_or(1.0, |load| load.clamp(1.0, MOST_SLOWNESS)),
+            Self::Shared | Self::Lab => {
+                load_per_core().map_or(1.0, |load| load.clamp(1.0, MOST_SLOWNESS))
+            }
         }
     }
 
@@ -103,7 +109,16 @@ impl Wait {
     /// None while the wait goes on.
     pub(crate) fn expiry(&mut self, now: Duration) -> Option<Expiry> {
         let passed = now.saturating_sub(std::mem::replace(&mut self.asked_at, now));
-        self.count(passed, self.clock.slowness())
+        let slowness = self.clock.slowness();
+        let own = (self.clock == Clock::Lab && slowness > 1.0 && !self.quiet.is_zero())
+            .then(starvation::slowness)
+            .flatten();
+        self.count(
+            passed,
+            own.map_or(slowness, |own| {
+                own.max(throttling().unwrap_or(1.0)).min(slowness)
+            }),
+        )
     }
 
     fn count(&mut self, passed: Duration, slowness: f64) -> Option<Expiry> {

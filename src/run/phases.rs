@@ -507,6 +507,7 @@ impl<T: Observable> Phases<'_, T> {
 
     fn clock(&self) -> Clock {
         match T::SHARES_CORES && has_own_hosts(self.plan) {
+            true if self.plan.uses_lab() => Clock::Lab,
             true => Clock::Shared,
             false => Clock::Plain,
         }
