@@ -63,7 +63,12 @@ pub(crate) trait Servers {
     /// The processes that got the error have ended, so it explains no later exit.
     async fn has_exited(&self, _node: usize) {}
     /// Records the finding that a node did not take its second chance.
-    async fn note_refusal(&self, _: &Effect, _: Spot<'_>) -> Result<(), Failure> {
+    async fn note_refusal(
+        &self,
+        _: &Effect,
+        _: Spot<'_>,
+        _removed: &[usize],
+    ) -> Result<(), Failure> {
         Ok(())
     }
     /// Begins to observe a node that has just joined.

@@ -161,7 +161,12 @@ impl Servers for OnHosts {
         Ok(runs().await? || effect.heal(&site).await.is_ok() || runs().await?)
     }
 
-    async fn note_refusal(&self, effect: &Effect, spot: Spot<'_>) -> Result<(), Failure> {
+    async fn note_refusal(
+        &self,
+        effect: &Effect,
+        spot: Spot<'_>,
+        removed: &[usize],
+    ) -> Result<(), Failure> {
         let site = self.site(Some(effect), spot);
         // It is not the server's fault if its host or its tracer is gone.
         if files::is_watched(site.node()).await? {
@@ -170,7 +175,7 @@ impl Servers for OnHosts {
         let mut how = "it exited during its restart".to_owned();
         for (node, name) in self.names.iter().enumerate() {
             for part in self.witness.parts(node) {
-                if part == site.part() {
+                if part == site.part() || removed.contains(&node) {
                     continue;
                 }
                 // It may need that peer to start. A peer that crashed fails the run anyway; a damaged one does not.

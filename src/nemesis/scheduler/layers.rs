@@ -285,7 +285,9 @@ impl<B: Backend> Life<'_, B> {
             }
             let was_alone = self.board.state().hits == hits;
             if was_alone && hosts.runs_server(effect, spot) {
-                return Box::pin(hosts.note_refusal(effect, spot)).await.is_ok();
+                return Box::pin(hosts.note_refusal(effect, spot, &[]))
+                    .await
+                    .is_ok();
             }
         }
         false

@@ -158,6 +158,7 @@ impl<B: Backend> Life<'_, B> {
             may_reset: false,
             has_lagged: false,
             downtime: Duration::ZERO,
+            removed: Vec::new(),
             tally: Tally::default(),
         })
     }
@@ -213,6 +214,8 @@ struct Director<'a, B: Backend> {
     has_lagged: bool,
     /// How long a victim stays down.
     downtime: Duration,
+    /// The nodes whose removal has taken effect. No member may need them.
+    removed: Vec<usize>,
     tally: Tally,
 }
 

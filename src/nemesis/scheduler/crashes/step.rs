@@ -350,7 +350,7 @@ impl<B: Backend> Director<'_, B> {
         for node in nodes {
             let spot = life.spot(*node, Role::Swaps);
             if !hosts.start_again(effect, spot).await? {
-                hosts.note_refusal(effect, spot).await?;
+                hosts.note_refusal(effect, spot, &self.removed).await?;
                 self.tally.refused_torn = hosts.was_torn(*node);
                 return Err(End::Over);
             }

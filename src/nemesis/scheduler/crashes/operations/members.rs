@@ -174,6 +174,7 @@ impl<B: Backend> Operator<'_, B> {
     }
 
     pub(super) async fn add(&mut self, node: usize) -> Result<(), End> {
+        self.director.removed.retain(|other| *other != node);
         self.system.empty(&self.nodes[node]).await?;
         let before = self.list(self.leader()).await;
         if !self.system.changes_by_restart() {
@@ -247,6 +248,7 @@ impl<B: Backend> Operator<'_, B> {
             );
         }
         if *act == Act::Leave {
+            self.director.removed.push(node);
             self.halt(node).await?;
         }
         self.recover().await?;
