@@ -29,10 +29,10 @@ pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
             .enumerate()
             .filter_map(|(nth, (name, values))| {
                 let turn = match at % 4 {
-                    // The low thresholds, the makers' defaults, and then the other values in changing company.
+                    // The low thresholds, the other extreme, the makers' defaults, and a mixture. A short run has only the first two.
                     0 => 0,
-                    1 => return None,
-                    2 => 1 + at / 4 * (nth + 1),
+                    1 => values.len().checked_sub(1)? + at / 4 * (nth + 1),
+                    2 => return None,
                     _ => at / 4 + nth,
                 };
                 Some((
