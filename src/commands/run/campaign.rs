@@ -207,7 +207,10 @@ fn run_campaign(
                 let all = all.max(done);
                 let (name, seed) = (&verdict.name, verdict.seed);
                 if let Some(overview) = &overview {
-                    overview.replace(format!("{done} of {all} trials done{left}"));
+                    let end = std::time::Instant::now()
+                        .checked_add(progress.left)
+                        .filter(|_| !left.is_empty());
+                    overview.replace((format!("{done} of {all} trials done"), end));
                 }
                 if overview.is_none() || ![Word::Held, Word::Skipped].contains(&word) {
                     console.warn(&format!(

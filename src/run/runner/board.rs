@@ -6,15 +6,19 @@ use std::rc::Rc;
 use std::time::Instant;
 
 use super::TICK;
+use crate::report::words::about;
 use crate::run::progress::Mode;
 
 /// How often a log gets one line for all labs.
 const LOGGED_EVERY: std::time::Duration = std::time::Duration::from_secs(30);
 
+/// How far a campaign has come, and when it is expected to end.
+type Overview = (String, Option<Instant>);
+
 pub(super) struct Board {
     mode: Mode,
     logged_at: Instant,
-    overview: Option<Rc<RefCell<String>>>,
+    overview: Option<Rc<RefCell<Overview>>>,
     drawn_at: Option<Instant>,
 }
 
@@ -32,11 +36,10 @@ impl Board {
         if self.mode == Mode::Plain && self.logged_at.elapsed() >= LOGGED_EVERY {
             self.logged_at = Instant::now();
             if let Some(overview) = &self.overview {
-                return write(&format!(
-                    "{}   {} running\n",
-                    overview.borrow(),
-                    lines.count()
-                ));
+                let (done, end) = &*overview.borrow();
+                let left = end.and_then(|end| end.checked_duration_since(self.logged_at));
+                let left = String::from_iter(left.map(|left| format!("   {} left", about(left))));
+                return write(&format!("{done}{left}   {} running\n", lines.count()));
             }
             match Vec::from_iter(lines)[..] {
                 [] => {}
@@ -84,10 +87,10 @@ pub(super) fn write(text: &str) {
 
 impl super::Runner<'_> {
     /// Gives a log one line for the whole campaign, in place of those of its runs. The caller keeps it up to date.
-    pub(crate) fn log_as_whole(&mut self, line: String) -> Option<Rc<RefCell<String>>> {
+    pub(crate) fn log_as_whole(&mut self, line: String) -> Option<Rc<RefCell<Overview>>> {
         (self.board.mode == Mode::Plain).then(|| {
             self.settings.context.progress = Mode::None;
-            Rc::clone(self.board.overview.insert(Rc::new(line.into())))
+            Rc::clone(self.board.overview.insert(Rc::new((line, None).into())))
         })
     }
 }
