@@ -43,6 +43,7 @@ pub(crate) struct Database {
 pub(crate) enum Event {
     Failover,
     Crash,
+    PowerLoss,
 }
 
 /// How to prevent a loss.

@@ -54,6 +54,14 @@ static GRAVE: LazyLock<Regex> = LazyLock::new(|| {
     pattern(r"\w(Error|Exception)\b|^(Error|Exception)\b|(?i:fatal|panic|assert|what\(\))")
 });
 
+/// Whether a line belongs to a stack.
+pub(crate) fn is_frame(line: &str) -> bool {
+    FRAME.is_match(line)
+        || ["goroutine ", "[signal ", "panic(", "created by "]
+            .iter()
+            .any(|start| line.starts_with(start))
+}
+
 /// Whether a shell says only that a signal has ended the server.
 fn is_of_shell(line: &str) -> bool {
     ["Aborted", "Segmentation fault", "Killed"].contains(&line.trim_end_matches(" (core dumped)"))
@@ -104,13 +112,7 @@ fn detail(before: &[&str], line: &str, after: &[&str]) -> Option<String> {
     // A stack that does not follow at once may be that of a later crash.
     let is_report = sanitizer(line).is_some();
     let stack = after.iter().enumerate().take_while(|(at, next)| {
-        is_report && *at < 4
-            || next.is_empty()
-            || is_continuation(next)
-            || FRAME.is_match(next)
-            || ["goroutine ", "[signal ", "panic("]
-                .iter()
-                .any(|start| next.starts_with(start))
+        is_report && *at < 4 || next.is_empty() || is_continuation(next) || is_frame(next)
     });
     let mut functions = stack
         .filter_map(|(_, frame)| Some(FRAME.captures(frame)?.iter().flatten().last()?.as_str()));

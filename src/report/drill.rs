@@ -19,7 +19,7 @@ use crate::trial::claim::Claim;
 use crate::trial::evidence::{Observed, eviction};
 
 /// The failover of a drill can be either.
-const EVENTS: [Event; 2] = [Event::Failover, Event::Crash];
+const EVENTS: [Event; 3] = [Event::Failover, Event::Crash, Event::PowerLoss];
 
 /// Its section of a verdict.
 #[derive(Default, Serialize, Deserialize)]

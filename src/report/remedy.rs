@@ -33,7 +33,14 @@ impl Remedy {
     pub(super) fn of(plan: &Scenario, calls: &Calls, verdict: &RunVerdict) -> Option<Self> {
         let observed = Observed::of(calls)?;
         let durability = observed.seen.durability?;
-        let events = events(plan, &observed.settling.unwrap_or_default());
+        let mut events = events(plan, &observed.settling.unwrap_or_default());
+        // The user's own command may have cut the power.
+        let has_lost_power = plan.has_failover()
+            || verdict
+                .faults
+                .iter()
+                .any(|one| one.fault == Kind::PowerLoss.row().name);
+        events.extend(has_lost_power.then_some(Event::PowerLoss));
         Some(Self {
             prevention: match Losses::of(verdict).is_some() {
                 true if plan.hits_only_workers() => vec!["Only the workers had faults, so the application lost this work. Complete a job only after its effect is stored.".to_owned()], true => explained(advice(&durability, &events), &durability.unknown, &events),

@@ -34,12 +34,17 @@ impl fmt::Display for Uncaught {
 impl RunVerdict {
     pub(crate) fn note_uncaught(&mut self, plan: &Scenario, directory: &Path) {
         // A server is right to die of an injected error.
-        if plan.faults.iter().any(|fault| {
-            matches!(
-                fault.effect.harm(),
-                Kind::DiskError | Kind::DiskFull | Kind::DiskReadOnly
-            )
-        }) {
+        let rounds = self.rounds().unwrap_or_default().rounds;
+        if rounds
+            .iter()
+            .any(|round| round.fault.kind() == Some(Kind::DiskError))
+            || plan.faults.iter().any(|fault| {
+                matches!(
+                    fault.effect.harm(),
+                    Kind::DiskError | Kind::DiskFull | Kind::DiskReadOnly
+                )
+            })
+        {
             return;
         }
         let is_bystander = |node: &str| {

@@ -1,10 +1,12 @@
 //! The faults around a finding, in words.
 
-use checkers::faults::AT_MS;
+use checkers::faults::{AT_MS, FAULT_ID};
 use checkers::history::Nanos;
 
 use super::Step;
 use super::operations::{Operation, Shape};
+use crate::nemesis::effects::crashes::Crash;
+use crate::trial::evidence::Observed;
 
 use crate::report::html::windows::{Window, single_faults};
 use crate::report::recorded::Recorded;
@@ -131,6 +133,38 @@ impl<'r> Faults<'r> {
             .collect()
     }
 
+    /// The crashes at crash points, each with its window.
+    fn at_points(&self) -> Vec<(Crash, &Window)> {
+        let tally = Observed::of(&self.run.calls).and_then(|observed| observed.seen.at_points);
+        let crashes = tally
+            .into_iter()
+            .flat_map(|tally| tally.crashes)
+            .filter(|crash| crash.at.is_some());
+        Vec::from_iter(crashes.filter_map(|crash| {
+            let mut records = self.run.verdict.faults.iter();
+            let at_ms = records
+                .find(|record| record.number(FAULT_ID) == Some(crash.fault_id as u64))?
+                .number(AT_MS)?;
+            let window = self
+                .windows
+                .iter()
+                .find(|window| restarts(window) && window.from_ms == at_ms)?;
+            Some((crash, window))
+        }))
+    }
+
+    /// Names the crash point of each of these steps that has one.
+    pub(super) fn name_points(&self, steps: &mut [Step]) {
+        for (crash, window) in self.at_points() {
+            if let Some(step) = steps
+                .iter_mut()
+                .find(|step| step.at == began(window) && step.text == self.words(window).0)
+            {
+                step.text = crash.to_string();
+            }
+        }
+    }
+
     /// The last fault of an operation's node, if that was in force or had just ended.
     fn of_node(&self, op: &Operation) -> Option<&Window> {
         let own = self.windows.iter().filter(|window| {
@@ -181,8 +215,7 @@ impl<'r> Faults<'r> {
         let next = all.iter().find(|lead| {
             lead.node != *old
                 && lead.from > own.from
-                && lead.to >= write.ended
-                && lead.from <= missed + JUST_AFTER
+                && lead.to + JUST_AFTER >= write.ended && lead.from <= missed + JUST_AFTER
         })?;
         let separates = |window: &&Window| match [old, &next.node]
             .map(|node| window.nodes.contains(node))
@@ -191,11 +224,28 @@ impl<'r> Faults<'r> {
             [false, true] => restarts(window) || ["partition", "pause"].contains(&&*window.fault),
             _ => false,
         };
-        let apart = self
+        let led = Step::meanwhile(next.from, format!("{} said that it leads", next.node));
+        let Some(apart) = self
             .windows
             .iter()
             .filter(separates)
-            .find(|window| window.covers(write.ended))?;
+            .find(|window| window.covers(write.ended))
+        else {
+            // Both said that they lead, so the old one did not just forward it.
+            let is_split = next.from <= write.began
+                && own.to + JUST_AFTER >= write.ended
+                && own.to > next.from + JUST_AFTER;
+            let has_one_group = self.run.verdict.groups().len() <= 1;
+            return (is_split && has_one_group).then(|| {
+                (
+                    format!(
+                        " {} had been promoted, but {old} was not fenced and still took writes.",
+                        next.node
+                    ),
+                    vec![led],
+                )
+            });
+        };
         // The old leader must have had no time to send it.
         let deposing = self.windows.iter().rfind(|window| {
             window.nodes.contains(old)
@@ -206,10 +256,7 @@ impl<'r> Faults<'r> {
             [apart, deposing].map(|window| Step::meanwhile(began(window), self.words(window).0)),
         );
         steps.dedup_by_key(|step| step.at);
-        steps.push(Step::meanwhile(
-            next.from,
-            format!("{} said that it leads", next.node),
-        ));
+        steps.push(led);
         Some((
             format!(
                 " The replica {} was cut off from {old} during that write, and was promoted without it.",
@@ -221,7 +268,17 @@ impl<'r> Faults<'r> {
 
     /// Which fault exposed a finding of that time, in a sentence.
     pub(super) fn suspect(&self, shape: &Shape, from: Nanos, to: Nanos) -> Option<String> {
-        if let Some(crash) = self.run.verdict.exposure().crash {
+        if let Some(mut crash) = self.run.verdict.exposure().crash {
+            // The run's suspect may belong to another loss.
+            if let Shape::Lost { write, miss, .. } = shape {
+                let mut within = self.at_points();
+                within.retain(|(_, window)| window.meets(write.began, miss.ended));
+                if within.iter().all(|(one, _)| one.fault_id != crash.fault_id)
+                    && let Some((last, _)) = within.pop()
+                {
+                    crash = last;
+                }
+            }
             return Some(format!("It showed after {crash}."));
         }
         let (from, to) = match (shape, shape.culprit()) {

@@ -326,6 +326,7 @@ impl Account {
                     && (form.is_empty()
                         || forms[&form] > ROUTINE
                         || is_filler(&line.text)
+                        || crate::hosts::fatal::is_frame(&line.text)
                         || self.is_crash && usual.contains(&form));
             }
             lines.sort_by_key(|(rank, _, line)| (line.is_routine, *rank));

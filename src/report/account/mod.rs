@@ -45,7 +45,7 @@ pub(crate) struct Account {
     values: Vec<String>,
     /// The nodes that gave its responses, or that crashed.
     accused: Vec<String>,
-    is_crash: bool,
+    pub is_crash: bool,
     /// Whether the gist says why it happened.
     pub has_cause: bool,
 }
@@ -218,6 +218,7 @@ impl Account {
         steps.extend(shape.pending(&run.calls, to));
         if finding.claim == Claim::NO_CRASH {
             moments.splice(..0, faults.last_start(to));
+            faults.name_points(&mut between);
         }
         let chain = chains(run, if shown.is_empty() { to } else { from }, to);
         let has_chain = !chain.is_empty();
@@ -255,6 +256,12 @@ impl Account {
             },
             hint: faults
                 .suspect(&shape, from, to)
+                .filter(|hint| {
+                    finding.claim != Claim::NO_CRASH
+                        || steps
+                            .last()
+                            .is_none_or(|last| !hint.ends_with(&format!("{}.", last.text)))
+                })
                 // The SDKs do not record when an assertion failed.
                 .filter(|_| finding.claim != Claim::ASSERTIONS)
                 .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain && cause.is_none()),

@@ -362,6 +362,16 @@ impl<'a> Set<'a> {
         let uncaught = self
             .rows
             .iter()
+            // The story of a crash quotes it.
+            .filter(|row| {
+                !self.found.first().is_some_and(|found| {
+                    found.trials.contains(&row.name)
+                        && found
+                            .account
+                            .as_ref()
+                            .is_some_and(|account| account.is_crash)
+                })
+            })
             .find_map(|row| Some(format!("{} See {}.", row.run.uncaught()?, row.name)));
         let failover = self
             .situations
