@@ -9,6 +9,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::{Answer, Shared};
 use crate::systems::routing::Directory;
+use crate::wait::Clock;
 
 /// The operations that can carry one.
 pub(in crate::systems) const WRITES: [&str; 4] = ["write", "add", "enqueue", "send"];
@@ -49,9 +50,12 @@ impl Shared {
                 .unwrap_or(failures % self.data);
             let begun = Instant::now();
             request.value = value.clone();
-            if let Answer::Ok(_) = link.ask(node, &request, TIMEOUT).await {
+            if let Answer::Ok(_) = link
+                .ask(node, &request, Clock::Shared.stretch(TIMEOUT))
+                .await
+            {
                 written.set(written.get() + 1);
-                slow = if begun.elapsed() > SLOW.1 {
+                slow = if begun.elapsed() > Clock::Shared.stretch(SLOW.1) {
                     slow + 1
                 } else {
                     0
