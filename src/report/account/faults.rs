@@ -215,7 +215,8 @@ impl<'r> Faults<'r> {
         let next = all.iter().find(|lead| {
             lead.node != *old
                 && lead.from > own.from
-                && lead.to + JUST_AFTER >= write.ended && lead.from <= missed + JUST_AFTER
+                && lead.to + JUST_AFTER >= write.ended
+                && lead.from <= missed + JUST_AFTER
         })?;
         let separates = |window: &&Window| match [old, &next.node]
             .map(|node| window.nodes.contains(node))
