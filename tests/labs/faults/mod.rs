@@ -221,7 +221,7 @@ fn two_faults_of_a_kind_overlap_on_one_node_and_end_apart() {
         (
             "loss",
             "percent = 20,",
-            "nft list table inet schism_loss | grep -q expires",
+            "nft list table inet schism_loss | grep -q drop",
         ),
         ("throttle", "kbit-per-s = 900,", "tc qdisc | grep -q 5c:"),
         ("reset", "", "nft list table inet schism_reset"),
