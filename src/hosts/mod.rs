@@ -24,7 +24,7 @@ pub(crate) mod oci;
 pub(crate) mod pods;
 pub(crate) mod procedures;
 #[cfg(target_os = "linux")]
-pub(crate) mod procfs;
+mod procfs;
 pub mod remote;
 pub(crate) mod roles;
 pub(crate) mod scripts;

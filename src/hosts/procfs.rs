@@ -5,7 +5,7 @@ use std::fs;
 use rustix::process::{Pid, Signal, kill_process};
 
 /// The threads of a process; none if it has ended.
-pub(crate) fn threads(process: i32) -> Vec<i32> {
+pub(super) fn threads(process: i32) -> Vec<i32> {
     ids(&format!("/proc/{process}/task"))
 }
 
@@ -75,7 +75,7 @@ pub(super) fn stat(id: i32) -> Option<Stat> {
     })
 }
 
-pub(crate) fn ids(directory: &str) -> Vec<i32> {
+pub(super) fn ids(directory: &str) -> Vec<i32> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries
         .filter_map(|entry| entry.file_name().to_str()?.parse().ok())

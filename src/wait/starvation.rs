@@ -29,21 +29,17 @@ impl Sample {
 }
 
 /// A lab has a process namespace of its own.
-#[cfg(target_os = "linux")]
 fn delays() -> HashMap<i32, u64> {
-    use crate::hosts::procfs;
-    let others = procfs::ids("/proc")
-        .into_iter()
-        .filter(|id| id.cast_unsigned() != std::process::id());
-    HashMap::from_iter(others.flat_map(procfs::threads).filter_map(|thread| {
+    let ids = |directory: String| {
+        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok())
+    };
+    let others = ids("/proc".to_owned()).filter(|id| id.cast_unsigned() != std::process::id());
+    let threads = others.flat_map(|id| ids(format!("/proc/{id}/task")));
+    HashMap::from_iter(threads.filter_map(|thread| {
         let text = std::fs::read_to_string(format!("/proc/{thread}/schedstat")).ok()?;
         Some((thread, text.split(' ').nth(1)?.parse().ok()?))
     }))
-}
-
-#[cfg(not(target_os = "linux"))]
-fn delays() -> HashMap<i32, u64> {
-    HashMap::new()
 }
 
 /// An upper bound on how many times longer the lab's work takes, if one is known.
