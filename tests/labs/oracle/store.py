@@ -124,7 +124,7 @@ class Store:
                 ledger("stored", key)
             if new:
                 self.save(new)
-            is_due = self.defect == "crashes" and self.is_victim and len(self.data) > 25
+            is_due = self.defect == "crashes" and self.is_victim and len(self.data) > 6
             if is_due and not os.path.exists("crashed"):
                 open("crashed", "w").close()
                 ledger("defect", "aborts")
