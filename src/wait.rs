@@ -111,7 +111,7 @@ impl Wait {
         let passed = now.saturating_sub(std::mem::replace(&mut self.asked_at, now));
         let slowness = self.clock.slowness();
         let own = (self.clock == Clock::Lab && slowness > 1.0 && !self.quiet.is_zero())
-            .then(starvation::slowness)
+            .then(|| starvation::slowness(slowness))
             .flatten();
         self.count(
             passed,

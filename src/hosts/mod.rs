@@ -23,8 +23,7 @@ pub(crate) mod local;
 pub(crate) mod oci;
 pub(crate) mod pods;
 pub(crate) mod procedures;
-#[cfg(target_os = "linux")]
-mod procfs;
+
 pub mod remote;
 pub(crate) mod roles;
 pub(crate) mod scripts;

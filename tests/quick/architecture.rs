@@ -9,7 +9,7 @@ const CRATES: [&str; 4] = ["checkers", "workloads", "fixtures", "schism"];
 
 /// The folders and files below `src`, each of which imports only those before it, so that no
 /// circle of imports crosses a folder.
-const MODULES: [&str; 19] = [
+const MODULES: [&str; 20] = [
     "exit",
     "suggest",
     "settings",
@@ -17,6 +17,7 @@ const MODULES: [&str; 19] = [
     "databases",
     "secrets",
     "store",
+    "procfs",
     "wait",
     "hosts",
     "systems",

@@ -13,7 +13,7 @@ use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::Signal;
 
 use super::{LabError, sys};
-use crate::hosts::procfs;
+use crate::procfs;
 
 pub(in crate::hosts) const MOUNT_OPTIONS: &str = "loop,noatime,commit=300,errors=remount-ro";
 /// How much a disk holds; it takes only what is written.

@@ -4,7 +4,7 @@ use std::io;
 
 use super::clock::{Change, SECOND};
 use super::sys::{Position, Tracee};
-use crate::hosts::procfs;
+use crate::procfs;
 
 /// A copy of a deadline goes so far below the stack pointer, beyond the red zone.
 const SCRATCH: u64 = 256;

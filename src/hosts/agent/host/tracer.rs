@@ -17,9 +17,10 @@ use super::job::{MainProcess, Running};
 use super::sys::{self, Event, Resume, Tracee, Until};
 use super::syscalls;
 use super::vdso::{self, Vdso};
+use crate::hosts::ClockOrder;
 use crate::hosts::agent::{Job, PLACE, Response, files};
 use crate::hosts::lab::place;
-use crate::hosts::{ClockOrder, procfs};
+use crate::procfs;
 
 /// How often leases and delays are looked at.
 const TICK: Duration = Duration::from_millis(3);

@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use super::job::{MainProcess, Running};
 use crate::hosts::agent::Watch;
 use crate::hosts::footprint::MARGIN;
-use crate::hosts::procfs;
+use crate::procfs;
 
 const POLL: Duration = Duration::from_millis(1);
 /// A longer line is matched in pieces.

@@ -16,7 +16,7 @@ use super::journal::Inode;
 use super::maps::{self, Region};
 use super::op::Op;
 use crate::hosts::agent::host::sys::Protector;
-use crate::hosts::procfs;
+use crate::procfs;
 
 /// Up to this many blocks are quicker to compare than to look up.
 const FEW: u64 = 256;

@@ -6,7 +6,7 @@ use std::io::Read;
 
 use rustix::process::Signal;
 
-use crate::hosts::procfs;
+use crate::procfs;
 
 /// What start scripts are made of. These are part of a server only if a server runs them.
 const UTILITIES: &str = "sh ash bash dash ksh zsh busybox coreutils setpriv setsid runuser su sudo env nice nohup \

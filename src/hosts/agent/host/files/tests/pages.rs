@@ -1,7 +1,7 @@
 //! Large maps, of which a sync compares only the pages that were written.
 
 use super::*;
-use crate::hosts::procfs;
+use crate::procfs;
 
 /// `m` maps the first 4 MiB of `f` at the address `a`, and its pages are protected.
 fn mapped(host: &Host) -> Program {

@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use super::*;
 use crate::hosts::agent::Job;
 use crate::hosts::agent::host::job::{Running, Stage};
-use crate::hosts::procfs;
+use crate::procfs;
 
 /// The program replaces `state`, and then prints a line.
 fn loses_its_rename(file: &str, source: &str, build: &str, run: &str) {
