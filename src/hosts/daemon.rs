@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::hosts::agent::direct::{self, Order};
+use crate::hosts::agent::direct::{self, Order, Signalling};
 use crate::hosts::footprint::{REBOOTED, SERVER, as_user};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::scripts::{PROCESS, SIGNALS};
@@ -85,10 +85,43 @@ impl Daemon {
         }
     }
 
-    /// Finds the process, and calls a function of [`SIGNALS`] with the pause file and these arguments.
-    async fn signal(&self, node: &Node, function: &str, more: &[&str]) -> Result<String, DbError> {
-        let call = SIGNALS.call(function, &[&[&*self.pause_file()], more].concat());
-        self.with_pid(node, &call).await
+    /// The shell script that does what the agent would.
+    pub(super) fn script(&self, signal: &Signalling) -> String {
+        let paused = &self.pause_file();
+        let call = match signal {
+            Signalling::Kill => SIGNALS.call("kill_family", &[paused]),
+            Signalling::Resume => SIGNALS.call("resume", &[paused]),
+            Signalling::Pause(lease) => {
+                let later = call(
+                    "continue_later",
+                    &[paused, &lease.as_secs_f64().to_string()],
+                );
+                SIGNALS.call("pause", &[paused, &later])
+            }
+            Signalling::Terminate(name) => {
+                // The shell of `process.run` passes no signal on.
+                let whom = match &self.found {
+                    Found::PidFile(file) if file.starts_with(SERVER) => "session",
+                    _ => "process",
+                };
+                SIGNALS.call("terminate", &[paused, whom, name])
+            }
+        };
+        self.find() + &call
+    }
+
+    async fn signal(&self, node: &Node, signal: Signalling) -> Result<String, DbError> {
+        if let (Found::PidFile(file), Some(_)) = (&self.found, node.agent()) {
+            let order = Order::Signal {
+                pid_file: file.clone(),
+                pause_file: self.pause_file(),
+                signal: signal.clone(),
+            };
+            if let Some(proof) = direct::ask(node, order).await? {
+                return Ok(proof);
+            }
+        }
+        run(node, self.script(&signal)).await
     }
 
     /// Starts the process and leaves it running after the session.
@@ -149,29 +182,13 @@ impl Daemon {
     ///
     /// [`DbError`] when it was not running, or is still there after two seconds.
     pub async fn kill(&self, node: &Node) -> Result<String, DbError> {
-        if let (Found::PidFile(file), Some(_)) = (&self.found, node.agent())
-            && let Some(proof) = direct::ask(
-                node,
-                Order::Kill {
-                    pid_file: file.clone(),
-                    pause_file: self.pause_file(),
-                },
-            )
-            .await?
-        {
-            return Ok(proof);
-        }
-        self.signal(node, "kill_family", &[]).await
+        self.signal(node, Signalling::Kill).await
     }
 
     /// Sends a signal to the main process; returns it and its descendants, for [`Self::await_exit`].
     pub(crate) async fn terminate(&self, node: &Node, signal: &str) -> Result<String, DbError> {
-        // The shell of `process.run` passes no signal on.
-        let whom = match &self.found {
-            Found::PidFile(file) if file.starts_with(SERVER) => "session",
-            _ => "process",
-        };
-        self.signal(node, "terminate", &[whom, signal]).await
+        self.signal(node, Signalling::Terminate(signal.to_owned()))
+            .await
     }
 
     /// Waits until these processes have exited; returns whether they did. After `grace` they are killed.
@@ -203,16 +220,14 @@ impl Daemon {
         Ok(node.remote.run(&command).await?.stdout.is_empty())
     }
 
-    /// Stops the process and proves that it is stopped. A shell on the host continues it after
+    /// Stops the process and proves that it is stopped. The host continues it after
     /// `limit` if nothing else does.
     ///
     /// # Errors
     ///
     /// [`DbError`] when it is not running or does not stop.
     pub async fn pause(&self, node: &Node, limit: Duration) -> Result<String, DbError> {
-        let seconds = limit.as_secs_f64().to_string();
-        let later = call("continue_later", &[&self.pause_file(), &seconds]);
-        self.signal(node, "pause", &[&later]).await
+        self.signal(node, Signalling::Pause(limit)).await
     }
 
     /// Lets the process go on and proves that it does.
@@ -222,7 +237,7 @@ impl Daemon {
     /// [`DbError`] when it is not running or does not go on, or when something else has continued
     /// it before.
     pub async fn resume(&self, node: &Node) -> Result<String, DbError> {
-        self.signal(node, "resume", &[]).await
+        self.signal(node, Signalling::Resume).await
     }
 
     /// Proves that the process that was last started is no more.
@@ -240,7 +255,8 @@ impl Daemon {
     ///
     /// [`DbError`] when it is not running, or is not stopped after two seconds.
     pub async fn prove_stopped(&self, node: &Node) -> Result<String, DbError> {
-        self.signal(node, "prove_stopped", &[]).await
+        self.with_pid(node, &SIGNALS.call("prove_stopped", &[&self.pause_file()]))
+            .await
     }
 
     /// Proves that the process that was last started has not ended.

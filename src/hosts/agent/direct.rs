@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::hosts::docker::sidecar::Chain;
+use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 
 /// The counter of the packets that got a TCP reset.
@@ -31,13 +32,29 @@ pub(crate) enum Order {
     States(Vec<i32>),
     /// Responds with a proof that the process of this pid file runs.
     Find(String),
-    /// Kills it with its descendants. Responds with the proof, or with nothing if some of them must be spared.
-    Kill {
+    /// Responds with the states of that process, and of the oldest one that listens on this port.
+    Discover(String, u16),
+    /// Responds with the proof, or with nothing if some of its descendants must be spared.
+    Signal {
         pid_file: String,
         pause_file: String,
+        signal: Signalling,
     },
+    /// Responds with the first line of a file, if there is one.
+    FirstLine(String),
     /// See [`disks::copy`](crate::hosts::disks::copy).
     CopyDisk(String),
+}
+
+/// What happens to a process and its descendants.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Signalling {
+    Kill,
+    /// With its lease.
+    Pause(Duration),
+    Resume,
+    /// By the signal of this name. The proof has the ids that should exit.
+    Terminate(String),
 }
 
 pub(crate) async fn ask<T: serde::de::DeserializeOwned>(
@@ -45,4 +62,14 @@ pub(crate) async fn ask<T: serde::de::DeserializeOwned>(
     order: Order,
 ) -> Result<T, DbError> {
     super::ask_json(node, super::Request::Direct(order)).await
+}
+
+/// None if the file is missing or empty.
+pub(crate) async fn first_line(node: &Node, file: &str) -> Result<Option<String>, DbError> {
+    if node.agent().is_some() {
+        return ask(node, Order::FirstLine(file.to_owned())).await;
+    }
+    let script = format!("head -n 1 {} 2>/dev/null || :", quote(file));
+    let said = node.remote.run(&Command::shell(script).as_root()).await?;
+    Ok(said.stdout.lines().next().map(str::to_owned))
 }

@@ -9,6 +9,7 @@ pub(crate) mod direct;
 pub(crate) mod files;
 #[cfg(target_os = "linux")]
 mod host;
+pub(crate) mod poll;
 
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
@@ -274,16 +275,19 @@ async fn ask(node: &Node, request: &Request) -> Result<Option<String>, DbError> 
 /// The job of a clock fault. There is one for a node, since a process has one clock.
 pub(crate) const CLOCK: &str = "clock";
 
+fn command(request: &impl Serialize) -> Command {
+    let line = serde_json::to_string(request).expect("a request is plain data") + "\n";
+    Command::args([&format!("{PLACE}/schism"), "agent"])
+        .stdin(line)
+        .as_root()
+}
+
 async fn send(node: &Node, request: &Request) -> Result<Response, RemoteError> {
     let wait = match request {
         Request::Files(files::Order::Await(limit)) => *limit,
         _ => Duration::ZERO,
     };
-    let request = serde_json::to_string(request).expect("a request is plain data") + "\n";
-    let command = Command::args([&format!("{PLACE}/schism"), "agent"])
-        .stdin(request)
-        .timeout(Command::TIMEOUT + wait)
-        .as_root();
+    let command = command(request).timeout(Command::TIMEOUT + wait);
     let done = match node.remote.ssh() {
         // An agent of 0.4.0, which SCHISM_AGENT may name, responds only at the end of its input.
         Some(ssh) if node.agent().is_some() => ssh.converse(&command).await,

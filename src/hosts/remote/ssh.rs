@@ -499,7 +499,7 @@ fn copy_cause(exit: &str, stderr: &[u8]) -> String {
 }
 
 /// The end of what a command said.
-fn tail(stderr: &str) -> String {
+pub(in crate::hosts) fn tail(stderr: &str) -> String {
     let text = stderr.trim();
     let skip = text.chars().count().saturating_sub(600);
     text.chars().skip(skip).collect()

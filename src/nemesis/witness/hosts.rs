@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::observer::{Observer, Pending};
 use super::{OBSERVE, Process, Witness};
 use crate::hosts::agent::direct;
+use crate::hosts::daemon::Found;
 use crate::hosts::sockets::{self, Socket};
 
 pub(super) struct Shell<'w> {
@@ -43,6 +44,15 @@ impl Observer for Shell<'_> {
     fn discover(&self) -> Pending<'_, Vec<Process>> {
         let Self { witness, part } = *self;
         let (db, port) = (&witness.cluster.db, witness.listening_port(part));
+        let node = witness.host(part);
+        if let Some(control) = witness
+            .control(part)
+            .filter(|_| node.agent().is_some() && !witness.service(part).has_siblings)
+            && let Found::PidFile(file) = control.daemon(node).found
+        {
+            let asked = direct::ask::<String>(node, direct::Order::Discover(file, port));
+            return Box::pin(async { processes(&asked.await.unwrap_or_default()) });
+        }
         let script = match (self.find(part), witness.host(part).is_taken) {
             // A cluster that allows no fault and names no process may have no login.
             _ if !db.takes_hosts() && db.processes().is_none() => None,

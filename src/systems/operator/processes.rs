@@ -6,9 +6,10 @@ use std::time::Duration;
 use super::held;
 use super::server::{Server, pid_file};
 use super::stage::Stage;
+use crate::hosts::agent::direct;
 use crate::hosts::daemon::{Daemon, Found};
 use crate::hosts::footprint::{HOME, UNPRIVILEGED};
-use crate::hosts::remote::{Command, quote};
+use crate::hosts::remote::quote;
 use crate::hosts::{Chosen, Job, Node, Processes};
 use crate::systems::description::Step;
 use crate::systems::description::process::Process;
@@ -71,11 +72,7 @@ impl Control {
             .pid_file
             .as_ref()
             .filter(|_| !self.process.may_restart && self.stage.shared.options.deploy)?;
-        let said = node
-            .remote
-            .run(&Command::shell(format!("head -n 1 {}", quote(file))))
-            .await;
-        Some(said.ok()?.stdout).filter(|pid| !pid.is_empty())
+        direct::first_line(node, file).await.ok()?
     }
 
     /// Returns once the pid file names a new process, and that stays gone.

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use super::EVERY;
 use super::stage::Stage;
-use crate::hosts::agent::files;
+use crate::hosts::agent::{direct, files};
 use crate::hosts::footprint::{HOME, SERVER, as_user};
 use crate::hosts::image::{Layer, Recipe};
 use crate::hosts::remote::{Command, quote};
@@ -244,7 +244,7 @@ impl Server<'_> {
              export HOME={directory} PYTHONUNBUFFERED=1 SCHISM_SERVER={label} SCHISM_RUN={command}\n\
              exec setsid {traced} sh -c {outer} sh \"$@\" sh -c {inner} sh\n\
              ) </dev/null >>{output} 2>&1 &\n\
-             for try in $(seq 2000); do [ ! -s {state}/pid ] || exit 0; sleep 0.01; done\n\
+             try=0; while [ $((try += 1)) -le 2000 ]; do [ ! -s {state}/pid ] || exit 0; sleep 0.01; done\n\
              tail -n 3 {output} >&2; exit 1\n",
             end = self.end(),
             traced = files::as_server(),
@@ -259,6 +259,12 @@ impl Server<'_> {
     }
 
     async fn check_runs(&self) -> Result<(), DbError> {
+        if direct::first_line(self.node, &format!("{}/status", self.state()))
+            .await?
+            .is_none()
+        {
+            return Ok(());
+        }
         let script = format!(
             "{PROCESS}read -r status 2>/dev/null <{0}/status || exit 0\n\
              pid=$(cat {0}/pid); echo $status $(children)",

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 
 use super::pace::Pace;
 use super::{EVERY, GUARD_LIMIT, INSTALL_LIMIT, STEP_LIMIT, cause, held, server};
-use crate::hosts::agent::files;
+use crate::hosts::agent::{files, poll};
 use crate::hosts::docker::Container;
 use crate::hosts::footprint::MARK;
 use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, quote};
@@ -64,6 +64,15 @@ pub(super) enum Said {
     Yes(String),
     No,
     Nothing(String),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Manner {
+    Plain,
+    /// Under the tracer of file calls.
+    Traced,
+    /// It only asks, and often.
+    Polled,
 }
 
 /// All that a step of one role needs besides its text.
@@ -182,8 +191,12 @@ impl Stage {
         let is_traced = self.is_watched.load(Ordering::Relaxed)
             && !matches!(name, "install" | "wipe" | "version" | "shard");
         let done = self
-            .run_traced_if(
-                is_traced,
+            .run_as(
+                if is_traced {
+                    Manner::Traced
+                } else {
+                    Manner::Plain
+                },
                 &Step {
                     run,
                     ..step.clone()
@@ -392,12 +405,12 @@ impl Stage {
         leader: Option<&Target>,
         limit: Duration,
     ) -> Result<String, RemoteError> {
-        self.run_traced_if(false, step, node, leader, limit).await
+        self.run_as(Manner::Plain, step, node, leader, limit).await
     }
 
-    async fn run_traced_if(
+    async fn run_as(
         &self,
-        is_traced: bool,
+        manner: Manner,
         step: &Step,
         node: &Node,
         leader: Option<&Target>,
@@ -430,17 +443,19 @@ impl Stage {
         let done = match step.here {
             true => self.run_here(node, &text, limit).await,
             false => {
-                let command = match is_traced {
+                let command = match manner == Manner::Traced {
                     true => files::as_step(text, step.user.as_deref()),
                     false => Command {
                         user: step.user.clone(),
                         ..Command::private_shell(text)
                     },
                 };
-                node.remote
-                    .run(&command.timeout(limit))
-                    .await
-                    .map(|output| output.stdout.trim().to_owned())
+                let command = command.timeout(limit);
+                let done = match manner {
+                    Manner::Polled => poll::run(node, &command).await,
+                    Manner::Plain | Manner::Traced => node.remote.run(&command).await,
+                };
+                done.map(|output| output.stdout.trim().to_owned())
             }
         };
         done.map_err(|mut error| {
@@ -551,7 +566,10 @@ impl Stage {
                 Err(why) => Said::Nothing(why),
             };
         }
-        match self.run(step, node, None, STEP_LIMIT).await {
+        match self
+            .run_as(Manner::Polled, step, node, None, STEP_LIMIT)
+            .await
+        {
             Ok(said) => Said::Yes(scrub(&said)),
             Err(RemoteError::Failed {
                 exit: Exit::Status(1),

@@ -70,10 +70,15 @@ pub(super) fn main() -> u8 {
 
 fn pass_on() -> io::Result<()> {
     for request in io::stdin().lines() {
+        let request = request?;
+        if let Ok(poll) = serde_json::from_str::<super::poll::Poll>(&request) {
+            io::stdout().write_all(format!("{}\n", json!(poll.run()?)).as_bytes())?;
+            continue;
+        }
         // Each run makes the directory anew.
         std::env::set_current_dir(PLACE)?;
         let (mut server, mut response) = (connect()?, Vec::new());
-        server.write_all(request?.as_bytes())?;
+        server.write_all(request.as_bytes())?;
         server.shutdown(Shutdown::Write)?;
         // A server that dies gives an empty response.
         drop(server.read_to_end(&mut response));
@@ -236,7 +241,8 @@ impl Server {
 
     fn carry_out(&self, order: direct::Order) -> io::Result<serde_json::Value> {
         use direct::Order::{
-            Addresses, CopyDisk, Count, Find, Install, Kill, Probe, Reset, States,
+            Addresses, CopyDisk, Count, Discover, Find, FirstLine, Install, Probe, Reset, Signal,
+            States,
         };
         Ok(match order {
             Addresses => {
@@ -264,10 +270,20 @@ impl Server {
             Probe(all, wait) => all.iter().map(|to| firewall::reaches(to, wait)).collect(),
             States(ids) => processes::states(&ids).into(),
             Find(pid_file) => processes::find(&pid_file)?.into(),
-            Kill {
+            Discover(pid_file, port) => processes::discover(&pid_file, port).into(),
+            Signal { .. } if fs::exists(crate::hosts::footprint::PROCESSES)? => {
+                serde_json::Value::Null
+            }
+            Signal {
                 pid_file,
                 pause_file,
-            } => processes::kill(&pid_file, &pause_file)?.into(),
+                signal,
+            } => processes::send(&pid_file, &pause_file, &signal)?.into(),
+            FirstLine(file) => fs::read_to_string(file)
+                .unwrap_or_default()
+                .lines()
+                .next()
+                .into(),
             CopyDisk(name) => copy::copy(&name)?.into(),
         })
     }

@@ -1,0 +1,69 @@
+//! Runs a step that is polled on the open channel, which saves a fork of sshd and a login shell each time.
+
+use std::io;
+use std::os::unix::process::ExitStatusExt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::hosts::Node;
+use crate::hosts::remote::{Command, Exit, Output, RemoteError, Script, ssh};
+
+/// The process on the channel takes this itself, since it has the environment of a login.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Poll {
+    script: String,
+}
+
+/// The exit status, the output and the errors.
+type Ended = (i32, String, String);
+
+impl Poll {
+    #[cfg_attr(not(target_os = "linux"), allow(dead_code))]
+    pub(super) fn run(&self) -> io::Result<Ended> {
+        let home = std::env::var_os("HOME").unwrap_or("/".into());
+        let done = std::process::Command::new("/bin/sh")
+            .args(["-c", &self.script])
+            .current_dir(home)
+            .output()?;
+        let status = done
+            .status
+            .code()
+            .unwrap_or(128 + done.status.signal().unwrap_or(0));
+        let [stdout, stderr] =
+            [done.stdout, done.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        Ok((status, stdout, stderr))
+    }
+}
+
+/// The command may run twice. The agent is root, so other users' commands get a channel of their own.
+pub(crate) async fn run(node: &Node, command: &Command) -> Result<Output, RemoteError> {
+    let (Some(host), Script::Shell(script)) = (node.remote.ssh(), command.what.clone()) else {
+        return node.remote.run(command).await;
+    };
+    if node.agent().is_none()
+        || host.endpoint().user != "root"
+        || command.user.is_some()
+        || !command.stdin.is_empty()
+    {
+        return node.remote.run(command).await;
+    }
+    let ended = match host
+        .converse(&super::command(&Poll { script }).timeout(command.timeout))
+        .await
+    {
+        Ok(said) => serde_json::from_str::<Ended>(&said.stdout).ok(),
+        // The agent is gone.
+        Err(RemoteError::Failed { .. }) => None,
+        Err(error) => return Err(error),
+    };
+    match ended {
+        None => node.remote.run(command).await,
+        Some((0, stdout, stderr)) => Ok(Output { stdout, stderr }),
+        Some((status, _, stderr)) => Err(RemoteError::Failed {
+            node: node.name.to_string(),
+            command: command.shortened(),
+            exit: Exit::Status(status),
+            stderr_tail: ssh::tail(&stderr),
+        }),
+    }
+}
