@@ -34,6 +34,14 @@ pub(crate) struct Divergence {
     pub unchanged_ms: Option<u64>,
 }
 
+impl Divergence {
+    pub(crate) fn evidence(&self) -> impl Iterator<Item = String> {
+        self.states
+            .iter()
+            .map(|(node, state)| format!("the state of {node} is “{state}”"))
+    }
+}
+
 impl fmt::Display for Divergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [(one, _), (other, _)] = &self.states;
@@ -101,14 +109,16 @@ pub(super) fn violations(
             })
         });
     if let Some(found) = divergence.filter(|_| !plan.may_differ()) {
-        let states =
-            (found.states.iter()).map(|(node, state)| format!("the state of {node} is “{state}”"));
         let name = found
             .unchanged_ms
             .map_or("version-conflict", |_| "divergence");
         all.push((
             Claim::CONVERGENCE,
-            anomaly(name, "state", states.chain([format!("{found}.")]).collect()),
+            anomaly(
+                name,
+                "state",
+                found.evidence().chain([format!("{found}.")]).collect(),
+            ),
         ));
     }
     let action = observed.writes.as_ref().and_then(|all| all.action.as_ref());

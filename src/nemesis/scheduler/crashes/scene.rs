@@ -298,7 +298,24 @@ impl<'a, B: Backend> Scene<'a, B> {
                 }
             }
         };
-        tokio::join!(writes, find).0
+        let (has_writes, ()) = tokio::join!(writes, find);
+        // An election can begin between those writes and the question.
+        let mut wait = self.wait(limit / 4);
+        while has_writes
+            && cut.is_empty()
+            && leader.is_none()
+            && self.hosts.has_leader()
+            && wait.expiry(board.now()).is_none()
+            && board.sleep(LEADER_POLL).await
+        {
+            *leader = backend
+                .leader(&near)
+                .await
+                .ok()
+                .flatten()
+                .inspect(|leader| shared.directory.announce(*leader));
+        }
+        has_writes
     }
 }
 

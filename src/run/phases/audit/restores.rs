@@ -285,7 +285,7 @@ impl<T: Observable> Phases<'_, T> {
         let diverged = difference.filter(|_| must_agree).map(|words| {
             flawed(
                 Flaw::BrokenRestore,
-                [],
+                end.divergence.iter().flat_map(|found| found.evidence()),
                 format!("was restored, but {words}."),
             )
         });

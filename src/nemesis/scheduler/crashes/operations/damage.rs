@@ -16,6 +16,7 @@ use crate::hosts::remote::ask_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::damage::{self, Wound};
 use crate::nemesis::effects::operations::{Condition, Flaw};
+use crate::nemesis::servers::Servers;
 use crate::wait::Expiry;
 
 /// The kind of file that was damaged least often, with its next wound. Each kind begins with a flipped bit.
@@ -82,7 +83,7 @@ impl<B: Backend> Operator<'_, B> {
         let (count, kinds) = (done.values().sum::<usize>(), done.len());
         // Clients read it only if it can lead, or if no node does.
         let is_read =
-            compares || self.allows(Condition::Failover) || self.director.leader.is_none();
+            compares || self.allows(Condition::Failover) || !self.director.scene.hosts.has_leader();
         if harms && refused < count && !is_read {
             self.results.untested.get_or_insert(format!("{} ran with damaged files, and nothing read its data; add a step state, or a final read that is local", host.name));
         }

@@ -107,15 +107,20 @@ impl<B: Backend> Operator<'_, B> {
         })
     }
 
-    /// At the leader, since a follower may lag. Without one, each node has its own backup.
+    /// At the leader, since a follower may lag. In a leaderless system each node has its own backup.
     pub(super) async fn backup(&mut self, under: Condition) -> Result<Result<(), String>, End> {
         let (scene, system) = (self.scene(), self.system);
         self.director.settle().await?;
         let leader = self.leader();
-        let nodes = self
-            .director
-            .leader
-            .map_or(scene.group.clone(), |leader| vec![leader]);
+        let nodes = match self.director.leader {
+            Some(leader) => vec![leader],
+            None if scene.hosts.has_leader() => {
+                return Ok(Err(
+                    "no node said that it leads, so no backup was taken".to_owned()
+                ));
+            }
+            None => scene.group.clone(),
+        };
         let nodes = Vec::from_iter(nodes.iter().map(|node| self.nodes[*node].clone()));
         let (mut began_ms, mut ended_ms) = (0, 0);
         // A command takes a while to start. If no write comes meanwhile, even the last one must be in the backup.
