@@ -18,6 +18,11 @@ impl Roster {
         self.absent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether a member is leaving or joining.
+    pub(crate) fn is_changing(&self) -> bool {
+        self.absent().len() != self.spare.get() as usize
+    }
+
     pub(crate) fn has(&self, node: usize) -> bool {
         !self.absent().contains(&node)
     }

@@ -12,7 +12,7 @@ pub(crate) struct Steering {
     pub only_writes: Switch,
     /// Nothing is invoked.
     pub rests: Switch,
-    /// A fault is in force, so timeouts are no sign of an overload.
+    /// A fault is in force, or the members change, so timeouts are no sign of an overload.
     pub has_faults: Switch,
     /// Nothing is invoked, or one operation at a time and slowly. Both give way while a fault waits for writes.
     pub is_quiet: Switch,

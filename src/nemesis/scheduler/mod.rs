@@ -333,7 +333,8 @@ impl Scheduler {
         }
         shared.directory.steering.has_faults.set(
             state.faults.values().any(|live| live.partition.is_some())
-                || state.nodes.iter().any(|node| !node.layers.is_empty()),
+                || state.nodes.iter().any(|node| !node.layers.is_empty())
+                || shared.directory.roster.is_changing(),
         );
         let away = (0..state.nodes.len())
             .filter(|at| cut_off.contains(at) || state.nodes[*at].has_outage());

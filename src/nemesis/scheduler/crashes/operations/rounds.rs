@@ -62,10 +62,7 @@ impl<'a, B: Backend> Operator<'a, B> {
             ended = Box::pin(self.upgrade_next()).await.map(drop);
         }
         let roster = &shared.directory.roster;
-        let (count, has_all) = (
-            self.results.rounds.len(),
-            roster.absent().len() == roster.spare.get() as usize,
-        );
+        let (count, has_all) = (self.results.rounds.len(), !roster.is_changing());
         self.results.proved.push(format!(
             "{count} round{}",
             if count == 1 { "" } else { "s" }
