@@ -66,17 +66,18 @@ pub(super) struct Audit<'a> {
 }
 
 impl Scenario {
-    /// Whether each member must recover, and not only the cluster. After a promotion, the old leader is the operator's to bring back.
+    /// Whether each member must recover, and not only the cluster. After a promotion, only the step `rejoin` brings the old leader back.
     fn audits_members(&self) -> bool {
         let is_asked = self.expect.get(&Claim::RECOVERS) == Some(&Expected::Held);
         (self.policy().is_chosen() || is_asked || self.operations().is_some())
             && self.system.described().is_some()
             && !self.is_attached()
             && !self.faults.is_empty()
-            && self
-                .faults
-                .iter()
-                .all(|fault| fault.promote_after.is_none())
+            && (self.system.is(|system| system.steps.rejoin.is_some())
+                || self
+                    .faults
+                    .iter()
+                    .all(|fault| fault.promote_after.is_none()))
     }
 
     /// What the nodes are asked for in the end because a claim needs it.
