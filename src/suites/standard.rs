@@ -224,7 +224,12 @@ impl Standard {
         }) {
             trial.load.beside = beside.iter().map(|name| (*name).to_owned()).collect();
             trial.load.clients += trial.load.clients_beside();
+            let compares = trial.expect.contains_key(&Claim::CONVERGENCE)
+                || trial.data_count() == base.data_count();
             promises.expect(trial);
+            trial
+                .expect
+                .retain(|claim, _| compares || *claim != Claim::CONVERGENCE);
         }
         let contention = files
             .iter()

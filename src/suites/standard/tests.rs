@@ -336,3 +336,18 @@ fn versions_that_cannot_mix_are_upgraded_only_at_once() {
         crate::settings::of_data(serde_json::json!({"version": "15.0"})).unwrap();
     assert_eq!(upgrades(&base)[0], "postgresql-rolling-upgrade");
 }
+
+#[test]
+fn no_trial_expects_one_node_to_converge() {
+    let base = system(Path::new("etcd")).unwrap().unwrap();
+    let trials = Standard::of(&base, &["read", "write", "add", "read-set"], &[])
+        .unwrap()
+        .trials;
+    let alone = Vec::from_iter(trials.iter().filter(|trial| trial.data_count() == 1));
+    assert!(!alone.is_empty());
+    assert!(
+        alone
+            .iter()
+            .all(|trial| !trial.expect.contains_key(&Claim::CONVERGENCE))
+    );
+}
