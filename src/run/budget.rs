@@ -78,7 +78,12 @@ pub(crate) fn rank(plan: &Scenario) -> usize {
         0
     } else {
         // The short trials come last, so that the labs end together.
-        1 + at.unwrap_or(FIRST.len() + usize::from(!plan.is_directed() && label.is_some()))
+        1 + at.unwrap_or(
+            FIRST.len()
+                + label.map_or(0, |_| {
+                    usize::from(plan.rounds().is_none()) + usize::from(!plan.is_directed())
+                }),
+        )
     }
 }
 

@@ -7,7 +7,7 @@ pub(in crate::run) const TARGET_PERCENT: u64 = 75;
 const CALM_TARGET_PERCENT: u64 = 100;
 const OVERLOAD_PERCENT: u64 = 95;
 const MOST_PER_CORE: usize = 8;
-/// The number of labs is multiplied by at most this in one step.
+/// The number of labs is multiplied by at most this in one step. Beyond two for each core, it grows by that fraction.
 const GROWTH: usize = 4;
 /// How many samples it takes to add labs, and how many overloaded ones in a row to remove some.
 const TO_GROW: usize = 2;
@@ -127,7 +127,11 @@ impl Capacity {
             fit = fit.min(self.too_many - 1);
         }
         if fit > running {
-            self.limit = fit.min(running * GROWTH).min(most);
+            // No trial is taken back, and long ones would share the cores for minutes.
+            let step = (running * GROWTH)
+                .min(self.cores * 2)
+                .max(running + (running / GROWTH).max(1));
+            self.limit = fit.min(step).min(most);
             self.busy.clear();
         }
     }
