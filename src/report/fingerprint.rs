@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use super::html::is_fault;
 use super::verdict::{Finding, RunVerdict};
 use crate::hosts::fatal;
+use crate::nemesis::effects::Kind as Fault;
 use crate::trial::claim::Claim;
 
 impl Finding {
@@ -36,22 +37,43 @@ impl Finding {
 
 /// The fingerprint of a finding: twelve hexadecimal digits.
 fn of(verdict: &RunVerdict, finding: &Finding, workload: &str) -> String {
+    let of_trial = || of_circumstances(verdict, finding, workload, planned(verdict));
     match finding.cause().as_deref() {
-        None => broad(verdict, finding, workload),
-        Some("") => hash(["silent", &broad(verdict, finding, workload)]),
+        None => of_trial(),
+        Some("") => hash(["silent", &of_trial()]),
         Some(cause) => hash([&finding.claim, &finding.anomaly, cause]),
     }
 }
 
-/// That of its circumstances. Up to 0.4.0 every finding had this one.
+/// Up to 0.4.0 every finding had this one.
 fn broad(verdict: &RunVerdict, finding: &Finding, workload: &str) -> String {
-    // Rounds draw other faults with each seed.
-    let rounds = crate::nemesis::effects::Kind::Rounds.row().name;
-    let has_rounds = verdict.faults.iter().any(|fault| fault.fault == rounds);
-    let faults: BTreeSet<&str> = (verdict.faults.iter())
-        .map(|fault| fault.fault.as_str())
-        .filter(|fault| is_fault(fault) && (!has_rounds || *fault == rounds))
-        .collect();
+    of_circumstances(verdict, finding, workload, injected(verdict))
+}
+
+fn injected(verdict: &RunVerdict) -> BTreeSet<&str> {
+    let all = verdict.faults.iter().map(|fault| fault.fault.as_str());
+    all.filter(|fault| is_fault(fault)).collect()
+}
+
+/// Some faults draw others, anew with each seed. The name of the trial stands for those; all clusters with rounds are alike.
+fn planned(verdict: &RunVerdict) -> BTreeSet<&str> {
+    let all = injected(verdict);
+    let has = |kind: Fault| all.contains(kind.row().name);
+    if has(Fault::Rounds) {
+        [Fault::Rounds.row().name].into()
+    } else if has(Fault::Crashes) || has(Fault::Operations) {
+        [verdict.name.as_str()].into()
+    } else {
+        all
+    }
+}
+
+fn of_circumstances(
+    verdict: &RunVerdict,
+    finding: &Finding,
+    workload: &str,
+    faults: BTreeSet<&str>,
+) -> String {
     let mode = verdict.label.as_ref().map_or("", |label| &label.mode);
     hash(
         [&finding.claim, &finding.anomaly, workload, mode]
@@ -117,6 +139,32 @@ pub(crate) fn kinds(verdict: &RunVerdict, workload: &str) -> BTreeMap<String, Ki
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn drawn_faults_make_no_difference() {
+        let print = |name: &str, faults: &[&str]| {
+            let mut verdict = RunVerdict {
+                name: name.into(),
+                ..RunVerdict::default()
+            };
+            for fault in faults {
+                verdict.faults.push(Default::default());
+                verdict.faults.last_mut().unwrap().fault = (*fault).into();
+            }
+            of(&verdict, &Finding::default(), "register")
+        };
+        for drawing in ["rounds", "crashes", "operations"] {
+            assert_eq!(
+                print("a", &[drawing, "kill"]),
+                print("a", &[drawing, "partition", "stop"])
+            );
+        }
+        assert_ne!(
+            print("backups", &["operations"]),
+            print("actions", &["operations"])
+        );
+        assert_ne!(print("a", &["kill"]), print("a", &["partition"]));
+    }
 
     #[test]
     fn the_claim_makes_a_difference_and_the_key_does_not() {
