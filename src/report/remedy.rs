@@ -80,7 +80,9 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
         }
     };
     // Procedures move the leader, which may be back in the end.
-    let kept_leader = kept_leader && (plan.operations().is_none() || plan.rounds().is_some());
+    let kept_leader = kept_leader
+        && (plan.operations().is_none()
+            || plan.rounds().is_some() && (plan.data_count() == 1 || plan.has_fixed_primary()));
     if !plan.faults.iter().any(is_crash) && !plan.has_failover() {
         vec![Event::Failover]
     } else if plan.faults.iter().all(is_crash)

@@ -236,7 +236,7 @@ fn form(line: &str) -> String {
 }
 
 impl Account {
-    /// At most this many lines: those with its key and value, then those that healthy runs lack, warnings, those of the accused
+    /// At most this many lines: the fatal ones, those with its key and value, then those that healthy runs lack, warnings, those of the accused
     /// nodes, and those nearest to its moments.
     pub(crate) fn log(&self, run: &Recorded, most: usize) -> Vec<Line> {
         let times: LogTimes = run.json(LOG_TIMES);
@@ -285,11 +285,11 @@ impl Account {
                         Ok(_) => has_word(text, &format!("{}{key}", times.prefix)),
                         Err(_) => has_word(text, key),
                     });
-                // A short number alone is more often a term or a node.
-                let has_value = self
-                    .values
-                    .iter()
-                    .any(|value| (has_key || value.len() > 2) && has_word(text, value));
+                // A short number alone is more often a term or a node, and one after a colon a port or a line.
+                let has_value = self.values.iter().any(|value| {
+                    (has_key || value.len() > 2 && !text.contains(&format!(":{value}")))
+                        && has_word(text, value)
+                });
                 let distance = last.and_then(|at| {
                     moments
                         .iter()
@@ -308,6 +308,7 @@ impl Account {
                     *forms.entry(form(&line.text)).or_default() += 1;
                     lines.push((
                         (
+                            !self.quotes(text),
                             !has_key,
                             !has_value,
                             usual.contains(&form(text)),
@@ -323,6 +324,7 @@ impl Account {
             for (.., line) in &mut lines[first..] {
                 let form = form(&line.text);
                 line.is_routine = !line.is_marked
+                    && !self.quotes(&line.text)
                     && (form.is_empty()
                         || forms[&form] > ROUTINE
                         || is_filler(&line.text)

@@ -139,6 +139,19 @@ fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
         .checked_mul(1_000_000)
 }
 
+/// The gist of a crash that recurs at each start.
+fn failed_starts(run: &Recorded, finding: &Finding) -> Option<String> {
+    let node = finding.key.as_deref()?.trim_matches('"');
+    (finding.claim == Claim::NO_CRASH
+        && run
+            .verdict
+            .exposure()
+            .never_started
+            .iter()
+            .any(|one| one == node))
+    .then(|| format!("After its last fault, {node} exited at each start."))
+}
+
 /// Causes come before their symptoms.
 fn rank(finding: &Finding) -> usize {
     let last = [
@@ -240,8 +253,17 @@ impl Account {
             .argument
             .split_last()
             .map_or(("", &[][..]), |(last, rest)| (last, rest));
-        let (name, gist) = told(&shape, key.unwrap_or("the object"), &faults).map_or_else(
-            || (anomaly::title_of(finding), conclusion.to_owned()),
+        let object = match key {
+            Some(key) if key.parse::<i64>().is_ok() => format!("key {key}"),
+            key => key.unwrap_or("the object").to_owned(),
+        };
+        let (name, gist) = told(&shape, &object, &faults).map_or_else(
+            || {
+                (
+                    anomaly::title_of(finding),
+                    failed_starts(run, finding).unwrap_or(conclusion.to_owned()),
+                )
+            },
             |(name, gist)| (name.to_owned(), gist),
         );
         Self {
@@ -305,12 +327,17 @@ impl Account {
 
     /// Whether its proof quotes this line of a log.
     pub(crate) fn quotes(&self, line: &str) -> bool {
+        // A record of the log can have several lines.
+        let mut parts = line
+            .split(" | ")
+            .map(str::trim)
+            .filter(|part| part.len() > 8);
         self.is_crash
-            && line.len() > 8
-            && self
-                .reasons
-                .iter()
-                .any(|reason| reason.contains(&format!("{:.120}", line.trim())))
+            && parts.any(|part| {
+                self.reasons
+                    .iter()
+                    .any(|reason| reason.contains(&format!(": {part:.120}")))
+            })
     }
 
     pub(crate) fn title(&self) -> String {

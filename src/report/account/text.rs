@@ -79,7 +79,7 @@ impl Account {
         for line in self
             .log(run, log_lines)
             .iter()
-            .filter(|line| !line.is_routine)
+            .filter(|line| !line.is_routine && !self.quotes(&line.text))
         {
             let label = if line.is_marked { "log *" } else { "log" };
             let whole = format!(

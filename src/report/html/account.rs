@@ -76,7 +76,7 @@ pub(super) fn steps(account: &Account) -> Markup {
             &[
                 &class,
                 &time,
-                &step.text,
+                &Prose(&step.text),
                 &step.response.as_deref().unwrap_or_default(),
             ],
         );
