@@ -27,10 +27,14 @@ use crate::trial::Scenario;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Profile {
     pub start: Duration,
+    /// How much longer a start takes beside a partition, which no first contact measures.
+    pub silent_peer: Duration,
     pub election: Duration,
     pub has_fixed_primary: bool,
     /// How long a node that was partitioned stays out after healing.
     pub eviction: Duration,
+    /// A node that has missed this many writes comes back only while there is no partition.
+    pub longest_lag: Option<u32>,
     /// It refuses the operations beyond this many a second.
     pub capacity: Option<u32>,
     /// How long an acknowledged element stays out of its set.

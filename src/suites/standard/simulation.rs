@@ -43,6 +43,19 @@ fn seeds() -> std::ops::RangeInclusive<u64> {
 }
 
 fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran {
+    let is_taken = |trial: &Scenario| {
+        trial.rounds().is_none() || ["rounds-1", "rounds-2"].contains(&trial.short_name())
+    };
+    run_some(profile, seed, time, width, is_taken)
+}
+
+fn run_some(
+    profile: Profile,
+    seed: u64,
+    time: Option<Duration>,
+    width: usize,
+    is_taken: impl Fn(&Scenario) -> bool,
+) -> Ran {
     let place = tempfile::tempdir().unwrap();
     let (file, failover) = (
         place.path().join("system.toml"),
@@ -74,10 +87,8 @@ fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran
     )
     .unwrap();
     // A simulated client cannot hang up, and 10,000 writes would be most of the work.
-    set.trials.retain(|trial| {
-        trial.load.abandon_percent == 0
-            && (trial.rounds().is_none() || ["rounds-1", "rounds-2"].contains(&trial.short_name()))
-    });
+    set.trials
+        .retain(|trial| trial.load.abandon_percent == 0 && is_taken(trial));
     for fault in set.trials.iter_mut().flat_map(|trial| &mut trial.faults) {
         if let Effect::Crashes(crashes) = &mut fault.effect {
             crashes.behind = crashes.behind.map(|_| 200);
@@ -280,4 +291,51 @@ fn further_time_goes_to_new_seeds() {
         "{story}"
     );
     assert!(labs.now().abs_diff(time) <= time / 10, "{story}");
+}
+
+/// The trial holds, and its victim was needed for a quorum.
+fn serves_through_its_victim(name: &str, profile: Profile) {
+    for seed in seeds() {
+        let Ran { verdict, story, .. } =
+            run_some(profile, seed, None, 1, |trial| trial.short_name() == name);
+        let coverage = crate::report::crashes::coverage(&verdict.runs).unwrap();
+        assert!(
+            verdict.runs[0].exit_code == 0 && coverage.through_victim > 0,
+            "{coverage:?}, {story}"
+        );
+    }
+}
+
+#[test]
+fn a_start_that_waits_for_a_silent_peer() {
+    serves_through_its_victim(
+        "crash-points",
+        Profile {
+            silent_peer: SECOND * 40,
+            ..plain()
+        },
+    );
+}
+
+#[test]
+fn an_evicted_member_that_needs_all_peers() {
+    serves_through_its_victim(
+        "far-behind",
+        Profile {
+            eviction: SECOND * 10,
+            longest_lag: Some(200),
+            ..plain()
+        },
+    );
+}
+
+#[test]
+fn sixteen_cores_take_a_fifth_of_the_time_of_two() {
+    let [few, many] = [2, 16].map(|cores| run_some(plain(), 1, None, cores * 2, |_| true));
+    assert!(
+        many.labs.now() * 5 <= few.labs.now(),
+        "{}\n{}",
+        few.story,
+        many.story
+    );
 }

@@ -31,6 +31,9 @@ struct Server {
     is_paused: bool,
     starts_at: Option<Duration>,
     evicted_until: Option<Duration>,
+    /// The number of writes when it was partitioned.
+    cut_at: u32,
+    needs_all_peers: bool,
     bug: Option<Bug>,
 }
 
@@ -65,6 +68,7 @@ pub(in crate::run::simulate) struct Cluster {
     nodes: Rc<Nodes>,
     servers: RefCell<Vec<Server>>,
     writes: Cell<u32>,
+    partitions: Cell<u32>,
     waker: Cell<Option<Waker>>,
     pub profile: Profile,
     pub hosts: Vec<Node>,
@@ -89,6 +93,7 @@ impl Cluster {
             hosts,
             profile,
             writes: Cell::default(),
+            partitions: Cell::default(),
             waker: Cell::default(),
             tally: Cell::default(),
             has_shown: Cell::default(),
@@ -130,7 +135,11 @@ impl Cluster {
         let now = self.now();
         let is_starved = now.as_millis() % 5000 < self.profile.starvation.as_millis();
         for (node, server) in self.servers.borrow_mut().iter_mut().enumerate() {
+            if server.needs_all_peers && self.partitions.get() > 0 {
+                server.evicted_until = Some(now + self.profile.eviction);
+            }
             if server.evicted_until.take_if(|end| *end <= now).is_some() {
+                server.needs_all_peers = false;
                 drop(self.nodes.cut_network());
             }
             let mut cluster = self.nodes.cluster.borrow_mut();
@@ -211,14 +220,23 @@ impl Backend for Rc<Cluster> {
     }
 
     async fn partition(&self, partition: &Partition, spot: Spot<'_>) -> Proof {
+        self.partitions.update(|count| count + 1);
+        for node in &partition.isolated {
+            self.servers.borrow_mut()[*node].cut_at = self.writes.get();
+        }
         self.nodes.partition(partition, spot).await
     }
 
     async fn heal_partition(&self, partition: &Partition, spot: Spot<'_>) -> Proof {
         for node in &partition.isolated {
-            self.servers.borrow_mut()[*node].evicted_until =
-                Some(self.now() + self.profile.eviction);
+            let server = &mut self.servers.borrow_mut()[*node];
+            server.evicted_until = Some(self.now() + self.profile.eviction);
+            server.needs_all_peers |= self
+                .profile
+                .longest_lag
+                .is_some_and(|most| self.writes.get() - server.cut_at >= most);
         }
+        self.partitions.update(|count| count.saturating_sub(1));
         self.nodes.heal_partition(partition, spot).await
     }
 
@@ -312,7 +330,11 @@ impl Servers for Cluster {
 
     async fn launch(&self, node: usize) -> Result<(), DbError> {
         if !self.is_up(node) {
-            self.servers.borrow_mut()[node].starts_at = Some(self.now() + self.profile.start);
+            self.servers.borrow_mut()[node].starts_at = Some(
+                self.now()
+                    + self.profile.start
+                    + self.profile.silent_peer * self.partitions.get().min(1),
+            );
         }
         self.until(node, |server| server.starts_at.is_none()).await;
         match self.bug_of(node) {
