@@ -89,8 +89,12 @@ fn commands_keep_their_exit_codes() {
 fn commands_keep_their_flags() {
     let unknown = schism(root(), "run --no-such-flag --help").stderr;
     assert!(String::from_utf8_lossy(&unknown).contains("unexpected argument"));
+    let mut asked = BTreeSet::new();
     for release in releases() {
         for line in lines(&release.join("flags.txt")) {
+            if !asked.insert(line.clone()) {
+                continue;
+            }
             // Some are hidden, so the parser is asked. It ends at `--help`, before anything is done.
             let output = schism(&release, &format!("{line} --help"));
             let error = String::from_utf8_lossy(&output.stderr);

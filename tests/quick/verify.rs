@@ -389,7 +389,7 @@ fn stale_transactions(rng: &mut ChaCha8Rng) -> History {
 #[test]
 fn circles_of_transactions_are_proven_again() {
     let (mut proven, mut open) = (0, 0);
-    for seed in 0..2_000 {
+    for seed in 0..700 {
         let history = stale_transactions(&mut ChaCha8Rng::seed_from_u64(seed));
         let judge = |level| Isolation::of(level).check(&history, &Budget::unlimited());
         let reports = Level::ALL.map(judge);

@@ -215,12 +215,15 @@ fn now_and_then(rng: &mut ChaCha8Rng, txns: &mut [Txn], lists: &[Vec<i64>]) {
     }
 }
 
+/// `make soak` has a release build, and tries more histories.
+const EFFORT: u32 = if cfg!(debug_assertions) { 1 } else { 10 };
+
 /// Judges such histories by every level, together or one by one, and as all orders say. Returns how
 /// many were left open because of an order that nobody knows.
 fn compare(made: fn(&mut ChaCha8Rng) -> Vec<Txn>, assumed: fn(u64) -> Vec<Assumption>) -> u32 {
     let mut counts: BTreeMap<Level, [u32; 3]> = BTreeMap::new();
     let mut opened = 0;
-    for seed in 0..18_000 {
+    for seed in 0..u64::from(6_000 * EFFORT) {
         let txns = made(&mut ChaCha8Rng::seed_from_u64(seed));
         let (mut calls, assumed) = (Calls::of(&history(&txns)), assumed(seed));
         calls.assume(&assumed);
@@ -266,7 +269,7 @@ fn compare(made: fn(&mut ChaCha8Rng) -> Vec<Txn>, assumed: fn(u64) -> Vec<Assump
     }
     for (level, [held, _, violated]) in counts {
         assert!(
-            held > 1_000 && violated > 100 || level == Level::ReadUncommitted,
+            held > 333 * EFFORT && violated > 33 * EFFORT || level == Level::ReadUncommitted,
             "{}: {held}, {violated}",
             level.name()
         );
@@ -277,7 +280,7 @@ fn compare(made: fn(&mut ChaCha8Rng) -> Vec<Txn>, assumed: fn(u64) -> Vec<Assump
 #[test]
 fn every_level_is_judged_as_all_orders_of_small_histories_say() {
     let opened = compare(made, |_| Vec::new());
-    assert!(opened < 300, "{opened}");
+    assert!(opened < 100 * EFFORT, "{opened}");
 }
 
 /// Makes reads after an own write contradict it.
