@@ -5,6 +5,8 @@
 //! them; what a system under test writes itself is in a `data` directory of its own user, who has
 //! no rights. Its ports are open for the nodes and the control machine only.
 
+mod will;
+
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, SocketAddr, UdpSocket};

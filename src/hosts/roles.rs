@@ -15,4 +15,9 @@ pub trait Roles: Send + Sync {
 
     /// A shell prelude that sets the environment variables, working directory and `PATH` of this node's steps.
     fn environment(&self, node: &Node) -> String;
+
+    /// The user and the script of each step `wipe` on this node; an empty user is that of the login. None if the system is attached.
+    fn wipes(&self, _: &Node) -> Option<Vec<[String; 2]>> {
+        None
+    }
 }

@@ -173,6 +173,7 @@ async fn record(
                 ready_at: None,
                 deadline: context.deadline,
                 is_in_place: false,
+                is_in_lab: plan.uses_lab(),
                 is_drill: plan.policy().measures_failover,
                 facts: BTreeMap::new(),
                 has_partitions: plan.has_fault(Kind::Partition),
@@ -320,6 +321,8 @@ struct HostTestbed {
     deadline: Option<Instant>,
     /// Whether the hosts belong to this run. Until then they may be those of another one.
     is_in_place: bool,
+    /// A lab ends with schism.
+    is_in_lab: bool,
     is_drill: bool,
     /// What the hosts run, by name.
     facts: BTreeMap<String, HostFacts>,
@@ -365,6 +368,9 @@ impl Testbed for HostTestbed {
             Vec::new()
         };
         self.is_in_place = true;
+        if is_new && !self.is_in_lab {
+            self.run.leave_will(nodes, &**db).await?;
+        }
         if self.needs_agent {
             on_all(nodes, agent::install).await?;
         }

@@ -640,6 +640,24 @@ impl Db for Operator {
 }
 
 impl Roles for Operator {
+    fn wipes(&self, node: &Node) -> Option<Vec<[String; 2]>> {
+        let stages = self.stages();
+        let all = stages
+            .iter()
+            .rev()
+            .filter(|stage| stage.has(node))
+            .filter_map(|stage| {
+                let step = stage.role().steps.wipe.as_ref().filter(|step| {
+                    !step.here && !step.is_by_client() && stage.role().contained().is_none()
+                })?;
+                Some([
+                    step.user.clone().unwrap_or_default(),
+                    stage.variables(node, None) + &stage.surroundings(node) + &step.run,
+                ])
+            });
+        self.shared.options.deploy.then(|| all.collect())
+    }
+
     fn procedures(&self) -> &dyn crate::hosts::procedures::Procedures {
         self
     }

@@ -173,6 +173,7 @@ async fn on_cluster<T>(
     let occupation = Run::new("probe");
     if options.deploy {
         occupation.occupy(nodes, &operator).await?;
+        occupation.leave_will(nodes, &operator).await?;
     }
     let tried = async {
         on_all(nodes, async |node| operator.setup(node, nodes).await).await?;

@@ -231,3 +231,21 @@ fn data_outside_the_directory_is_not_blamed_on_the_server() {
         &["it has data of an earlier run"],
     );
 }
+
+#[test]
+fn a_host_removes_its_server_after_schism_was_killed() {
+    let steps = (
+        "nodes = 1",
+        "steps = { install = 'touch /var/tmp/$PORT', wipe = 'rm -f /var/tmp/$PORT' }",
+    );
+    let place = crate::defaults::run(crate::defaults::STORE, &[steps], "--plan", 0, &[]);
+    place.file("kill.sh", include_str!("kill.sh"));
+    let mut lab = place.command("lab exec --nodes 1 -- sh kill.sh");
+    has(
+        &output(
+            0,
+            lab.arg(env!("CARGO_BIN_EXE_schism")).envs(std::env::vars()),
+        ),
+        &["nothing is left"],
+    );
+}
