@@ -25,6 +25,7 @@ use crate::hosts::doctor;
 use crate::hosts::remote::quote;
 use crate::report::campaign::Part;
 use crate::report::terminal;
+use crate::run::budget::Tried;
 use crate::run::progress::Mode;
 use crate::suites::selection::select;
 use crate::trial::Scenario;
@@ -202,15 +203,15 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     run_trials(args, None, console)
 }
 
-/// The last seed of a campaign, and the crash points that it hit. The first nightly job has none before it.
-fn continued(directory: &Path, console: &Console) -> Result<(u64, Vec<String>), Refused> {
+/// The last seed of a campaign, and what it has tried. The first nightly job has none before it.
+fn continued(directory: &Path, console: &Console) -> Result<(u64, Tried), Refused> {
     use crate::report::campaign::{AnyVerdict, read};
     if !directory.exists() {
         console.warn(&format!(
             "{} is not there, so this is the first campaign",
             directory.display()
         ));
-        return Ok((0, Vec::new()));
+        return Ok((0, Tried::default()));
     }
     let runs = match read(directory).map_err(|why| {
         Refused::usage(format!(
@@ -225,7 +226,10 @@ fn continued(directory: &Path, console: &Console) -> Result<(u64, Vec<String>), 
         .flat_map(|all| all.hit);
     Ok((
         runs.iter().map(|run| run.seed).max().unwrap_or(0),
-        hit.collect(),
+        Tried {
+            points: hit.collect(),
+            trials: runs.iter().map(|run| run.name.clone()).collect(),
+        },
     ))
 }
 

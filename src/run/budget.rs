@@ -64,10 +64,16 @@ pub(crate) struct Budget {
     pub spent: Duration,
     /// If time is left after the trials, they run again with seeds that are this far apart.
     pub stride: Option<u64>,
-    /// The crash points that an earlier campaign has hit.
-    pub tried: Vec<String>,
+    pub tried: Tried,
     /// How many runs share it.
     pub shares: u32,
+}
+
+/// What an earlier campaign has done, and so comes last.
+#[derive(Default)]
+pub(crate) struct Tried {
+    pub points: Vec<String>,
+    pub trials: Vec<String>,
 }
 
 /// The lowest runs first.

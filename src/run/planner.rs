@@ -89,10 +89,13 @@ impl<'a> Planner<'a> {
             .sort_by_key(|at| budget::rank(&campaign.plans[*at]));
         if let Some(time) = campaign.budget.time {
             // With a budget, the further clusters are what is left out.
-            planner
-                .open
-                .make_contiguous()
-                .sort_by_key(|at| budget::is_further(&campaign.plans[*at]));
+            planner.open.make_contiguous().sort_by_key(|at| {
+                let plan = &campaign.plans[*at];
+                (
+                    budget::is_further(plan),
+                    campaign.budget.tried.trials.contains(&plan.name),
+                )
+            });
             planner.put_checklist_first(time);
         }
         Ok(planner)
@@ -175,7 +178,7 @@ impl<'a> Planner<'a> {
             crashes.tried.extend(BTreeSet::from_iter(
                 others
                     .flat_map(|coverage| coverage.hit)
-                    .chain(budget.tried.clone()),
+                    .chain(budget.tried.points.clone()),
             ));
         }
         fitted
