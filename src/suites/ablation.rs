@@ -41,6 +41,21 @@ pub(crate) fn of(plan: &Scenario, time: Duration) -> Vec<(String, Scenario)> {
         }
         all.push((words, other));
     }
+    for (name, _, value) in plan.varied() {
+        if let Some(value) = value.filter(|_| plan.operations().is_some()) {
+            let words = match &*value.to_string() {
+                "" => format!("without {name}"),
+                value => format!("with {name}={value}"),
+            };
+            let mut other = plan.clone();
+            all.extend(
+                other
+                    .choose([(name, value)].into())
+                    .ok()
+                    .map(|()| (words, other)),
+            );
+        }
+    }
     if plan.load.abandon_percent > 0 {
         let mut other = plan.clone();
         other.load.abandon_percent = 0;
@@ -99,4 +114,23 @@ fn simpler(all: &Operations) -> Vec<(String, Operations)> {
         );
     }
     simpler
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::suites::standard::{Standard, system};
+
+    #[test]
+    fn rounds_are_repeated_without_each_setting_of_their_cluster() {
+        let base = system("etcd".as_ref()).unwrap().unwrap();
+        let set = Standard::of(&base, &["read", "write"], &["rounds-2".to_owned()]).unwrap();
+        let all = of(&set.trials[0], Duration::ZERO);
+        let (_, other) = all
+            .iter()
+            .find(|(words, _)| words == "with login=false")
+            .unwrap();
+        let options = other.system.described().unwrap().chosen();
+        assert_eq!([&options["login"], &options["data-mb"]], ["false", "4"]);
+    }
 }

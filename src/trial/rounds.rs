@@ -12,7 +12,7 @@ use crate::nemesis::effects::rounds::{
     Aftermath, Blow, Ingredient, Length, Menu, Missed, Pressure, Task, When, Who,
 };
 use crate::nemesis::effects::{Effect, Kind};
-use crate::systems::description::SystemFile;
+use crate::systems::description::{SystemFile, Word};
 use crate::systems::workload::Properties;
 
 /// Some bugs need a young cluster, and others an old one.
@@ -36,6 +36,29 @@ impl Scenario {
                 Effect::Rounds(rounds) => Some(&mut rounds.0),
                 _ => None,
             })
+    }
+
+    /// The options of `explore.vary` in a standard trial that sets them: each with its value, and with another if there is one.
+    pub(crate) fn varied(&self) -> Vec<(String, String, Option<Word>)> {
+        let Some(system) = self
+            .system
+            .described()
+            .filter(|_| self.policy().is_chosen())
+        else {
+            return Vec::new();
+        };
+        let all = system.chosen().into_iter().filter_map(|(name, value)| {
+            let (same, others): (Vec<_>, Vec<_>) = system
+                .explore
+                .vary
+                .get(&name)?
+                .iter()
+                .cloned()
+                .partition(|one| one.to_string() == value);
+            (self.is_directed() && !same.is_empty())
+                .then(|| (name, value, others.into_iter().next()))
+        });
+        all.collect()
     }
 
     /// All that its cluster and its client allow.

@@ -124,15 +124,22 @@ pub(super) fn all(
                 ..Causes::default()
             };
             let time = Duration::from_millis(whole.total(Metric::LoadMs).unsigned_abs());
+            let mut shrunk = None;
             if job.search.is_some() || plan.rounds().is_some() {
-                causes.smallest = shrink(
+                (causes.smallest, shrunk) = shrink(
                     repeater,
                     plan,
                     &whole,
                     (&signature, &place),
                     deadline - share / 3,
-                )?;
+                )?
+                .unzip();
             }
+            // A whole cluster's rounds would not end in time.
+            let plan = shrunk
+                .as_ref()
+                .filter(|_| plan.rounds().is_some())
+                .unwrap_or(plan);
             causes.variants = measure(repeater, (plan, time), (&signature, &place), deadline)?;
             let boot = format!(
                 "{} run {} --from-disks",
@@ -160,14 +167,14 @@ pub(super) fn all(
     .map(drop)
 }
 
-/// Writes the smallest trial that shows it in time, and keeps its run. Returns its size, unless that is the same.
+/// Writes the smallest trial that shows it in time, and keeps its run. Returns it with its size, unless that is the same.
 fn shrink(
     repeater: &mut Repeater<'_>,
     plan: &Scenario,
     verdict: &RunVerdict,
     (signature, place): (&Signature, &Path),
     deadline: Instant,
-) -> Result<Option<String>, Refused> {
+) -> Result<Option<(String, Scenario)>, Refused> {
     let (first, kept) = (
         Shown::of(plan, signature.claim, verdict),
         place.join(crate::report::causes::SHORTEST),
@@ -178,7 +185,7 @@ fn shrink(
     first.write(&least, &place.join(SMALLEST))?;
     Ok(kept.exists().then(|| {
         html::write_or_warn(&kept);
-        least.size()
+        (least.size(), least.plan)
     }))
 }
 

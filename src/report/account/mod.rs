@@ -17,6 +17,8 @@ use super::recorded::Recorded;
 use super::verdict::{Finding, RunVerdict, refusals};
 use super::words::capital;
 use super::{anomaly, isolation};
+use crate::store::PLAN;
+use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
 /// This many operations of a proof are told, and this many faults and elections between them.
@@ -139,6 +141,17 @@ fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
         .checked_mul(1_000_000)
 }
 
+/// The options that the run's cluster had, and that others of its campaign may lack.
+pub(crate) fn varied(run: &Recorded) -> Option<String> {
+    run.is_run().then_some(())?;
+    let all = Scenario::load(&run.directory.join(PLAN))
+        .ok()?
+        .varied()
+        .into_iter();
+    all.map(|(name, value, _)| format!("{name}={value}"))
+        .reduce(|one, other| format!("{one}, {other}"))
+}
+
 /// The gist of a crash that recurs at each start.
 fn failed_starts(run: &Recorded, finding: &Finding) -> Option<String> {
     let node = finding.key.as_deref()?.trim_matches('"');
@@ -149,7 +162,7 @@ fn failed_starts(run: &Recorded, finding: &Finding) -> Option<String> {
             .never_started
             .iter()
             .any(|one| one == node))
-    .then(|| format!("After its last fault, {node} exited at each start."))
+    .then(|| format!("{node} crashed at each start after its last fault."))
 }
 
 /// Causes come before their symptoms.

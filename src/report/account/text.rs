@@ -72,6 +72,9 @@ impl Account {
         );
         text.extend(self.hint.iter().map(|hint| sentence("hint", hint)));
         text.extend(
+            super::varied(run).map(|options| sentence("with", &format!("the options {options}"))),
+        );
+        text.extend(
             self.bearings(run)
                 .filter(|_| log_lines > 0)
                 .map(|words| sentence("logs", &words)),

@@ -2,7 +2,7 @@
 
 use super::Story;
 use super::markup::{Long, Markup, Prose};
-use crate::report::account::Account;
+use crate::report::account::{Account, varied};
 use crate::report::describe::next_steps;
 use crate::report::recorded::Recorded;
 
@@ -46,6 +46,7 @@ pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
         .bearings(run)
         .map(|words| ("in the logs", words))
         .into_iter()
+        .chain(varied(run).map(|options| ("options", options)))
         .chain(next_steps(&run.verdict))
         .chain(
             crate::report::causes::later(&run.directory)
