@@ -282,3 +282,16 @@ fn a_link_that_holds_data_stops_commits_until_it_is_healed() {
         assert!(code != 0 || said.contains("answered     in "), "{said}");
     }
 }
+
+#[test]
+fn a_backup_waits_for_a_leader_that_is_not_yet_known() {
+    let keys = "steps.backup = 'echo $NODE >$BACKUP/from; cp *.json $BACKUP'\nsteps.restore = 'cp $BACKUP/* .'\nsteps.state = 'echo 1 $(cat from)'\n\
+                steps.leads = \"echo >>/run/asked; [ $(($(wc -l </run/asked) % 3)) = 0 ] && curl";
+    run(
+        RAFT,
+        &[("steps.leads = \"curl", keys)],
+        "--only backups",
+        0,
+        &["restored each"],
+    );
+}

@@ -108,7 +108,7 @@ fn a_refusal_of_a_torn_write_is_undecided() {
         &format!("{DECLARED}\nexplore.recovery = '4s'"),
         &changes,
         2,
-        &["n1 crashed", "promises.except-after.no-crash"],
+        &["n1 never starts again", "promises.except-after.no-crash"],
     );
 }
 

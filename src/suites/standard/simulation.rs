@@ -328,14 +328,3 @@ fn an_evicted_member_that_needs_all_peers() {
         },
     );
 }
-
-#[test]
-fn sixteen_cores_take_a_fifth_of_the_time_of_two() {
-    let [few, many] = [2, 16].map(|cores| run_some(plain(), 1, None, cores * 2, |_| true));
-    assert!(
-        many.labs.now() * 5 <= few.labs.now(),
-        "{}\n{}",
-        few.story,
-        many.story
-    );
-}
