@@ -256,8 +256,12 @@ impl<'a> Planner<'a> {
             .left(now)
             .filter(|_| self.open.len() < self.plans.len());
         if let Some(left) = left {
-            let (fitting, others): (VecDeque<usize>, VecDeque<usize>) =
-                self.open.iter().partition(|at| self.fits(**at, left));
+            // One slow run inflates all estimates, so what did not fit may do so now.
+            let omitted = std::mem::take(&mut self.omitted);
+            let (fitting, others): (VecDeque<usize>, VecDeque<usize>) = omitted
+                .iter()
+                .chain(&self.open)
+                .partition(|at| self.fits(**at, left));
             self.open = fitting;
             others.into_iter().for_each(|at| self.omit(at));
             while self.open.is_empty()

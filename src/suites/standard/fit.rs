@@ -109,7 +109,16 @@ pub(super) fn faults(trial: &mut Scenario) {
         let kill = &mut trial.faults[1];
         (kill.reaction.heal_when, kill.lasts) = (None, Duration::from_millis(300));
     }
+    let is_alone = trial.data_count() == 1 && !trial.is_attached();
     for fault in &mut trial.faults {
+        if is_alone
+            && fault.role.is_none()
+            && fault.target == Some(Target::InTurn)
+            && fault.reaction.heal_when.is_some()
+        {
+            // No other node can take the writes that would end it.
+            super::parts::brief(fault);
+        }
         match &mut fault.effect {
             // Without a failover, the victim and the minority would only wait.
             Effect::Crashes(crashes)

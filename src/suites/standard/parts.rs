@@ -13,7 +13,7 @@ use crate::trial::situation::Situation;
 /// The duration of a fault after which no failover is to be expected.
 const BRIEF: Duration = Duration::from_secs(4);
 
-fn brief(fault: &mut Fault) {
+pub(super) fn brief(fault: &mut Fault) {
     (
         fault.reaction.heal_when,
         fault.reaction.heal_delay,

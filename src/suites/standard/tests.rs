@@ -351,3 +351,20 @@ fn no_trial_expects_one_node_to_converge() {
             .all(|trial| !trial.expect.contains_key(&Claim::CONVERGENCE))
     );
 }
+
+#[test]
+fn the_only_data_node_does_not_wait_for_writes_at_others() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/systems/seaweedfs.toml");
+    let set = Standard::of(
+        &system(&file).unwrap().unwrap(),
+        &["read", "write"],
+        &["split-brain".to_owned()],
+    )
+    .unwrap();
+    assert!(
+        set.trials[0]
+            .faults
+            .iter()
+            .all(|fault| fault.lasts < Duration::from_secs(10))
+    );
+}
