@@ -192,7 +192,7 @@ fn a_server_that_does_not_start_after_a_kill_has_crashed() {
     );
     has(
         &schism(&place, 1, "run t.toml"),
-        &["it exited during its restart", "KeyError: 'recovery'"],
+        &["crashed at each start", "KeyError: 'recovery'"],
     );
 }
 
@@ -201,7 +201,7 @@ fn a_server_that_does_not_start_in_a_partition_has_crashed_unless_it_needs_its_p
     let needs_peers = "[__import__('socket').create_connection(tuple(peer.split(':')), 0.2) \
                        for peer in peers if peer != peers[me]] and json.load(open(a.data))";
     for (recovery, code, said) in [
-        ("{}['recovery']", 1, "it exited during its restart"),
+        ("{}['recovery']", 1, "crashed at each start"),
         (needs_peers, 3, "TimeoutError"),
     ] {
         let place = raft(
