@@ -1,16 +1,14 @@
-//! The loads, the times and the order of standard trials, from the measured pace of their system: pure.
+//! The order of standard trials, their shares of `--time`, and estimates: pure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::pace::{Pace, whole};
 use super::runner::TARGET_PERCENT;
-use crate::nemesis::effects::crashes::Moment;
 use crate::nemesis::effects::{Effect, Outage};
-use crate::nemesis::fault::Trigger;
 use crate::settings::Span;
-use crate::systems::probe::Pace;
+use crate::systems::probe::Measured;
 use crate::trial::Scenario;
-use crate::trial::situation::Situation;
 
 /// The trials that have found the most bugs for their time. The first ones also measure a failover.
 const FIRST: [&str; 25] = [
@@ -40,8 +38,6 @@ const FIRST: [&str; 25] = [
     "large-values",
     "io-errors",
 ];
-/// A lighter load keeps two clients for each of three nodes.
-pub(crate) const FEWEST_CLIENTS: u32 = 6;
 /// How long the labs may keep a core busy if they all start at once.
 const STARTS_PER_CORE: Duration = Duration::from_secs(15);
 /// A crash trial gets the time of this many starts of its cluster, within the limit.
@@ -50,14 +46,11 @@ const STARTS: (u32, Duration) = (4, Duration::from_secs(90));
 /// A cluster that takes this long to start rarely hits all of its crash points.
 const SLOW_START: Duration = Duration::from_secs(5);
 
-/// A lagging node is away for this many operations, within the limit. Reads and requests to that node are among them.
-const LAG: (u64, Duration) = (150, Duration::from_secs(20));
-
 /// What a campaign knows before its first run.
 #[derive(Default)]
 pub(crate) struct Budget {
     /// By the name of the system.
-    pub paces: BTreeMap<String, Pace>,
+    pub paces: BTreeMap<String, Measured>,
     /// What is left of `--time`.
     pub time: Option<Duration>,
     /// What the first contact with the systems took.
@@ -98,18 +91,8 @@ pub(super) fn is_further(plan: &Scenario) -> bool {
     plan.policy().is_of_set && plan.rounds().is_some() && !FIRST.contains(&plan.short_name())
 }
 
-impl Pace {
-    /// How long a node must be partitioned to miss these writes.
-    pub(crate) fn time_for(&self, writes: Option<usize>) -> Duration {
-        let seconds = writes
-            .zip(self.load)
-            .map(|(writes, load)| writes as u64 / u64::from(load.writes_per_s.max(1)));
-        Duration::from_secs(seconds.unwrap_or(0))
-    }
-}
-
 impl Budget {
-    pub(super) fn pace(&self, plan: &Scenario) -> Option<&Pace> {
+    pub(super) fn measured(&self, plan: &Scenario) -> Option<&Measured> {
         self.paces.get(
             &plan
                 .label
@@ -132,49 +115,25 @@ impl Budget {
             .map_or(usize::MAX, |labs| (labs * 2).max(4))
     }
 
-    /// The trial at the pace of its system. `left` is what `--time` has left.
-    pub(super) fn fitted(&self, plan: &Scenario, left: Option<Duration>) -> Scenario {
-        match self.pace(plan) {
-            Some(pace) => self.at_pace(plan, pace, left),
-            None => plan.clone(),
-        }
-    }
-
-    pub(crate) fn at_pace(&self, plan: &Scenario, pace: &Pace, left: Option<Duration>) -> Scenario {
-        let mut plan = plan.clone();
-        fit_load(&mut plan, pace);
-        fit_lag(&mut plan);
-        plan.load.recovery = Some(Span(plan.load.recovery().max(
-            match plan.system.is(|system| system.timing.recovery.is_some()) {
-                true => Duration::ZERO,
-                false => whole(pace.start * 3),
-            },
-        )));
+    /// The trial at a pace, with its share of the time. `left` is what `--time` has left.
+    pub(super) fn fitted(&self, plan: &Scenario, pace: &Pace, left: Option<Duration>) -> Scenario {
+        let mut plan = pace.fit(plan);
+        let Some(Measured { start, .. }) = self.measured(&plan) else {
+            return plan;
+        };
         for fault in &mut plan.faults {
             let is_of_rounds = matches!(fault.effect, Effect::Rounds(_));
             if let Some(all) = fault.effect.operations_mut() {
-                all.patience = Some(Span(
-                    all.crashes()
-                        .patience()
-                        .max(whole(pace.start))
-                        .max(plan.load.timeout * 4),
-                ));
-                if is_of_rounds {
-                    plan.load.large_kb = pace.large_kb;
-                    all.time = Some(Span(whole(
-                        self.time.zip(left).map_or(all.time(), |(time, left)| {
-                            all.time().min(time / 3).min(left / 2)
-                        }),
-                    )));
-                } else if let Some(time) = self.time {
+                if let Some((time, left)) = self.time.zip(left).filter(|_| is_of_rounds) {
+                    all.time = Some(Span(whole(all.time().min(time / 3).min(left / 2))));
+                } else if let Some(time) = self.time.filter(|_| !is_of_rounds) {
                     all.time = Some(Span(whole((time / 32).max(all.time().min(time / 12)))));
                 }
-                plan.load.time += whole(pace.start * 20) + all.time() * 4;
-            }
-            if let Effect::Crashes(crashes) = &mut fault.effect {
+                plan.load.time += all.time() * 4;
+            } else if let Effect::Crashes(crashes) = &mut fault.effect {
                 let usual = crashes
                     .longest()
-                    .max(whole(pace.start * STARTS.0).min(STARTS.1));
+                    .max(whole(*start * STARTS.0).min(STARTS.1));
                 let longest = self.time.zip(left).map_or(usual, |(all, left)| {
                     whole(
                         (all / self.shares.clamp(1, 8))
@@ -184,29 +143,23 @@ impl Budget {
                 });
                 crashes.time = Some(Span(crashes.time().min(longest)));
                 crashes.longest = crashes.longest.and(Some(Span(longest)));
-                crashes.patience = Some(Span(
-                    crashes
-                        .patience()
-                        .max(whole(pace.start / 2))
-                        .max(plan.load.timeout * 4),
-                ));
-                // It only bounds the load, and labs beside this one slow the writes down.
-                plan.load.time +=
-                    (pace.time_for(crashes.behind) * 16).min(Duration::from_secs(3600));
-                if crashes.during.contains(&Moment::Compaction) {
-                    plan.load.large_kb = pace.large_kb;
-                }
                 plan.load.time += longest;
             }
         }
         plan
     }
 
+    /// What the first contact tells of its pace.
+    pub(super) fn pace(&self, plan: &Scenario) -> Pace {
+        Pace::of(self.measured(plan))
+    }
+
     /// About how long a run takes.
     pub(super) fn estimate(&self, plan: &Scenario, left: Option<Duration>) -> Duration {
         let (start, plan) = (
-            self.pace(plan).map_or(Duration::ZERO, |pace| pace.start),
-            self.fitted(plan, left),
+            self.measured(plan)
+                .map_or(Duration::ZERO, |pace| pace.start),
+            self.fitted(plan, &self.pace(plan), left),
         );
         let faults = plan
             .faults
@@ -217,8 +170,8 @@ impl Budget {
                 Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
                 None if plan.rounds().is_some() => plan.rounds().map_or(start, |all| {
                     all.time().min(
-                        Duration::from_secs(65) * u32::try_from(plan.data_count()).unwrap_or(1)
-                            + start * 20,
+                        Duration::from_secs(62) * u32::try_from(plan.data_count()).unwrap_or(1)
+                            + start * 15,
                     ) + start
                 }),
                 None if fault.effect.is_directed() => Duration::from_secs(30) + start * 6,
@@ -238,7 +191,7 @@ impl Budget {
             .find_map(|fault| fault.effect.crashes()?.behind);
         let load = load
             + self
-                .pace(&plan)
+                .measured(&plan)
                 .map_or(Duration::ZERO, |pace| pace.time_for(behind));
         // Most trials of a slow system share a cluster.
         start.min(start / 4 + Duration::from_secs(6)) + load + Duration::from_secs(8)
@@ -246,10 +199,10 @@ impl Budget {
 
     /// About how much CPU time a run takes.
     fn cpu_time(&self, plan: &Scenario) -> Duration {
-        let Some(pace) = self.pace(plan) else {
+        let Some(pace) = self.measured(plan) else {
             return Duration::ZERO;
         };
-        let rate = self.fitted(plan, self.time).load.rate;
+        let rate = self.fitted(plan, &self.pace(plan), self.time).load.rate;
         let each_second = pace.load.map_or(Duration::ZERO, |load| {
             load.cpu * rate.unwrap_or(u32::MAX).min(load.writes_per_s)
         });
@@ -273,57 +226,6 @@ impl Budget {
     }
 }
 
-/// Half of what the healthy cluster took, since faults take nodes away. A read counts as a third of a write.
-fn fit_load(plan: &mut Scenario, pace: &Pace) {
-    let mut crashes = plan.faults.iter().filter_map(|one| one.effect.crashes());
-    // A deposed leader's backlog has one write for each client. At a low rate most of them are idle.
-    let backlog = (crashes.any(|one| one.cuts_elections())).then_some(plan.load.clients);
-    let (Some(taken), load) = (pace.load, &mut plan.load) else {
-        return;
-    };
-    // Writes overlap only if they queue.
-    let percent = match plan.reach.contains(&Situation::Contention) {
-        true => 200,
-        false => 50,
-    };
-    let cost = 100 - u32::from(load.read_percent.unwrap_or(0)) * 2 / 3;
-    let most = (taken.writes_per_s.saturating_mul(percent) / cost).max(2);
-    if load.rate.is_some_and(|rate| rate > most) {
-        load.rate = Some(most);
-        load.clients = load
-            .clients
-            .min((most / 4).max(FEWEST_CLIENTS) + load.clients_beside());
-        let operations = if load.abandon_percent > 0 { 1500 } else { 100 };
-        load.time = load
-            .time
-            .max(Duration::from_secs((operations / most).min(45).into()));
-    }
-    // Each client may have to wait for all others, several times over.
-    load.timeout = load.timeout.max(
-        whole(Duration::from_secs(8) * load.clients / taken.writes_per_s)
-            .min(Duration::from_secs(8)),
-    );
-    load.clients = backlog.unwrap_or(load.clients);
-}
-
-/// A node lags by writes, so it stays away longer at a low rate.
-fn fit_lag(plan: &mut Scenario) {
-    let Some(rate) = (plan.load.rate).filter(|_| plan.reach.contains(&Situation::LaggingNode))
-    else {
-        return;
-    };
-    let needed = (Duration::from_secs(LAG.0) / rate.max(1)).min(LAG.1);
-    for reaction in plan.faults.iter_mut().map(|fault| &mut fault.reaction) {
-        if matches!(reaction.when, Some(Trigger::WritesDuring(_))) {
-            reaction.delay = reaction.delay.max(Some(whole(needed)));
-        }
-    }
-}
-
-fn whole(time: Duration) -> Duration {
-    Duration::from_secs(time.as_secs().max(1))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -341,7 +243,7 @@ mod tests {
                 cpu: Duration::ZERO,
             }),
         );
-        let pace = Pace {
+        let pace = Measured {
             start,
             start_cpu: start * 2,
             load,
@@ -379,17 +281,6 @@ mod tests {
     }
 
     #[test]
-    fn a_node_lags_longer_at_a_slow_server() {
-        let lagging = built_in("standard/leaderless/3-").remove(0).plan;
-        let delay = |writes_per_s| {
-            let budget = budget(1, writes_per_s, None);
-            let fitted = budget.at_pace(&lagging, &budget.paces["etcd"], None);
-            fitted.faults[1].reaction.delay.unwrap().as_secs()
-        };
-        assert_eq!([2000, 24, 1].map(delay), [2, 10, 20]);
-    }
-
-    #[test]
     fn every_trial_stays_valid_at_any_pace_and_a_slow_system_gets_less_load_and_more_time() {
         let trials = trials();
         let trial = trials
@@ -403,7 +294,7 @@ mod tests {
             (budget(600, 1, Some(7200)), 1, 2, [8, 300, 900]),
         ] {
             for trial in &trials {
-                let fitted = budget.fitted(trial, budget.time);
+                let fitted = budget.fitted(trial, &budget.pace(trial), budget.time);
                 fitted.validate().unwrap();
                 let behind = |plan: &Scenario| plan.faults.first()?.effect.crashes()?.behind;
                 assert_eq!(behind(&fitted), behind(trial));
@@ -411,7 +302,8 @@ mod tests {
                     assert_eq!(fitted.load.clients, 40);
                 }
             }
-            let Scenario { load, faults, .. } = budget.fitted(trial, budget.time);
+            let Scenario { load, faults, .. } =
+                budget.fitted(trial, &budget.pace(trial), budget.time);
             let crashes = faults[0].effect.crashes().unwrap();
             assert_eq!((budget.most_labs(2), load.rate), (Some(labs), Some(rate)));
             assert_eq!(

@@ -164,7 +164,12 @@ impl Campaign<'_> {
         if old.parts > 1 {
             return Ok(());
         }
-        list.omitted_s = self.budget.total(omitted.clone(), labs).as_secs();
+        // More time would also make each of them longer.
+        let ample = Budget {
+            paces: self.budget.paces.clone(),
+            ..Budget::default()
+        };
+        list.omitted_s = ample.total(omitted.clone(), labs).as_secs();
         list.omitted = omitted.map(|plan| plan.short_name().to_owned()).collect();
         list.omitted.dedup();
         Ok(list.write_to(self.directory)?)

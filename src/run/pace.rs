@@ -1,32 +1,180 @@
-//! Gives a trial that must reach situations the time that its system needs.
+//! The pace of a system, from which the loads and timeouts of its trials follow: pure.
+//!
+//! The first contact measures it, other trials add the failover, and an undecided attempt slows it down for its repeat. Within a
+//! run, the load controller takes over.
 
 use std::time::Duration;
 
 use checkers::Verdict;
-use rand::RngExt;
 
-use super::budget::FEWEST_CLIENTS;
 use crate::nemesis::effects::Effect;
-use crate::nemesis::fault::Fault;
+use crate::nemesis::effects::crashes::Moment;
+use crate::nemesis::fault::{Fault, Trigger};
 use crate::report::verdict::RunVerdict;
-use crate::report::verdict::word::Word;
 use crate::settings::Span;
+use crate::systems::probe::Measured;
+use crate::systems::probe::pace::Throughput;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
-use crate::trial::evidence::GapKind;
-use crate::trial::situation::Situations;
+use crate::trial::situation::{Situation, Situations};
 
-/// How often a trial that misses a situation is repeated, each time with twice the time.
-pub(crate) const REPEATS: u32 = 2;
-/// The step of a clock that stays back, as the standard trials write it. The seed chooses another.
-const STEP_MS: i64 = -86_400_000;
 /// The fixed times of a trial suit systems that fail over within this time.
-const QUICK_MS: u64 = 3_000;
+const QUICK: Duration = Duration::from_secs(3);
+/// A lighter load keeps two clients for each of three nodes.
+const FEWEST_CLIENTS: u32 = 6;
+/// A lagging node is away for this many operations, within the limit. Reads and requests to that node are among them.
+const LAG: (u64, Duration) = (150, Duration::from_secs(20));
 
-/// Whether two standard trials are of the same set.
-pub(super) fn is_same_set(one: &Scenario, other: &Scenario) -> bool {
-    let mode = |plan: &Scenario| plan.label.as_ref().map(|label| label.mode.clone());
-    one.policy().is_of_set && other.policy().is_of_set && mode(one) == mode(other)
+#[derive(Clone, Copy, Default)]
+pub(super) struct Pace {
+    measured: Measured,
+    failover: Option<Duration>,
+    never_fails_over: bool,
+    /// How many attempts lacked time, and how many of those were overloaded. Each doubles the times, or also halves the load.
+    misses: u32,
+    overloads: u32,
+}
+
+impl Pace {
+    pub(super) fn of(measured: Option<&Measured>) -> Self {
+        Self {
+            measured: measured.copied().unwrap_or_default(),
+            ..Self::default()
+        }
+    }
+
+    /// With what runs of the system have seen.
+    pub(super) fn knowing(mut self, runs: &[Situations]) -> Self {
+        self.failover = self.failover.or(runs
+            .iter()
+            .find_map(|run| run.failover_ms)
+            .map(Duration::from_millis));
+        self.never_fails_over = Situations::of_all(runs.iter().cloned())
+            .no_failover_ms
+            .is_some();
+        self
+    }
+
+    /// The pace for a repeat of an undecided trial, if one may help. `seen` is from the other trials of its set.
+    pub(super) fn after(
+        self,
+        plan: &Scenario,
+        verdict: &RunVerdict,
+        mut seen: Vec<Situations>,
+    ) -> Option<Self> {
+        // A shorter fault would drop the claim, and pass.
+        if verdict
+            .claim(Claim::FAILS_OVER)
+            .is_some_and(|claim| claim.verdict == Verdict::Undecided)
+        {
+            tracing::warn!("{} left fails-over undecided, and is repeated", plan.name);
+            return Some(self);
+        }
+        // It may have begun before it was known that nothing fails over.
+        seen.extend(verdict.situations());
+        let (wiser, reach) = (self.knowing(&seen), self.fit(plan).reach);
+        if wiser.fit(plan).reach != reach {
+            return Some(wiser);
+        }
+        let wrong = match verdict.was_too_slow() {
+            true => "aborted or timed out before any fault, gets half the load".to_owned(),
+            false => format!(
+                "missed the situation {}",
+                verdict.situations()?.first_missed(&reach)?.situation
+            ),
+        };
+        let slower = Self {
+            misses: self.misses + 1,
+            overloads: self.overloads + u32::from(verdict.was_too_slow()),
+            ..self
+        };
+        slower.fit(plan).validate().ok()?;
+        tracing::warn!("{} {wrong}, and is repeated with more time", plan.name);
+        Some(slower)
+    }
+
+    /// A trial at this pace. One that is not of a standard set changes only in a repeat.
+    pub(super) fn fit(&self, plan: &Scenario) -> Scenario {
+        let mut plan = plan.clone();
+        if plan.policy().is_of_set {
+            if let Some(taken) = self.measured.load {
+                fit_load(&mut plan, taken);
+                fit_lag(&mut plan);
+            }
+            self.fit_times(&mut plan);
+        }
+        let (load, factor) = (&mut plan.load, 1 << self.misses);
+        load.rate = load.rate.map(|rate| rate.div_ceil(1 << self.overloads));
+        // Clients that wait for each other never reach the rate.
+        load.clients = load
+            .clients
+            .min((load.clients >> self.overloads).max(FEWEST_CLIENTS + load.clients_beside()));
+        load.timeout *= factor;
+        if plan.faults.is_empty() {
+            load.time *= factor;
+        }
+        for reaction in plan.faults.iter_mut().map(|fault| &mut fault.reaction) {
+            [&mut reaction.delay, &mut reaction.heal_delay]
+                .into_iter()
+                .flatten()
+                .for_each(|time| *time *= factor);
+        }
+        stretch_fixed(&mut plan, factor);
+        plan
+    }
+
+    fn fit_times(&self, plan: &mut Scenario) {
+        let Measured {
+            start, large_kb, ..
+        } = self.measured;
+        // The owner of an attached system has agreed to the times.
+        let failover = self
+            .failover
+            .filter(|_| !plan.is_attached())
+            .unwrap_or(QUICK);
+        let slowness = (1..10)
+            .find(|times| QUICK * *times >= failover)
+            .unwrap_or(10);
+        stretch_fixed(plan, slowness);
+        let load = &mut plan.load;
+        if !plan.system.is(|system| system.timing.recovery.is_some()) && start * 3 > load.recovery()
+        {
+            load.recovery = Some(Span(whole(start * 3)));
+        }
+        let patience = (QUICK * slowness * 2).max(load.timeout * 4);
+        for fault in &mut plan.faults {
+            let mut grows = matches!(fault.effect, Effect::Rounds(_));
+            if let Some(all) = fault.effect.operations_mut() {
+                all.patience = Some(Span(
+                    all.crashes().patience().max(whole(start)).max(patience),
+                ));
+                load.time += whole(start * 20);
+            } else if let Effect::Crashes(crashes) = &mut fault.effect {
+                crashes.patience =
+                    Some(Span(crashes.patience().max(whole(start / 2)).max(patience)));
+                // It only bounds the load, and labs beside this one slow the writes down.
+                load.time +=
+                    (self.measured.time_for(crashes.behind) * 16).min(Duration::from_secs(3600));
+                grows = crashes.during.contains(&Moment::Compaction);
+            }
+            if grows && self.measured.load.is_some() {
+                load.large_kb = large_kb;
+            }
+        }
+        if self.never_fails_over {
+            plan.do_without_failover();
+        }
+    }
+}
+
+impl Measured {
+    /// How long a node must be partitioned to miss these writes.
+    pub(crate) fn time_for(&self, writes: Option<usize>) -> Duration {
+        let seconds = writes
+            .zip(self.load)
+            .map(|(writes, load)| writes as u64 / u64::from(load.writes_per_s.max(1)));
+        Duration::from_secs(seconds.unwrap_or(0))
+    }
 }
 
 /// Whether a standard trial has faults whose length depends on how fast its system fails over.
@@ -42,116 +190,49 @@ fn is_fixed(fault: &Fault) -> bool {
         && fault.lasts >= Duration::from_secs(1)
 }
 
-/// A standard trial for its system, as others of its set have seen that. Any other trial stays as it is.
-pub(super) fn adapted(plan: &Scenario, earlier: &[Situations]) -> Scenario {
-    let mut plan = super::with_rounds(plan);
-    if !plan.policy().is_of_set {
-        return plan;
+/// Half of what the healthy cluster took, since faults take nodes away. A read counts as a third of a write.
+fn fit_load(plan: &mut Scenario, taken: Throughput) {
+    let mut crashes = plan.faults.iter().filter_map(|one| one.effect.crashes());
+    // A deposed leader's backlog has one write for each client. At a low rate most of them are idle.
+    let backlog = (crashes.any(|one| one.cuts_elections())).then_some(plan.load.clients);
+    let load = &mut plan.load;
+    // Writes overlap only if they queue.
+    let percent = match plan.reach.contains(&Situation::Contention) {
+        true => 200,
+        false => 50,
+    };
+    let cost = 100 - u32::from(load.read_percent.unwrap_or(0)) * 2 / 3;
+    let most = (taken.writes_per_s.saturating_mul(percent) / cost).max(2);
+    if load.rate.is_some_and(|rate| rate > most) {
+        load.rate = Some(most);
+        load.clients = load
+            .clients
+            .min((most / 4).max(FEWEST_CLIENTS) + load.clients_beside());
+        let operations = if load.abandon_percent > 0 { 1500 } else { 100 };
+        load.time = load
+            .time
+            .max(Duration::from_secs((operations / most).min(45).into()));
     }
-    let seen = Situations::of_all(earlier.iter().cloned());
-    // The owner of an attached system has agreed to the times.
-    let slowness = earlier
-        .iter()
-        .find_map(|run| run.failover_ms)
-        .filter(|_| !plan.is_attached())
-        .map_or(1, |ms| ms.div_ceil(QUICK_MS).clamp(1, 10));
-    stretch_fixed(&mut plan, u32::try_from(slowness).unwrap_or(1));
-    let mut rng = super::recorder::Seeds::new(plan.seed).source(&plan.name);
-    for fault in &mut plan.faults {
-        match &mut fault.effect {
-            Effect::Crashes(crashes) => {
-                let failover = Duration::from_secs(slowness * QUICK_MS / 1000);
-                crashes.patience = Some(Span(crashes.patience().max(failover * 2)));
-            }
-            Effect::Operations(all)
-            | Effect::Rounds(crate::nemesis::effects::rounds::Rounds(all)) => {
-                let failover = Duration::from_secs(slowness * QUICK_MS / 1000);
-                all.patience = Some(Span(all.crashes().patience().max(failover * 2)));
-            }
-            // From ten minutes to two weeks.
-            Effect::Clock(clock) if clock.stays && clock.by_ms == STEP_MS => {
-                clock.by_ms = -600_000 << rng.random_range(0..12)
-            }
-            _ => {}
+    // Each client may have to wait for all others, several times over.
+    load.timeout = load.timeout.max(
+        whole(Duration::from_secs(8) * load.clients / taken.writes_per_s)
+            .min(Duration::from_secs(8)),
+    );
+    load.clients = backlog.unwrap_or(load.clients);
+}
+
+/// A node lags by writes, so it stays away longer at a low rate.
+fn fit_lag(plan: &mut Scenario) {
+    let Some(rate) = (plan.load.rate).filter(|_| plan.reach.contains(&Situation::LaggingNode))
+    else {
+        return;
+    };
+    let needed = (Duration::from_secs(LAG.0) / rate.max(1)).min(LAG.1);
+    for reaction in plan.faults.iter_mut().map(|fault| &mut fault.reaction) {
+        if matches!(reaction.when, Some(Trigger::WritesDuring(_))) {
+            reaction.delay = reaction.delay.max(Some(whole(needed)));
         }
     }
-    if seen.no_failover_ms.is_some() {
-        plan.do_without_failover();
-    }
-    plan
-}
-
-/// Whether another attempt may decide what this one did not.
-pub(super) fn is_open(plan: &Scenario, verdict: &RunVerdict) -> bool {
-    // The fault need not count for a second try to be worth it.
-    let is_missed = verdict
-        .outcome()
-        .gap
-        .is_some_and(|gap| gap.kind != GapKind::Inapplicable)
-        && verdict.outcome().attempts.is_empty()
-        && !verdict.has_symptoms();
-    // A second failure of the harness is no chance, and more time does not help.
-    let is_broken = verdict.word() == Word::NotValid && !verdict.outcome().attempts.is_empty();
-    (verdict.has_only_gaps() || is_missed)
-        && !is_broken
-        && !verdict.cut_short
-        && plan.policy().repeats
-        && verdict.operations() > 0
-}
-
-/// The next attempt at a trial whose last one was `tried`. `seen` is from the other trials of its set.
-pub(super) fn repeat(
-    original: &Scenario,
-    mut seen: Vec<Situations>,
-    tried: &Scenario,
-    verdict: &RunVerdict,
-) -> Option<Scenario> {
-    // A shorter fault would drop the claim, and pass.
-    if verdict
-        .claim(Claim::FAILS_OVER)
-        .is_some_and(|claim| claim.verdict == Verdict::Undecided)
-    {
-        tracing::warn!("{} left fails-over undecided, and is repeated", tried.name);
-        return Some(tried.clone());
-    }
-    // It may have begun before it was known that nothing fails over.
-    seen.extend(verdict.situations());
-    let adapted = adapted(original, &seen);
-    if adapted.reach != tried.reach {
-        return Some(adapted);
-    }
-    let (longer, wrong) = again(tried, verdict)?;
-    tracing::warn!("{} {wrong}, and is repeated with more time", longer.name);
-    Some(longer)
-}
-
-/// The trial with more time, and what went wrong, if time is what it lacked.
-fn again(plan: &Scenario, verdict: &RunVerdict) -> Option<(Scenario, String)> {
-    let mut plan = plan.clone();
-    let wrong = if verdict.was_too_slow() {
-        plan.load.rate = plan.load.rate.map(|rate| rate.div_ceil(2));
-        // Clients that wait for each other never reach the rate.
-        plan.load.clients = plan
-            .load
-            .clients
-            .min((plan.load.clients / 2).max(FEWEST_CLIENTS + plan.load.clients_beside()));
-        "aborted or timed out before any fault, gets half the load".to_owned()
-    } else {
-        let missed = verdict.situations()?.first_missed(&plan.reach)?.situation;
-        format!("missed the situation {missed}")
-    };
-    stretch_fixed(&mut plan, 2);
-    plan.load.timeout *= 2;
-    if plan.faults.is_empty() {
-        plan.load.time *= 2;
-    }
-    for reaction in plan.faults.iter_mut().map(|fault| &mut fault.reaction) {
-        [&mut reaction.delay, &mut reaction.heal_delay]
-            .into_iter()
-            .flatten()
-            .for_each(|time| *time *= 2);
-    }
-    plan.validate().is_ok().then_some((plan, wrong))
 }
 
 /// Stretches the faults that no event ends.
@@ -168,38 +249,16 @@ fn stretch_fixed(plan: &mut Scenario, factor: u32) {
     plan.load.time += added;
 }
 
+pub(super) fn whole(time: Duration) -> Duration {
+    Duration::from_secs(time.as_secs().max(1))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::verdict::Status;
     use crate::trial::catalog::built_in;
     use crate::trial::failover::WITHOUT_FAILOVER;
     use crate::trial::scenario::Purpose;
-
-    #[test]
-    fn an_allowed_anomaly_does_not_prevent_a_repeat() {
-        let plan = Scenario {
-            purpose: Purpose::Standard,
-            ..built_in("standard/leader/").remove(0).plan
-        };
-        let is_repeated = |loss: &str| {
-            let mut verdict = RunVerdict {
-                status: Status::Violated,
-                ..RunVerdict::default()
-            };
-            verdict.claims = serde_json::from_value(serde_json::json!([
-                {"claim": "linearizable", "verdict": "violated"},
-                {"claim": "no-lost-writes", "verdict": loss, "expected": "held"},
-            ]))
-            .unwrap();
-            verdict.coverage.entry("read".into()).or_default().ok = 1;
-            is_open(&plan, &verdict)
-        };
-        assert_eq!(
-            ["held", "violated", "undecided"].map(is_repeated),
-            [false, false, true]
-        );
-    }
 
     #[test]
     fn an_undecided_failover_is_repeated_in_full() {
@@ -216,7 +275,12 @@ mod tests {
                 claims: serde_json::from_str(claims).unwrap(),
                 ..RunVerdict::default()
             };
-            repeat(&plan, vec![never], &plan, &verdict).unwrap().faults[0].lasts
+            Pace::default()
+                .after(&plan, &verdict, vec![never])
+                .unwrap()
+                .fit(&plan)
+                .faults[0]
+                .lasts
         };
         assert_eq!(lasts("[]"), WITHOUT_FAILOVER);
         assert_eq!(
@@ -242,7 +306,7 @@ mod tests {
                         purpose,
                         ..trial.plan
                     };
-                    adapted(&plan, &seen) != plan
+                    Pace::default().knowing(&seen).fit(&plan) != plan
                 })
             };
             assert_eq!(
@@ -250,5 +314,26 @@ mod tests {
                 [false, true]
             );
         }
+    }
+
+    #[test]
+    fn a_node_lags_longer_at_a_slow_server() {
+        let lagging = Scenario {
+            purpose: Purpose::Standard,
+            ..built_in("standard/leaderless/3-").remove(0).plan
+        };
+        let delay = |writes_per_s| {
+            let load = Some(Throughput {
+                writes_per_s,
+                cpu: Duration::ZERO,
+            });
+            let fitted = Pace::of(Some(&Measured {
+                load,
+                ..Measured::default()
+            }))
+            .fit(&lagging);
+            fitted.faults[1].reaction.delay.unwrap().as_secs()
+        };
+        assert_eq!([2000, 24, 1].map(delay), [2, 10, 20]);
     }
 }

@@ -6,19 +6,28 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rand::RngExt;
+
+use super::budget;
 use super::campaign::Campaign;
 use super::episodes::{Tenancy, can_share_cluster};
+use super::pace::{self, Pace};
+use super::recorder::Seeds;
 use super::reuse::{self, SlowSystems};
 use super::runner::{Cluster, Done, Job, RunnerError, set_aside};
-use super::{budget, pace};
 use crate::nemesis::effects::Effect;
 use crate::report::campaign::{AnyVerdict, Earlier, earlier, read};
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::store;
 use crate::trial::Scenario;
+use crate::trial::evidence::GapKind;
 use crate::trial::situation::Situations;
 
+/// How often a trial that misses a situation is repeated, each time with twice the time.
+const REPEATS: u32 = 2;
+/// The step of a clock that stays back, as the standard trials write it. The seed chooses another.
+const STEP_MS: i64 = -86_400_000;
 /// The present number of labs counts as if it had lasted this much longer.
 const PRIOR: Duration = Duration::from_secs(90);
 
@@ -45,6 +54,7 @@ pub(crate) struct Progress {
 struct Begun {
     at: usize,
     repeats: u32,
+    pace: Pace,
     since: Duration,
     estimate: Duration,
 }
@@ -78,7 +88,7 @@ impl<'a> Planner<'a> {
             times: Default::default(),
         };
         for plan in campaign.plans {
-            if let Some(pace) = campaign.budget.pace(plan) {
+            if let Some(pace) = campaign.budget.measured(plan) {
                 planner.slow.learn(plan, pace.start);
             }
             planner.add(plan.clone())?;
@@ -158,9 +168,9 @@ impl<'a> Planner<'a> {
     }
 
     /// A trial at the pace of its system. A crash trial tries last the points that others of its set have hit.
-    fn fitted(&self, plan: &Scenario, now: Duration) -> Scenario {
+    fn fitted(&self, plan: &Scenario, pace: &Pace, now: Duration) -> Scenario {
         let budget = self.campaign.budget;
-        let mut fitted = budget.fitted(plan, self.left(now));
+        let mut fitted = budget.fitted(plan, pace, self.left(now));
         // The same bug would end most of the others too.
         let failed = self
             .of_set(plan)
@@ -181,7 +191,7 @@ impl<'a> Planner<'a> {
                     .chain(budget.tried.points.clone()),
             ));
         }
-        fitted
+        drawn(&fitted)
     }
 
     /// The verdicts of the set that a plan is of.
@@ -189,7 +199,7 @@ impl<'a> Planner<'a> {
         let same = self
             .verdicts
             .iter()
-            .filter(move |(at, _)| pace::is_same_set(plan, &self.plans[**at]));
+            .filter(move |(at, _)| is_same_set(plan, &self.plans[**at]));
         same.map(|(_, verdict)| verdict)
     }
 
@@ -202,7 +212,7 @@ impl<'a> Planner<'a> {
     /// Whether a plan waits for a running trial of its set to measure a failover.
     fn must_wait(&self, plan: &Scenario) -> bool {
         let measures = |at: &usize| {
-            pace::is_same_set(plan, &self.plans[*at])
+            is_same_set(plan, &self.plans[*at])
                 && self.plans[*at].reach.iter().any(|one| one.needs_failover())
         };
         pace::needs_measure(plan)
@@ -284,6 +294,7 @@ impl<'a> Planner<'a> {
         };
         let plan = &self.plans[at];
         let directory = campaign.place_of(plan);
+        let pace = campaign.budget.pace(plan).knowing(&self.seen(plan));
         match read(&directory) {
             _ if campaign.is_single => {}
             // What an interrupted run has found stays found.
@@ -296,6 +307,7 @@ impl<'a> Planner<'a> {
             Begun {
                 at,
                 repeats: 0,
+                pace,
                 since: now,
                 estimate: campaign.budget.estimate(plan, self.left(now)),
             },
@@ -307,7 +319,7 @@ impl<'a> Planner<'a> {
             false => self.slow.tenancy(plan, cluster),
         };
         Ok(Some(Job {
-            plan: pace::adapted(&self.fitted(plan, now), &self.seen(plan)),
+            plan: self.fitted(plan, &pace, now),
             directory,
             tenancy,
             deadline: self.deadline().filter(|end| {
@@ -345,19 +357,16 @@ impl<'a> Planner<'a> {
         let original = &self.plans[begun.at];
         if may_repeat
             && !is_late
-            && begun.repeats < pace::REPEATS
-            && pace::is_open(&job.plan, verdict)
-            && let Some(plan) = pace::repeat(
-                &self.fitted(original, now),
-                self.seen(original),
-                &job.plan,
-                verdict,
-            )
+            && begun.repeats < REPEATS
+            && is_open(&job.plan, verdict)
+            && let Some(pace) = begun.pace.after(original, verdict, self.seen(original))
         {
+            let plan = self.fitted(original, &pace, now);
             self.begun.insert(
                 job.directory.clone(),
                 Begun {
                     repeats: begun.repeats + 1,
+                    pace,
                     ..begun
                 },
             );
@@ -376,7 +385,7 @@ impl<'a> Planner<'a> {
         if !has_started(verdict) && self.begun.is_empty() && !self.of_set(original).any(has_started)
         {
             self.open
-                .retain(|other| !pace::is_same_set(original, &self.plans[*other]));
+                .retain(|other| !is_same_set(original, &self.plans[*other]));
         }
         self.verdicts.insert(
             begun.at,
@@ -422,5 +431,77 @@ impl<'a> Planner<'a> {
             took: done.took,
             tested: done.tested,
         }
+    }
+}
+
+/// Whether two standard trials are of the same set.
+fn is_same_set(one: &Scenario, other: &Scenario) -> bool {
+    let mode = |plan: &Scenario| plan.label.as_ref().map(|label| label.mode.clone());
+    one.policy().is_of_set && other.policy().is_of_set && mode(one) == mode(other)
+}
+
+/// Whether another attempt may decide what this one did not.
+fn is_open(plan: &Scenario, verdict: &RunVerdict) -> bool {
+    // The fault need not count for a second try to be worth it.
+    let is_missed = verdict
+        .outcome()
+        .gap
+        .is_some_and(|gap| gap.kind != GapKind::Inapplicable)
+        && verdict.outcome().attempts.is_empty()
+        && !verdict.has_symptoms();
+    // A second failure of the harness is no chance, and more time does not help.
+    let is_broken = verdict.word() == Word::NotValid && !verdict.outcome().attempts.is_empty();
+    (verdict.has_only_gaps() || is_missed)
+        && !is_broken
+        && !verdict.cut_short
+        && plan.policy().repeats
+        && verdict.operations() > 0
+}
+
+/// With what its seed decides.
+fn drawn(plan: &Scenario) -> Scenario {
+    let mut drawn = super::with_rounds(plan);
+    let mut rng = Seeds::new(plan.seed).source(&plan.name);
+    for fault in drawn.faults.iter_mut().filter(|_| plan.policy().is_of_set) {
+        if let Effect::Clock(clock) = &mut fault.effect
+            && clock.stays
+            && clock.by_ms == STEP_MS
+        {
+            // From ten minutes to two weeks.
+            clock.by_ms = -600_000 << rng.random_range(0..12);
+        }
+    }
+    drawn
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::trial::catalog::built_in;
+    use crate::trial::scenario::Purpose;
+
+    #[test]
+    fn an_allowed_anomaly_does_not_prevent_a_repeat() {
+        let plan = Scenario {
+            purpose: Purpose::Standard,
+            ..built_in("standard/leader/").remove(0).plan
+        };
+        let is_repeated = |loss: &str| {
+            let mut verdict = RunVerdict {
+                status: Status::Violated,
+                ..RunVerdict::default()
+            };
+            verdict.claims = serde_json::from_value(serde_json::json!([
+                {"claim": "linearizable", "verdict": "violated"},
+                {"claim": "no-lost-writes", "verdict": loss, "expected": "held"},
+            ]))
+            .unwrap();
+            verdict.coverage.entry("read".into()).or_default().ok = 1;
+            is_open(&plan, &verdict)
+        };
+        assert_eq!(
+            ["held", "violated", "undecided"].map(is_repeated),
+            [false, false, true]
+        );
     }
 }

@@ -13,7 +13,7 @@ use crate::run::planner::Progress;
 use crate::run::runner::Labs;
 use crate::run::simulate::labs::VirtualLabs;
 use crate::run::simulate::profiled::{Bug, Profile};
-use crate::systems::probe::pace::{Pace, Throughput};
+use crate::systems::probe::pace::{Measured, Throughput};
 use crate::trial::Scenario;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -95,13 +95,13 @@ fn run_some(
         }
     }
     set.checklist.write_to(place.path()).unwrap();
-    let pace = Pace {
+    let pace = Measured {
         start: profile.start,
         load: Some(Throughput {
             writes_per_s: 30,
             cpu: Duration::ZERO,
         }),
-        ..Pace::default()
+        ..Measured::default()
     };
     let budget = Budget {
         paces: [("simulated".to_owned(), pace)].into(),
@@ -326,5 +326,24 @@ fn an_evicted_member_that_needs_all_peers() {
             longest_lag: Some(200),
             ..plain()
         },
+    );
+}
+
+/// Each core gets two labs. The longest cluster of rounds is the limit.
+#[test]
+#[ignore = "it simulates all clusters twice; make soak runs it"]
+fn sixteen_cores_take_under_a_third_of_the_time_of_two() {
+    let [two, sixteen] = [2, 16].map(|cores| run_some(plain(), 1, None, cores * 2, |_| true));
+    assert_eq!(
+        [two.verdict.exit_code, sixteen.verdict.exit_code],
+        [0, 0],
+        "{}",
+        two.story
+    );
+    assert!(
+        sixteen.labs.now() <= two.labs.now() / 3,
+        "{:?}, {}",
+        two.labs.now(),
+        sixteen.story
     );
 }

@@ -27,7 +27,7 @@ pub(crate) struct Contact {
     pub writer: Option<(usize, String)>,
     pub followers_refuse_reads: bool,
     pub mismatch: Option<Mismatch>,
-    pub pace: Option<super::Pace>,
+    pub pace: Option<super::Measured>,
 }
 
 /// The client's results contradict each other without any fault.

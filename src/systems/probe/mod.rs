@@ -23,7 +23,7 @@ use checkers::history::Value;
 use tokio::net::TcpListener;
 
 pub(crate) use self::contact::Contact;
-pub(crate) use self::pace::Pace;
+pub(crate) use self::pace::Measured;
 pub(crate) use self::partition::Network;
 use self::relay::Relay;
 use crate::hosts::footprint::{Run, nonce};
@@ -117,7 +117,7 @@ pub(crate) async fn probe(
     .await
 }
 
-/// Starts a cluster only for the first contact, and measures its pace. `cpu_time` is that of the machine.
+/// Starts a cluster only for the first contact, and measures its pace. `cpu_time` includes that of its servers.
 pub(crate) async fn meet(
     options: &SystemFile,
     nodes: &[Node],
@@ -131,10 +131,10 @@ pub(crate) async fn meet(
         &|_, _| {},
         &mut Vec::new(),
         async |_, probe, _| {
-            let mut pace = Pace {
+            let mut pace = Measured {
                 start: begun.elapsed(),
                 start_cpu: cpu_time().saturating_sub(cpu_before),
-                ..Pace::default()
+                ..Measured::default()
             };
             let contact = match options.needs_contact() {
                 true => probe.contact().await,

@@ -23,9 +23,9 @@ const PLENTY: u32 = 1000;
 /// Just below two common limits.
 const LARGE_KB: [u32; 2] = [60, 3];
 
-/// How fast a system is.
+/// How fast a new cluster is.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Pace {
+pub(crate) struct Measured {
     /// Until a new cluster is ready, and the CPU time of that.
     pub start: Duration,
     pub start_cpu: Duration,
@@ -75,7 +75,11 @@ impl Writer {
 
 impl Probe<'_> {
     /// It comes last, since a client may not survive a value that is no integer.
-    pub(super) async fn measure(&self, pace: &mut Pace, cpu_time: fn() -> Duration) -> Option<()> {
+    pub(super) async fn measure(
+        &self,
+        pace: &mut Measured,
+        cpu_time: fn() -> Duration,
+    ) -> Option<()> {
         let f = large::WRITES
             .into_iter()
             .find(|f| self.speaks.contains(f))?;
