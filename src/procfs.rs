@@ -27,6 +27,15 @@ pub(crate) fn family(root: i32) -> Vec<i32> {
     family
 }
 
+/// The CPU time of these processes, and of their children that have ended.
+pub(crate) fn cpu_time(processes: Vec<i32>) -> Duration {
+    processes
+        .into_iter()
+        .filter_map(stat)
+        .map(|stat| stat.cpu)
+        .sum()
+}
+
 /// The state of a process or thread, as `ps` prints it; none if it has ended.
 pub(crate) fn state(id: i32) -> Option<char> {
     stat(id)

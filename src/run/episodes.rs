@@ -15,6 +15,7 @@ use crate::hosts::inventory::Host;
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::{DbError, Node, connect, disks, docker};
 use crate::nemesis::fault::Fault;
+use crate::procfs;
 use crate::report::html;
 use crate::report::verdict::RunVerdict;
 use crate::store;
@@ -143,7 +144,12 @@ impl Episodes {
         let (nodes, system) = (self.nodes_of(plan).ok()?, plan.system.described()?);
         self.runtime.block_on(async {
             let nodes = plan.open_containers(nodes).await.ok()?;
-            let contact = probe::meet(system, &nodes, super::runner::machine::cpu_time).await;
+            let cpu_time = match plan.uses_lab() {
+                // It has a process namespace of its own, so other programs do not count.
+                true => || procfs::cpu_time(procfs::ids("/proc")),
+                false => super::runner::machine::cpu_time,
+            };
+            let contact = probe::meet(system, &nodes, cpu_time).await;
             drop(docker::release(&nodes).await);
             contact.ok()
         })

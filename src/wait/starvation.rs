@@ -36,11 +36,7 @@ impl Sample {
             });
         Self {
             threads: threads.collect(),
-            cpu: others
-                .into_iter()
-                .filter_map(procfs::stat)
-                .map(|stat| stat.cpu)
-                .sum(),
+            cpu: procfs::cpu_time(others),
             at: Instant::now(),
         }
     }

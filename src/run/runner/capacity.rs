@@ -12,11 +12,15 @@ const GROWTH: usize = 4;
 /// How many samples it takes to add labs, and how many overloaded ones in a row to remove some.
 const TO_GROW: usize = 2;
 const TO_SHRINK: usize = 8;
+/// Beside other programs, labs compete for this share of the CPU time, with at most so many for each core.
+const CONTESTED: (u64, usize) = (55, 3);
 const RESERVE_MB: u64 = 512;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sample {
     pub busy_percent: u64,
+    /// The part of it that the labs took, if that is known.
+    pub own_percent: Option<u64>,
     pub free_mb: u64,
 }
 
@@ -79,11 +83,25 @@ impl Capacity {
         self.limit
     }
 
+    /// Whether so few labs need not give way to other programs.
+    pub(super) fn may_compete(&self, running: usize) -> bool {
+        self.most.is_some() && running <= self.cores * CONTESTED.1
+    }
+
     /// `are_loaded`: each of the running labs has come as far as a load, so that the sample shows what it needs.
-    pub(super) fn learn(&mut self, sample: Sample, running: usize, are_loaded: bool) {
-        let Some(most) = self.most.filter(|_| running > 0) else {
+    pub(super) fn learn(&mut self, mut sample: Sample, running: usize, are_loaded: bool) {
+        let Some(mut most) = self.most.filter(|_| running > 0) else {
             return;
         };
+        if let Some(own) = sample
+            .own_percent
+            .map(|own| own * TARGET_PERCENT / CONTESTED.0)
+            && own < sample.busy_percent
+            && sample.busy_percent >= TARGET_PERCENT
+            && self.may_compete(running)
+        {
+            (sample.busy_percent, most) = (own, most.min(self.cores * CONTESTED.1));
+        }
         let labs = running as u64;
         self.each_mb = self
             .each_mb
@@ -147,6 +165,7 @@ mod tests {
             let labs = capacity.limit() as u64;
             let sample = Sample {
                 busy_percent: (labs * percent).min(100),
+                own_percent: Some((labs * percent).min(100)),
                 free_mb: 8000_u64.saturating_sub(labs * mb),
             };
             capacity.learn(sample, capacity.limit(), are_loaded);
@@ -174,6 +193,27 @@ mod tests {
                 "{percent} {mb}"
             );
         }
+    }
+
+    #[test]
+    fn labs_take_their_share_of_a_machine_that_others_keep_busy() {
+        let labs = |percent| {
+            let mut capacity = Capacity::new(None, false, 2, 8000);
+            for _ in 0..100 {
+                let own_percent = Some(capacity.limit() as u64 * percent);
+                capacity.learn(
+                    Sample {
+                        busy_percent: 100,
+                        own_percent,
+                        free_mb: 8000,
+                    },
+                    capacity.limit(),
+                    true,
+                );
+            }
+            capacity.limit()
+        };
+        assert_eq!([1, 13, 50].map(labs), [6, 4, 1]);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::capacity::Sample;
 use crate::hosts::doctor::memory_available_kb;
+use crate::procfs;
 
 pub(super) const INTERVAL: Duration = Duration::from_millis(500);
 
@@ -16,6 +17,8 @@ pub(in crate::run) struct Machine {
     total: u64,
     /// Of the control group.
     used: Duration,
+    /// Of this process and its labs, if it was asked for.
+    own: Option<Duration>,
 }
 
 /// The numbers after the first word of a line.
@@ -50,6 +53,7 @@ impl Machine {
         let ticks = numbers("/proc/stat", "cpu ");
         Self {
             at: Instant::now(),
+            own: None,
             // With the time that waits for I/O. Guests are counted twice after the eighth.
             idle: ticks.iter().skip(3).take(2).sum(),
             total: ticks.iter().take(8).sum(),
@@ -62,7 +66,7 @@ impl Machine {
     }
 
     /// What it did since the last sample, if the next is due. A machine that does not say has none.
-    pub(super) fn sample(&mut self) -> Option<Sample> {
+    pub(super) fn sample(&mut self, with_own: bool) -> Option<Sample> {
         if self.at.elapsed() < INTERVAL {
             return None;
         }
@@ -70,11 +74,16 @@ impl Machine {
         let idle = (self.idle.saturating_sub(last.idle) * 100)
             .checked_div(self.total.saturating_sub(last.total))?;
         let allowed = (self.at - last.at).as_micros() * checkers::cores() as u128;
-        let of_group =
-            u64::try_from(self.used.saturating_sub(last.used).as_micros() * 100 / allowed)
-                .unwrap_or(100);
+        let percent = |(now, last): (Duration, Duration)| {
+            u64::try_from(now.saturating_sub(last).as_micros() * 100 / allowed).unwrap_or(100)
+        };
+        self.own =
+            with_own.then(|| procfs::cpu_time(procfs::family(std::process::id().cast_signed())));
         Some(Sample {
-            busy_percent: 100_u64.saturating_sub(idle).max(of_group),
+            own_percent: self.own.zip(last.own).map(percent),
+            busy_percent: 100_u64
+                .saturating_sub(idle)
+                .max(percent((self.used, last.used))),
             free_mb: free_mb(),
         })
     }

@@ -353,15 +353,18 @@ impl<'a> Runner<'a> {
     }
 
     fn measure(&mut self) {
-        let Some(sample) = self.machine.sample() else {
+        let running = self.running().count();
+        // The containers of an engine are no children of this process.
+        let with_own =
+            self.capacity.may_compete(running) && self.running().all(|one| one.job.plan.uses_lab());
+        let Some(sample) = self.machine.sample(with_own) else {
             return;
         };
-        let running = self.running().count();
         let are_loaded = self
             .slots
             .values()
             .all(|slot| slot.running.is_none() || slot.station.has_had_load);
-        self.capacity.learn(sample, running, are_loaded);
+        self.capacity.learn(sample, self.weight(), are_loaded);
         if running > 1 && sample.is_overloaded() {
             let running = self
                 .slots
