@@ -43,6 +43,8 @@ pub(super) struct State {
     /// When the last acknowledged writes of each shard and node were invoked. `None` is a node that is not known.
     pub writes: BTreeMap<(usize, Option<usize>), VecDeque<Duration>>,
     pub acknowledged: usize,
+    /// Those of each node that is known.
+    pub acknowledged_by: BTreeMap<usize, usize>,
     /// When the last occurrence was removed.
     pub last_removal: Option<Duration>,
 }

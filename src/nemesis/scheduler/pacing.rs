@@ -55,6 +55,9 @@ impl Scheduler {
         let node = named.or_else(|| self.shared.directory.reported_leader(shard));
         let mut state = self.shared.board.state();
         state.acknowledged += 1;
+        if let Some(node) = named {
+            *state.acknowledged_by.entry(node).or_default() += 1;
+        }
         let writes = state.writes.entry((shard, node)).or_default();
         writes.push_back(invoked.saturating_sub(self.shared.origin.get()));
         if writes.len() > WRITES {
@@ -65,6 +68,15 @@ impl Scheduler {
 }
 
 impl State {
+    /// How many writes other nodes have acknowledged. Under multi-leader replication a partitioned node takes writes too.
+    pub(super) fn missed_by(&self, nodes: &[usize]) -> usize {
+        self.acknowledged
+            - nodes
+                .iter()
+                .filter_map(|node| self.acknowledged_by.get(node))
+                .sum::<usize>()
+    }
+
     /// The nodes that run and cannot hear the larger side: those that are paused or partitioned.
     pub(super) fn cut_off(&self) -> Vec<usize> {
         let in_force = self

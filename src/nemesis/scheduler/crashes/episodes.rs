@@ -7,6 +7,7 @@ use rand::RngExt;
 use super::step::Then;
 use super::{Director, End, STRIKES};
 use crate::nemesis::backend::Backend;
+use crate::nemesis::board::State;
 use crate::nemesis::effects::crashes::{LONG_CATCH_UP, Moment};
 use crate::nemesis::target::Target;
 
@@ -163,19 +164,17 @@ impl<B: Backend> Director<'_, B> {
             self.elapsed(),
         );
         let since = self.cut.as_ref().map_or(0, |(_, since)| *since);
+        let cut = self.cut_off();
+        let missed = |state: &State| state.missed_by(&cut) - since;
         let Some(writes) = behind else {
             surges
-                .during(
-                    self.scene
-                        .within(LAG.1, |state| state.acknowledged - since >= LAG.0),
-                )
+                .during(self.scene.within(LAG.1, |state| missed(state) >= LAG.0))
                 .await;
             return;
         };
         let timeout = LONG_CATCH_UP.max(self.scene.life.shared.load / 4);
-        let lags = (self.scene).await_progress(timeout, |state| {
-            (since + writes).saturating_sub(state.acknowledged)
-        });
+        let lags =
+            (self.scene).await_progress(timeout, |state| writes.saturating_sub(missed(state)));
         if surges.during(lags).await {
             (self.has_lagged, self.tally.untested) = (true, None);
             // The crashes after it keep their time.
@@ -183,7 +182,7 @@ impl<B: Backend> Director<'_, B> {
                 .elapsed()
                 .saturating_sub(self.crashes.longest().max(begun));
         } else if !self.has_lagged {
-            let missed = self.acknowledged() - since;
+            let missed = missed(&self.scene.life.board.state());
             self.tally.untested = Some(format!(
                 "its victim missed only {missed} of {writes} writes, so it may have needed no snapshot"
             ));

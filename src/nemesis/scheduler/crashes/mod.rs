@@ -191,6 +191,11 @@ impl<B: Backend> Life<'_, B> {
     }
 }
 
+fn with_count<B: Backend>(cut: Life<'_, B>) -> (Life<'_, B>, usize) {
+    let count = cut.board.state().missed_by(&cut.nodes.borrow());
+    (cut, count)
+}
+
 fn may_partition(crashes: &Crashes, group: &[usize]) -> bool {
     crashes.quorum != Some(false) && group.len() >= 3
 }
@@ -199,7 +204,7 @@ struct Director<'a, B: Backend> {
     scene: Scene<'a, B>,
     crashes: &'a Crashes,
     aim: Aim<'a>,
-    /// The partition that is in force, and how many writes had been acknowledged when it began.
+    /// The partition that is in force, and how many writes the other side had acknowledged when it began.
     cut: Option<(Life<'a, B>, usize)>,
     strikes: usize,
     leader: Option<usize>,
@@ -367,11 +372,7 @@ impl<B: Backend> Director<'_, B> {
     /// Partitions these nodes, and then heals the last partition.
     async fn cut(&mut self, nodes: Vec<usize>) -> Result<(), End> {
         self.note_cut(&nodes);
-        let new = self
-            .scene
-            .partition(nodes)
-            .await
-            .map(|cut| (cut, self.acknowledged()));
+        let new = self.scene.partition(nodes).await.map(with_count);
         self.scene
             .heal(std::mem::replace(&mut self.cut, new).map(|(cut, _)| cut))
             .await;

@@ -262,7 +262,7 @@ impl<B: Backend> Director<'_, B> {
         } else {
             Moment::Recovery
         };
-        let old = cut.and_then(|cut| self.cut.replace((cut, self.acknowledged())));
+        let old = cut.and_then(|cut| self.cut.replace(super::with_count(cut)));
         let prepared = if down.nodes.borrow().is_empty() {
             // The load has ended first.
             scene
