@@ -16,7 +16,7 @@ use crate::systems::description::{SystemFile, Word};
 use crate::systems::workload::Properties;
 
 /// Some bugs need a young cluster, and others an old one.
-const OF_ONE_CLUSTER: usize = 20;
+const OF_ONE_CLUSTER: usize = 15;
 
 /// What needs the tracer, as `without` names it.
 pub(crate) const TRACED: [&str; 2] = ["crashes", "power-loss"];

@@ -8,7 +8,7 @@ use crate::trial::Scenario;
 /// The name of all of them.
 pub(super) const ALL: &str = "rounds";
 /// One node has fewer combinations, and the user's hosts take one cluster at a time.
-const CLUSTERS: (usize, usize) = (4, 14);
+const CLUSTERS: (usize, usize) = (4, 19);
 
 /// Settings are dealt and not drawn, since each kind has bugs of its own.
 pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
