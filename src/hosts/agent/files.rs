@@ -273,7 +273,7 @@ pub(crate) async fn look_away(node: &Node) -> Result<(), DbError> {
 
 pub(crate) async fn is_watched(node: &Node) -> Result<bool, DbError> {
     let test = Command::shell(format!("[ ! -e {WATCHING} ] || echo yes")).as_root();
-    Ok(!node.remote.run(&test).await?.stdout.is_empty())
+    Ok(!super::poll::run(node, &test).await?.stdout.is_empty())
 }
 
 /// A shell command for root: runs the command after it as a server, under the tracer if the node is watched.

@@ -1,7 +1,8 @@
 //! Runs a step that is polled on the open channel, which saves a fork of sshd and a login shell each time.
 
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::process::ExitStatusExt;
+use std::process::Stdio;
 
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +13,7 @@ use crate::hosts::remote::{Command, Exit, Output, RemoteError, Script, ssh};
 #[derive(Serialize, Deserialize)]
 pub(super) struct Poll {
     script: String,
+    input: String,
 }
 
 /// The exit status, the output and the errors.
@@ -21,10 +23,21 @@ impl Poll {
     #[cfg_attr(not(target_os = "linux"), allow(dead_code))]
     pub(super) fn run(&self) -> io::Result<Ended> {
         let home = std::env::var_os("HOME").unwrap_or("/".into());
-        let done = std::process::Command::new("/bin/sh")
+        let mut child = std::process::Command::new("/bin/sh")
             .args(["-c", &self.script])
             .current_dir(home)
-            .output()?;
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()?;
+        // It is a script with secrets, which the shell reads whole before it prints anything.
+        drop(
+            child
+                .stdin
+                .take()
+                .map(|mut pipe| pipe.write_all(self.input.as_bytes())),
+        );
+        let done = child.wait_with_output()?;
         let status = done
             .status
             .code()
@@ -42,13 +55,13 @@ pub(crate) async fn run(node: &Node, command: &Command) -> Result<Output, Remote
     };
     if node.agent().is_none()
         || host.endpoint().user != "root"
-        || command.user.is_some()
-        || !command.stdin.is_empty()
+        || command.user.as_deref().is_some_and(|user| user != "root")
     {
         return node.remote.run(command).await;
     }
+    let input = String::from_utf8_lossy(&command.stdin).into_owned();
     let ended = match host
-        .converse(&super::command(&Poll { script }).timeout(command.timeout))
+        .converse(&super::command(&Poll { script, input }).timeout(command.timeout))
         .await
     {
         Ok(said) => serde_json::from_str::<Ended>(&said.stdout).ok(),
