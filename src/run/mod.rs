@@ -505,6 +505,10 @@ impl Observable for HostTestbed {
         self.clients.reads_locally(f)
     }
 
+    fn reads_many(&self) -> bool {
+        self.clients.reads_many()
+    }
+
     fn earlier_keys(&self) -> Keys {
         self.earlier_keys.clone()
     }

@@ -103,6 +103,11 @@ pub(crate) trait Observable: Testbed {
     /// See [`Connect::reads_locally`](crate::systems::client::Connect::reads_locally).
     fn reads_locally(&self, f: &str) -> bool;
 
+    /// Whether its client can read many registers in one final read.
+    fn reads_many(&self) -> bool {
+        false
+    }
+
     /// When the budget ends the load, on the run's clock.
     fn deadline(&self) -> Option<Duration> {
         None

@@ -113,6 +113,12 @@ pub trait Connect: Send + Sync {
     fn reads_locally(&self, _f: &str) -> bool {
         true
     }
+
+    /// Whether a `final-read` whose value is a list of keys returns a list of their values.
+    #[doc(hidden)]
+    fn reads_many(&self) -> bool {
+        false
+    }
 }
 
 /// A client of any system.
@@ -140,6 +146,7 @@ trait Opens: Send + Sync {
     fn open_any(&self, worker: usize, process: u32) -> AnyClient;
     fn trouble(&self) -> Option<&str>;
     fn reads_locally(&self, f: &str) -> bool;
+    fn reads_many(&self) -> bool;
 }
 
 impl<C: Connect> Opens for C {
@@ -153,6 +160,10 @@ impl<C: Connect> Opens for C {
 
     fn reads_locally(&self, f: &str) -> bool {
         Connect::reads_locally(self, f)
+    }
+
+    fn reads_many(&self) -> bool {
+        Connect::reads_many(self)
     }
 }
 
@@ -177,6 +188,10 @@ impl Connect for AnyConnect {
 
     fn reads_locally(&self, f: &str) -> bool {
         self.0.reads_locally(f)
+    }
+
+    fn reads_many(&self) -> bool {
+        self.0.reads_many()
     }
 }
 

@@ -337,6 +337,13 @@ impl Connect for Clients {
     fn reads_locally(&self, f: &str) -> bool {
         self.shared.reads_locally(f)
     }
+
+    fn reads_many(&self) -> bool {
+        self.shared
+            .programs
+            .as_ref()
+            .is_some_and(|all| all.reads_many())
+    }
 }
 
 /// A client process.

@@ -57,6 +57,7 @@ pub(crate) struct Programs {
     is_over: AtomicBool,
     /// See [`Line::local`].
     local: OnceLock<Vec<String>>,
+    reads_many: AtomicBool,
     trouble: Arc<OnceLock<String>>,
     /// The end of what each process wrote to standard error.
     logs: Mutex<Vec<Arc<Mutex<Vec<u8>>>>>,
@@ -143,6 +144,7 @@ impl Programs {
             crashes: AtomicU32::new(0),
             is_over: AtomicBool::new(false),
             local: OnceLock::new(),
+            reads_many: AtomicBool::new(false),
 
             trouble,
             logs: Mutex::default(),
@@ -198,6 +200,10 @@ impl Programs {
             .is_none_or(|local| local.iter().any(|read| read == f))
     }
 
+    pub(crate) fn reads_many(&self) -> bool {
+        self.reads_many.load(Ordering::Relaxed)
+    }
+
     /// Starts a process and waits until it is ready.
     async fn start(self: &Arc<Self>) -> Result<(Vec<String>, usize), String> {
         let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
@@ -235,6 +241,10 @@ impl Programs {
             )),
         };
         let ready = ready.map_err(|reason| format!("use the client program `{name}`: {reason}"))?;
+        self.reads_many.store(
+            ready.speaks.iter().any(|f| f == super::request::READ_MANY),
+            Ordering::Relaxed,
+        );
         if let Some(local) = ready.local {
             self.local.get_or_init(|| local);
         }

@@ -48,6 +48,9 @@ pub(crate) const OPERATIONS: &[&str] = &[
     "delete",
 ];
 
+/// The final read of many registers. A program may speak it.
+pub(crate) const READ_MANY: &str = "final-read-many";
+
 /// An operation, as it is sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Request {
@@ -160,6 +163,11 @@ impl Names {
             ("cas", Some([Value::Nil, new])) => {
                 (request.f, request.value) = ("create", new.clone());
             }
+            ("read", Some(keys)) if op.f == "final-read" => {
+                let keys = keys.iter().map(|key| Ok(Value::str(&self.long(key)?)));
+                request.value = Value::List(keys.collect::<Result<_, String>>()?);
+                (request.f, request.key) = (READ_MANY, None);
+            }
             ("txn", Some(steps)) => {
                 let steps = steps.iter().map(|step| self.step(step));
                 request.value = Value::List(steps.collect::<Result<_, _>>()?);
@@ -222,6 +230,18 @@ impl Names {
             ("read" | "dequeue", _) => {
                 let fits = matches!(value, Value::Nil | Value::Int(_));
                 only(fits, value, "an integer or null")
+            }
+            (READ_MANY, _) => {
+                let fits = value
+                    .as_list()
+                    .zip(op.value.as_list())
+                    .is_some_and(|(values, keys)| {
+                        values.len() == keys.len()
+                            && values
+                                .iter()
+                                .all(|one| matches!(one, Value::Nil | Value::Int(_)))
+                    });
+                only(fits, value, "a list with an integer or null for each key")
             }
             ("publish", _) => only(value.as_int().is_some(), value, "a revision, an integer"),
             ("renew", _) if value == Value::Nil => Ok(value),
@@ -355,7 +375,7 @@ impl Request {
 
     /// Whether it changes nothing.
     pub(crate) fn only_reads(&self) -> bool {
-        self.f == "describe" || Access::of(self.f, &self.value) == Access::Reads
+        matches!(self.f, "describe" | READ_MANY) || Access::of(self.f, &self.value) == Access::Reads
     }
 
     /// The steps of a transaction: what each does, and a request with its key and value.

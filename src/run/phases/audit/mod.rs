@@ -8,6 +8,7 @@
 //! Reads come before writes, since a write can repair what a read would have shown.
 
 mod actions;
+mod bulk;
 mod members;
 mod probes;
 mod reads;

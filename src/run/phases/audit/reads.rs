@@ -135,7 +135,8 @@ impl<T: Observable> Phases<'_, T> {
         interpreter: &mut Interpreter,
         mut reads: Vec<Invocation>,
     ) -> Result<Vec<Op>, RunError> {
-        let mut events = Vec::new();
+        let mut events = self.read_in_bulk(interpreter, &reads).await?;
+        reads = unanswered(&reads, &events);
         let mut batches = match self.reads_gently {
             true => few_at_a_time(&reads),
             false => vec![reads.clone()],
