@@ -1,5 +1,7 @@
 //! The faults around a finding, in words.
 
+mod causes;
+
 use checkers::faults::{AT_MS, FAULT_ID};
 use checkers::history::Nanos;
 
@@ -190,81 +192,6 @@ impl<'r> Faults<'r> {
             "pause" => Some("as it resumed from a pause"),
             _ => restarts(window).then_some("just after its restart"),
         }
-    }
-
-    /// The first new leader that a fault had kept from a lost write: a sentence after a blank, and the steps that show it.
-    pub(super) fn promotion(
-        &self,
-        write: &Operation,
-        missed: Nanos,
-    ) -> Option<(String, Vec<Step>)> {
-        let all = crate::report::html::leaders::leads(&self.run.calls);
-        // A proxy passed it on to the leader, if there was only one. A new leader serves before a poll sees it.
-        let only = || match Vec::from_iter(all.iter().filter(|lead| {
-            (lead.from.saturating_sub(2 * JUST_AFTER)..=lead.to).contains(&write.ended)
-        }))[..]
-        {
-            [only] if self.run.verdict.groups().len() > 1 => Some(only),
-            _ => None,
-        };
-        let own = all
-            .iter()
-            .rfind(|lead| Some(&lead.node) == write.node.as_ref() && lead.from <= write.ended)
-            .or_else(only)?;
-        let old = &own.node;
-        let next = all.iter().find(|lead| {
-            lead.node != *old
-                && lead.from > own.from
-                && lead.to + JUST_AFTER >= write.ended
-                && lead.from <= missed + JUST_AFTER
-        })?;
-        let separates = |window: &&Window| match [old, &next.node]
-            .map(|node| window.nodes.contains(node))
-        {
-            [true, false] => window.fault == "partition",
-            [false, true] => restarts(window) || ["partition", "pause"].contains(&&*window.fault),
-            _ => false,
-        };
-        let led = Step::meanwhile(next.from, format!("{} said that it leads", next.node));
-        let Some(apart) = self
-            .windows
-            .iter()
-            .filter(separates)
-            .find(|window| window.covers(write.ended))
-        else {
-            // Both said that they lead, so the old one did not just forward it.
-            let is_split = next.from <= write.began
-                && own.to + JUST_AFTER >= write.ended
-                && own.to > next.from + JUST_AFTER;
-            let has_one_group = self.run.verdict.groups().len() <= 1;
-            return (is_split && has_one_group).then(|| {
-                (
-                    format!(
-                        " {} had been promoted, but {old} was not fenced and still took writes.",
-                        next.node
-                    ),
-                    vec![led],
-                )
-            });
-        };
-        // The old leader must have had no time to send it.
-        let deposing = self.windows.iter().rfind(|window| {
-            window.nodes.contains(old)
-                && began(window) <= next.from.min(ended(apart).saturating_add(JUST_AFTER))
-                && ended(window) >= write.ended
-        })?;
-        let mut steps = Vec::from(
-            [apart, deposing].map(|window| Step::meanwhile(began(window), self.words(window).0)),
-        );
-        steps.dedup_by_key(|step| step.at);
-        steps.push(led);
-        Some((
-            format!(
-                " The replica {} was cut off from {old} during that write, and was promoted without it.",
-                next.node
-            ),
-            steps,
-        ))
     }
 
     /// Which fault exposed a finding of that time, in a sentence.

@@ -48,7 +48,7 @@ pub(crate) struct Account {
     /// The nodes that gave its responses, or that crashed.
     accused: Vec<String>,
     pub is_crash: bool,
-    /// Whether the gist says why it happened.
+    /// Whether the gist says why it happened, so that no log is needed.
     pub has_cause: bool,
 }
 
@@ -256,6 +256,7 @@ impl Account {
             _ => None,
         };
         let (cause, decisive) = promotion.unzip();
+        let other_cause = faults.cause(&shape);
         steps.extend(if has_chain && cause.is_none() {
             chain
         } else {
@@ -283,7 +284,11 @@ impl Account {
             id: finding.id.clone(),
             rank: (rank(finding), shape.rank()),
             name,
-            gist: gist + cause.as_deref().unwrap_or_default(),
+            gist: gist
+                + cause
+                    .as_deref()
+                    .or(other_cause.as_deref())
+                    .unwrap_or_default(),
             reasons: if shown.is_empty() {
                 reasons.to_vec()
             } else {
@@ -297,6 +302,8 @@ impl Account {
                             .last()
                             .is_none_or(|last| !hint.ends_with(&format!("{}.", last.text)))
                 })
+                // It can still add the crash point.
+                .filter(|_| other_cause.is_none() || run.verdict.exposure().crash.is_some())
                 // The SDKs do not record when an assertion failed.
                 .filter(|_| finding.claim != Claim::ASSERTIONS)
                 .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain && cause.is_none()),
