@@ -2,7 +2,9 @@
 
 import json
 import os
+import re
 import ssl
+import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -114,6 +116,27 @@ class Hosts(lab.Case):
         said = schism(0, "run", "cut.toml", HOME=os.getcwd(), SCHISM_SSH_CONFIG=f"{lab.INVENTORY.parent}/ssh_config")
         self.assertIn("5 of 5 proven", said)
         self.assertEqual([host for host in HOSTS if "schism" in on(host, "iptables-save; ip6tables-save")], [])
+
+    def test_the_agent_and_the_shell_keep_one_contract_for_partitions(self):
+        def links():
+            tries = "for to in %s; do timeout 1 bash -c \"</dev/tcp/$to/22\" && echo y || echo n; done" % " ".join(IP.values())
+            return ["".join(on(host, tries).split()) for host in HOSTS]
+
+        # Only a fault that waits for a log line needs the agent here.
+        for more, has_sets in [("", True), (", { kind = 'pause', target = 'that-node', when.log = 'never', for = '1s' }", False)]:
+            Path("cut.toml").write_text(f"""name = 'cut'
+                system = 'raft'
+                inventory = '{lab.INVENTORY}'
+                load = {{ time = '22s', rate = 20 }}
+                fault = [{{ kind = 'partition', target = ['n1'], at = '1s', for = '20s' }}{more}]""")
+            with subprocess.Popen([os.environ["SCHISM"], "run", "cut.toml"]) as run:
+                lab.until(lambda: run.poll() is not None or all(re.search("saddr.*counter.*drop", on(host, "nft list ruleset")) for host in HOSTS))
+                run.kill()
+            self.assertEqual("@dropped" in on("n1", "nft list ruleset"), has_sets)
+            self.assertEqual(links(), ["ynn", "nyy", "nyy"])
+            # The lease ends it.
+            lab.until(lambda: links() == ["yyy"] * 3)
+            schism(0, "heal", "--inventory", str(lab.INVENTORY))
 
     def attach(self, more, faults=""):
         more += "\nprocess.program = '/none'" if faults else ""
