@@ -211,8 +211,8 @@ impl Shown {
             faults,
             ..plan.clone()
         };
-        if let Some((rounds, played)) = plan.rounds_mut().zip(verdict.rounds()) {
-            rounds.round.truncate(played.rounds.len());
+        if let Some((rounds, count)) = plan.rounds_mut().zip(verdict.rounds_until(claim)) {
+            rounds.round.truncate(count);
         }
         Self {
             plan: plan.clone(),

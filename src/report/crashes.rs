@@ -154,7 +154,7 @@ impl Exposure {
             proved: seen.proved(),
             never_started: seen.never_started.clone(),
             jobs: super::jobs::Jobs::of(plan, calls, verdict),
-            played: super::rounds::Played::of(plan, &seen),
+            played: super::rounds::Played::of(plan, &seen, calls),
             // A new version that does not start cannot name itself.
             upgraded_to: (seen.builds.values())
                 .find_map(|all| all.get(1)?.version.clone())

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
@@ -9,6 +10,7 @@ use super::words::many;
 use crate::nemesis::effects::rounds::{Ingredient, Menu, Round};
 use crate::nemesis::witness::Seen;
 use crate::trial::Scenario;
+use crate::trial::claim::Claim;
 
 /// The rounds of one run, or of several.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -17,6 +19,8 @@ pub(crate) struct Played {
     pub menu: Menu,
     /// As they really went.
     pub rounds: Vec<Round>,
+    /// For each round, an index of the history that is not after its beginning.
+    beginnings: Vec<usize>,
     workloads: BTreeSet<String>,
     /// The addition to the system file that would test most.
     advice: Option<String>,
@@ -25,6 +29,21 @@ pub(crate) struct Played {
 impl RunVerdict {
     pub(crate) fn rounds(&self) -> Option<Played> {
         self.exposure().played
+    }
+
+    /// How many rounds had begun when this claim was first violated. Later ones cannot be the cause.
+    pub(crate) fn rounds_until(&self, claim: Claim) -> Option<usize> {
+        let (played, findings) = (
+            self.rounds()?,
+            self.findings.iter().filter(|one| one.claim == claim),
+        );
+        let shown = findings.filter_map(|one| one.ops.iter().max()).min();
+        let later = played
+            .beginnings
+            .iter()
+            .skip(1)
+            .filter(|begun| shown.is_some_and(|shown| *begun > shown));
+        Some(played.rounds.len().saturating_sub(later.count()))
     }
 }
 
@@ -57,8 +76,21 @@ fn advice(plan: &Scenario) -> Option<&'static str> {
 }
 
 impl Played {
-    pub(super) fn of(plan: &Scenario, seen: &Seen) -> Option<Self> {
+    pub(super) fn of(plan: &Scenario, seen: &Seen, calls: &Calls) -> Option<Self> {
+        let index = |ms: &u64| {
+            calls
+                .nemesis()
+                .iter()
+                .rfind(|op| op.time / 1_000_000 < *ms)
+                .map_or(0, |op| op.index)
+        };
         Some(Self {
+            beginnings: seen
+                .operations()?
+                .rounds_begun_ms
+                .iter()
+                .map(index)
+                .collect(),
             menu: plan.menu()?,
             rounds: seen.operations()?.rounds.clone(),
             workloads: plan.load.workloads().cloned().collect(),
@@ -124,5 +156,35 @@ impl Played {
             "{rounds} of {workloads} covered {covered} of {} pairs of ingredients.{advice}",
             pairs.len()
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::report::verdict::Finding;
+
+    #[test]
+    fn rounds_after_the_first_proof_are_not_needed() {
+        let needed = |ops: &[usize]| {
+            let finding = Finding {
+                claim: Claim::LINEARIZABLE.to_string(),
+                ops: ops.into(),
+                ..Finding::default()
+            };
+            let figures = json!({"exposure": {"played": {"rounds": [{}, {}, {}], "beginnings": [5, 20, 40]}}});
+            let verdict = RunVerdict {
+                findings: vec![finding],
+                figures: serde_json::from_value(figures).unwrap(),
+                ..RunVerdict::default()
+            };
+            verdict.rounds_until(Claim::LINEARIZABLE).unwrap()
+        };
+        assert_eq!(
+            [&[1][..], &[7, 30], &[7, 90], &[]].map(needed),
+            [1, 2, 3, 3]
+        );
     }
 }

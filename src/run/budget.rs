@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use super::pace::{Pace, whole};
 use super::runner::TARGET_PERCENT;
+use crate::nemesis::effects::rounds::Missed;
 use crate::nemesis::effects::{Effect, Outage};
 use crate::settings::Span;
 use crate::systems::probe::Measured;
 use crate::trial::Scenario;
+use crate::trial::rounds::THOUSANDS;
 
 /// The trials that have found the most bugs for their time. The first ones also measure a failover.
 const FIRST: [&str; 25] = [
@@ -45,6 +47,9 @@ const STARTS: (u32, Duration) = (4, Duration::from_secs(90));
 
 /// A cluster that takes this long to start rarely hits all of its crash points.
 const SLOW_START: Duration = Duration::from_secs(5);
+
+/// The rate of rounds gives thousands of writes no sooner.
+const SHORTEST_LAG: Duration = Duration::from_secs(30);
 
 /// What a campaign knows before its first run.
 #[derive(Default)]
@@ -118,7 +123,7 @@ impl Budget {
     /// The trial at a pace, with its share of the time. `left` is what `--time` has left.
     pub(super) fn fitted(&self, plan: &Scenario, pace: &Pace, left: Option<Duration>) -> Scenario {
         let mut plan = pace.fit(plan);
-        let Some(Measured { start, .. }) = self.measured(&plan) else {
+        let Some(measured @ Measured { start, .. }) = self.measured(&plan) else {
             return plan;
         };
         for fault in &mut plan.faults {
@@ -130,6 +135,12 @@ impl Budget {
                     all.time = Some(Span(whole((time / 32).max(all.time().min(time / 12)))));
                 }
                 plan.load.time += all.time() * 4;
+                // Other workloads and other labs make it take several times as long.
+                let lag = measured.time_for(Some(Missed::THOUSANDS)) * 3;
+                if is_of_rounds && lag.max(SHORTEST_LAG) * 4 > all.time() {
+                    all.without.push(THOUSANDS.to_owned());
+                    all.without.dedup();
+                }
             } else if let Effect::Crashes(crashes) = &mut fault.effect {
                 let usual = crashes
                     .longest()

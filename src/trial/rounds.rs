@@ -21,6 +21,9 @@ const OF_ONE_CLUSTER: usize = 15;
 /// What needs the tracer, as `without` names it.
 pub(crate) const TRACED: [&str; 2] = ["crashes", "power-loss"];
 
+/// The same for the longest absence.
+pub(crate) const THOUSANDS: &str = "thousands";
+
 impl Scenario {
     pub(crate) fn rounds(&self) -> Option<&Operations> {
         self.faults.iter().find_map(|fault| match &fault.effect {
@@ -78,7 +81,7 @@ impl Scenario {
             Ingredient::Victim(Who::Leader) | Ingredient::On(Who::Leader) => has_leader,
             Ingredient::Victim(Who::OtherRole) => self.node_count() > nodes,
             Ingredient::On(Who::OtherRole) => false,
-            Ingredient::Missed(Missed::Writes | Missed::Snapshot)
+            Ingredient::Missed(Missed::Writes | Missed::Snapshot | Missed::Thousands)
             | Ingredient::Moment(When::CatchUp) => nodes > 1,
             Ingredient::Missed(Missed::Election | Missed::Everything) => {
                 has_quorums && has_leader && !facts.in_memory
@@ -168,6 +171,10 @@ impl Scenario {
                 if round.procedure == Task::Replace {
                     menu.0.remove(&Ingredient::Procedure(Task::Replace));
                 }
+                // It costs as much as five other rounds.
+                if round.missed == Missed::Thousands {
+                    menu.0.remove(&Ingredient::Missed(Missed::Thousands));
+                }
                 rounds.round.push(round);
             }
         }
@@ -249,7 +256,7 @@ fn kind_of(one: &Ingredient) -> Option<Kind> {
         | Ingredient::Missed(Missed::Election | Missed::Everything)
         | Ingredient::Aftermath(Aftermath::RestartVictim | Aftermath::KillAll) => Some(Kind::Kill),
         Ingredient::Moment(When::Election)
-        | Ingredient::Missed(Missed::Writes | Missed::Snapshot)
+        | Ingredient::Missed(Missed::Writes | Missed::Snapshot | Missed::Thousands)
         | Ingredient::Aftermath(Aftermath::VictimServes) => Some(Kind::Partition),
         Ingredient::Aftermath(Aftermath::StopAll) => Some(Kind::Stop),
         Ingredient::Aftermath(Aftermath::PowerOffAll) => Some(Kind::PowerLoss),

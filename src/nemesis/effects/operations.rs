@@ -250,6 +250,8 @@ pub(crate) struct Results {
     /// The rounds that began, as they really went.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub rounds: Vec<Round>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rounds_begun_ms: Vec<u64>,
     /// Two replicas with their states, which differed at one log position after a round.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conflict: Option<[(String, String); 2]>,

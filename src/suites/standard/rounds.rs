@@ -73,6 +73,10 @@ pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
             .into_iter()
             .map(|name| (*name).to_owned())
             .collect();
+        // The longest absence is costly, so a quarter of the clusters have it, with both extremes of the settings.
+        rounds
+            .without
+            .extend((at % 8 >= 2).then(|| crate::trial::rounds::THOUSANDS.to_owned()));
         (format!("{ALL}-{}", at + 1), cluster)
     }))
 }

@@ -71,15 +71,19 @@ pub(crate) enum Missed {
     Election,
     /// As many writes, and an election.
     Everything,
+    /// Thousands of writes, since many servers keep that much of their log behind a snapshot.
+    Thousands,
 }
 
 impl Missed {
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const THOUSANDS: usize = 6_000;
+    pub(crate) const ALL: [Self; 6] = [
         Self::Nothing,
         Self::Writes,
         Self::Snapshot,
         Self::Election,
         Self::Everything,
+        Self::Thousands,
     ];
 }
 

@@ -356,10 +356,6 @@ impl<B: Backend> Director<'_, B> {
             .collect()
     }
 
-    fn acknowledged(&self) -> usize {
-        self.scene.life.board.state().acknowledged
-    }
-
     /// The largest minority of these nodes; none if the system does not go on without one.
     fn minority(&self, nodes: Vec<usize>) -> Vec<usize> {
         if self.strikes < STRIKES {

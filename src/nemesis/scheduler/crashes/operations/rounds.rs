@@ -52,6 +52,7 @@ impl<'a, B: Backend> Operator<'a, B> {
             }
             self.director.tally.coverage.episodes += 1;
             self.results.rounds.push(round.clone());
+            self.results.rounds_begun_ms.push(self.stamp());
             ended = Box::pin(self.play(round, compares)).await;
             self.press(Pressure::Steady);
             if ended.is_err() {
@@ -91,17 +92,27 @@ impl<'a, B: Backend> Operator<'a, B> {
         steering.surges.set(false);
     }
 
-    /// Whether `count` more writes are acknowledged.
-    async fn write(&self, count: usize) -> bool {
-        let (goal, _awaited) = (
-            self.director.acknowledged() + count,
-            Arc::clone(&self.steering().awaits_writes),
-        );
-        self.scene()
-            .within(
-                self.patience() / if count > WRITES.0 { 1 } else { 4 },
-                |state| state.acknowledged >= goal,
-            )
+    /// Whether other nodes than these acknowledge `count` more writes.
+    async fn write_beside(&self, apart: &[usize], count: usize, limit: Duration) -> bool {
+        let (scene, _awaited) = (self.scene(), Arc::clone(&self.steering().awaits_writes));
+        let goal = scene.life.board.state().missed_by(apart) + count;
+        scene
+            .within(limit, |state| state.missed_by(apart) >= goal)
+            .await
+    }
+
+    async fn write(&self) -> bool {
+        self.write_beside(&[], WRITES.0, self.patience() / 4).await
+    }
+
+    async fn lag(&self, victim: usize, count: usize, limit: Duration) -> bool {
+        let Steering {
+            surges,
+            only_writes,
+            ..
+        } = self.steering();
+        surges
+            .during(only_writes.during(self.write_beside(&[victim], count, limit)))
             .await
     }
 
@@ -140,7 +151,7 @@ impl<'a, B: Backend> Operator<'a, B> {
 
     async fn play(&mut self, round: &Round, compares: bool) -> Result<(), End> {
         self.director.turn_to(Moment::Load).await?;
-        self.write(WRITES.0).await;
+        self.write().await;
         self.press(round.load);
         let moment = if round.fault == Blow::None {
             When::Steady
@@ -207,19 +218,31 @@ impl<'a, B: Backend> Operator<'a, B> {
         if !(if self.director.strikes < STRIKES {
             self.director.settle().await?
         } else {
-            self.write(WRITES.0).await
+            self.write().await
         }) {
             return self.heal_and_settle().await;
         }
         self.round.failover = was_leader
             .then(|| self.now() - begun)
             .or(self.round.failover);
-        let is_far = matches!(missed, Missed::Snapshot | Missed::Everything)
+        if missed == Missed::Thousands
             && self
-                .steering()
-                .surges
-                .during(self.steering().only_writes.during(self.write(WRITES.1)))
-                .await;
+                .lag(
+                    victim,
+                    Missed::THOUSANDS,
+                    self.plan
+                        .time
+                        .map_or(self.patience() * 10, |time| time.0 / 2),
+                )
+                .await
+        {
+            self.played().missed = missed;
+            return Ok(());
+        }
+        let is_far = matches!(
+            missed,
+            Missed::Snapshot | Missed::Everything | Missed::Thousands
+        ) && self.lag(victim, WRITES.1, self.patience()).await;
         let mut has_election =
             matches!(missed, Missed::Election | Missed::Everything) && self.elects();
         if has_election && !was_leader {
