@@ -119,7 +119,7 @@ class Hosts(lab.Case):
 
     def test_the_agent_and_the_shell_keep_one_contract_for_partitions(self):
         def links():
-            tries = "for to in %s; do timeout 1 bash -c \"</dev/tcp/$to/22\" && echo y || echo n; done" % " ".join(IP.values())
+            tries = f"for to in {' '.join(IP.values())}; do timeout 1 bash -c '</dev/tcp/$0/22' $to && echo y || echo n; done"
             return ["".join(on(host, tries).split()) for host in HOSTS]
 
         # Only a fault that waits for a log line needs the agent here.
