@@ -12,7 +12,7 @@ const GROWTH: usize = 4;
 /// How many samples it takes to add labs, and how many overloaded ones in a row to remove some.
 const TO_GROW: usize = 2;
 const TO_SHRINK: usize = 8;
-/// Beside other programs, labs compete for this share of the CPU time, with at most so many for each core.
+/// Beside other programs: the percentage of CPU time that labs compete for, and the most labs per core.
 const CONTESTED: (u64, usize) = (55, 3);
 const RESERVE_MB: u64 = 512;
 
