@@ -13,7 +13,7 @@ use crate::trial::Scenario;
 use crate::trial::rounds::THOUSANDS;
 
 /// The trials that have found the most bugs for their time. The first ones also measure a failover.
-const FIRST: [&str; 25] = [
+const FIRST: [&str; 11] = [
     "deposed-leader",
     "split-brain",
     "all-killed",
@@ -22,23 +22,9 @@ const FIRST: [&str; 25] = [
     "rounds-1",
     "power-points",
     "deposed-reads",
+    "io-errors",
     "rounds-2",
     "far-behind",
-    "interrupted-elections",
-    "abandoned-writes",
-    "crash-recovery",
-    "power-recovery",
-    "replace-members",
-    "grow-and-shrink",
-    "rolling-upgrade",
-    "backups",
-    "rounds-3",
-    "rounds-4",
-    "contention",
-    "old-leader-returns",
-    "lagging-replica",
-    "large-values",
-    "io-errors",
 ];
 /// How long the labs may keep a core busy if they all start at once.
 const STARTS_PER_CORE: Duration = Duration::from_secs(15);
@@ -74,29 +60,28 @@ pub(crate) struct Tried {
     pub trials: Vec<String>,
 }
 
-/// The lowest runs first.
-pub(crate) fn rank(plan: &Scenario) -> usize {
-    let label = plan.label.as_ref().filter(|_| plan.policy().is_of_set);
-    let at = label.and_then(|label| FIRST.iter().position(|name| *name == label.fault));
-    if plan.hits_only_workers() {
-        0
-    } else {
-        // The short trials come last, so that the labs end together.
-        1 + at.unwrap_or(
-            FIRST.len()
-                + label.map_or(0, |_| {
-                    usize::from(plan.rounds().is_none()) + usize::from(!plan.is_directed())
-                }),
-        )
-    }
-}
-
 /// Whether it only adds rounds to those of the first clusters.
-pub(super) fn is_further(plan: &Scenario) -> bool {
+fn is_further(plan: &Scenario) -> bool {
     plan.policy().is_of_set && plan.rounds().is_some() && !FIRST.contains(&plan.short_name())
 }
 
 impl Budget {
+    /// The lowest runs first. After those that find most come the shortest, so that each kind of bug gets its turn soon.
+    pub(crate) fn rank(&self, plan: &Scenario) -> impl Ord + use<> {
+        let is_of_set = plan.policy().is_of_set;
+        let at = FIRST
+            .iter()
+            .position(|name| is_of_set && *name == plan.short_name());
+        (
+            is_further(plan),
+            self.tried.trials.contains(&plan.name),
+            !plan.hits_only_workers(),
+            at.unwrap_or(FIRST.len()),
+            // The parts of a search must agree on it, whatever their machines.
+            is_of_set.then(|| Self::default().estimate(plan, None)),
+        )
+    }
+
     pub(super) fn measured(&self, plan: &Scenario) -> Option<&Measured> {
         self.paces.get(
             &plan
@@ -279,6 +264,19 @@ mod tests {
             system: base.system.clone(),
             ..file.plan
         }))
+    }
+
+    #[test]
+    fn short_trials_come_before_long_ones_on_any_machine() {
+        let [fast, slow] = [budget(1, 2000, None), budget(30, 5, Some(600))].map(|budget| {
+            let mut trials = trials();
+            trials.sort_by_key(|plan| budget.rank(plan));
+            Vec::from_iter(trials.into_iter().map(|plan| plan.name))
+        });
+        assert_eq!(fast, slow);
+        let places = ["crash-points", "clock-jumps", "crash-recovery"]
+            .map(|name| fast.iter().position(|one| one == name).unwrap());
+        assert!(places.is_sorted(), "{fast:?}");
     }
 
     #[test]

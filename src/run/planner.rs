@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use rand::RngExt;
 
-use super::budget;
 use super::campaign::Campaign;
 use super::episodes::{Tenancy, can_share_cluster};
 use super::pace::{self, Pace};
@@ -73,6 +72,8 @@ pub(super) struct Planner<'a> {
     slow: SlowSystems,
     /// Of the runs that have ended: their estimates, and what they took.
     times: [Duration; 2],
+    /// What the last run took to start and to end its cluster.
+    overhead: Duration,
 }
 
 impl<'a> Planner<'a> {
@@ -86,6 +87,7 @@ impl<'a> Planner<'a> {
             omitted: Vec::new(),
             slow: SlowSystems::default(),
             times: Default::default(),
+            overhead: Duration::ZERO,
         };
         for plan in campaign.plans {
             if let Some(pace) = campaign.budget.measured(plan) {
@@ -96,16 +98,8 @@ impl<'a> Planner<'a> {
         planner
             .open
             .make_contiguous()
-            .sort_by_key(|at| budget::rank(&campaign.plans[*at]));
+            .sort_by_cached_key(|at| campaign.budget.rank(&campaign.plans[*at]));
         if let Some(time) = campaign.budget.time {
-            // With a budget, the further clusters are what is left out.
-            planner.open.make_contiguous().sort_by_key(|at| {
-                let plan = &campaign.plans[*at];
-                (
-                    budget::is_further(plan),
-                    campaign.budget.tried.trials.contains(&plan.name),
-                )
-            });
             planner.put_checklist_first(time);
         }
         Ok(planner)
@@ -147,9 +141,10 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The rest of the budget is for the last audits.
+    /// The rest of the budget is for the last audits, logs and checks. They take longer on a busy machine, as a start does.
     fn deadline(&self) -> Option<Duration> {
-        Some(self.campaign.budget.time?.mul_f64(0.96))
+        let time = self.campaign.budget.time?;
+        Some(time - self.overhead.clamp(time / 25, time / 10))
     }
 
     fn left(&self, now: Duration) -> Option<Duration> {
@@ -240,7 +235,7 @@ impl<'a> Planner<'a> {
         ended.sort_by_cached_key(|at| {
             (
                 alike(*at).count() * if self.plans[*at].is_directed() { 1 } else { 3 },
-                budget::rank(&self.plans[*at]),
+                self.campaign.budget.rank(&self.plans[*at]),
             )
         });
         let at = ended.into_iter().find(|at| {
@@ -340,8 +335,8 @@ impl<'a> Planner<'a> {
         may_repeat: bool,
     ) -> Result<Sequel, RunnerError> {
         let Done { job, verdict, .. } = done;
-        self.slow
-            .learn(&job.plan, done.took.saturating_sub(done.tested));
+        self.overhead = done.took.saturating_sub(done.tested);
+        self.slow.learn(&job.plan, self.overhead);
         let begun = self.begun.remove(&job.directory).expect("it was supplied");
         let is_late = job.deadline.is_some_and(|end| now >= end);
         if is_late

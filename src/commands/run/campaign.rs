@@ -92,7 +92,7 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
             let first = job
                 .plans
                 .iter()
-                .min_by_key(|plan| crate::run::budget::rank(plan))
+                .min_by_key(|plan| job.budget.rank(plan))
                 .expect("a job has a plan");
             let firsts = Vec::from_iter((0..part.of as u64).map(|other| Scenario {
                 seed: first.seed.wrapping_add(other),
