@@ -190,9 +190,12 @@ impl Account {
     pub(crate) fn lead(run: &Recorded) -> Option<Self> {
         let findings =
             candidates(&run.verdict).filter(|finding| !isolation::is_level(&finding.claim));
+        let faults = Faults::of(run);
         let first = findings.min_by_key(|finding| {
             let shape = Shape::of(&run.calls, finding);
-            (rank(finding), shape.rank(), shape.distance())
+            let is_explained = faults.cause(&shape).is_some() || matches!(&shape, Shape::Lost { write, miss, .. } if faults.promotion(write, miss.ended).is_some());
+let (is_delete, distance) = shape.distance();
+(rank(finding), shape.rank(), is_delete, !is_explained, distance)
         });
         Some(Self::of(run, first?))
     }

@@ -1,6 +1,6 @@
 //! Follows a write: which nodes could have it, and what became of them. Where several faults could explain it, this says nothing.
 
-use checkers::history::Nanos;
+use checkers::history::{Nanos, Value};
 
 use super::super::Step;
 use super::super::operations::{Operation, Shape};
@@ -15,6 +15,15 @@ fn separates(window: &Window, source: &str, node: &str) -> bool {
     match &*window.fault {
         "partition" => window.detail.is_empty() && has(source) != has(node),
         fault => (restarts(window) || fault == "pause") && has(node) && !has(source),
+    }
+}
+
+/// What a node was while the fault separated it from `source`.
+fn absence(window: &Window, source: &str) -> String {
+    match &*window.fault {
+        "partition" => format!("cut off from {source}"),
+        "pause" => "paused".to_owned(),
+        _ => "down".to_owned(),
     }
 }
 
@@ -53,6 +62,17 @@ fn holders<'w>(
     (1..=2)
         .contains(&crashes.len())
         .then_some((holders, crashes))
+}
+
+/// The node that restarted in that time, and when it was back. None unless there was just one restart.
+fn only_return(windows: &[Window], from: Nanos, to: Nanos) -> Option<(&str, Nanos)> {
+    let all = windows
+        .iter()
+        .filter(|window| restarts(window) && window.meets(from, to));
+    match Vec::from_iter(all)[..] {
+        [only] if only.nodes.len() == 1 && ended(only) < to => Some((&only.nodes[0], ended(only))),
+        _ => None,
+    }
 }
 
 impl Faults<'_> {
@@ -124,8 +144,9 @@ impl Faults<'_> {
         steps.push(led);
         Some((
             format!(
-                " The replica {} was cut off from {old} during that write, and was promoted without it.",
-                next.node
+                " The replica {} was {} during that write, and was promoted without it.",
+                next.node,
+                absence(apart, old)
             ),
             steps,
         ))
@@ -135,7 +156,9 @@ impl Faults<'_> {
     pub(in super::super) fn cause(&self, shape: &Shape) -> Option<String> {
         match shape {
             _ if self.run.verdict.groups().len() > 1 => None,
-            Shape::Lost { write, miss, .. } => self.forgetting(write, miss),
+            Shape::Lost { write, miss, .. } => self
+                .forgetting(write, miss)
+                .or_else(|| self.divergence(write, miss)),
             Shape::Stale { newer, read } => self.lag(newer, read),
             Shape::Uncommitted { .. } | Shape::Other(_) => None,
         }
@@ -145,12 +168,22 @@ impl Faults<'_> {
         let mut nodes = self.run.nodes();
         nodes.retain(|node| *node != ANY_NODE);
         nodes.sort_unstable();
+        let written = (write.node.as_deref()?, write.ended);
         let (holders, crashes) = holders(
             &self.windows,
             &nodes,
-            (write.node.as_deref()?, write.ended),
+            written,
             (miss.node.as_deref()?, miss.ended),
-        )?;
+        )
+        // The read may come long after a quorum has formed through the restarted node.
+        .or_else(|| {
+            holders(
+                &self.windows,
+                &nodes,
+                written,
+                only_return(&self.windows, write.ended, miss.ended)?,
+            )
+        })?;
         let only = (holders.len() < nodes.len())
             .then(|| format!(" Only {} could get it at first.", holders.join(" and ")));
         let away = Vec::from_iter(holders.into_iter().filter(|holder| {
@@ -175,16 +208,45 @@ impl Faults<'_> {
         ))
     }
 
+    /// Why one replica lacks a write that another has.
+    fn divergence(&self, write: &Operation, miss: &Operation) -> Option<String> {
+        let (source, reader) = (write.node.as_deref()?, miss.node.as_deref()?);
+        let other = write
+            .survivor(&self.run.calls, miss)
+            .filter(|_| write.value != Value::Nil)?;
+        let apart = self
+            .windows
+            .iter()
+            .find(|window| window.covers(write.ended) && separates(window, source, reader));
+        let has_restarted = self.windows.iter().any(|window| {
+            restarts(window)
+                && window.meets(write.ended, miss.ended)
+                && window.nodes.iter().any(|node| node == reader)
+        });
+        let why = match apart {
+            Some(window) => format!(
+                "{reader} was {} during that write, and had not caught up",
+                absence(window, source)
+            ),
+            None if has_restarted => format!(
+                "{reader} restarted in between, and neither its recovery nor a peer restored it"
+            ),
+            None => "the replicas diverged".to_owned(),
+        };
+        Some(format!(" {other} still had it: {why}."))
+    }
+
     fn lag(&self, newer: &Operation, read: &Operation) -> Option<String> {
         let (source, reader) = (newer.node.as_deref()?, read.node.as_deref()?);
-        self.windows.iter().find(|window| {
+        let apart = self.windows.iter().find(|window| {
             newer.is_write && window.covers(newer.ended) && separates(window, source, reader)
         })?;
         let has_led = leads(&self.run.calls)
             .iter()
             .any(|lead| lead.node == reader && (lead.from..=lead.to).contains(&read.ended));
         Some(format!(
-            " {reader} was cut off from {source} during that write, and served without it{}.",
+            " {reader} was {} during that write, and served without it{}.",
+            absence(apart, source),
             if has_led {
                 ", since it took itself for the leader"
             } else {
@@ -198,17 +260,30 @@ impl Faults<'_> {
 mod tests {
     use super::*;
 
+    fn windows(faults: &[(&str, &str, u64, u64)]) -> Vec<Window> {
+        Vec::from_iter(faults.iter().map(|(fault, nodes, from, to)| Window {
+            fault: (*fault).to_owned(),
+            nodes: nodes.split(' ').map(str::to_owned).collect(),
+            detail: String::new(),
+            from_ms: from * 1000,
+            to_ms: Some(to * 1000),
+            is_instant: false,
+        }))
+    }
+
+    #[test]
+    fn a_late_read_is_traced_only_to_a_single_restart() {
+        let all = windows(&[("kill", "b", 3, 5), ("kill", "a", 10, 11)]);
+        assert_eq!(
+            [4, 9, 12].map(|read| only_return(&all, 0, read * JUST_AFTER)),
+            [None, Some(("b", 5 * JUST_AFTER)), None]
+        );
+    }
+
     #[test]
     fn a_restart_is_blamed_only_if_no_other_copy_was_in_reach() {
         let blamed = |faults: &[(&str, &str, u64, u64)]| {
-            let windows = Vec::from_iter(faults.iter().map(|(fault, nodes, from, to)| Window {
-                fault: (*fault).to_owned(),
-                nodes: nodes.split(' ').map(str::to_owned).collect(),
-                detail: String::new(),
-                from_ms: from * 1000,
-                to_ms: Some(to * 1000),
-                is_instant: false,
-            }));
+            let windows = windows(faults);
             holders(
                 &windows,
                 &["a", "b", "c"],
