@@ -78,7 +78,7 @@ impl Budget {
             !plan.hits_only_workers(),
             at.unwrap_or(FIRST.len()),
             // The parts of a search must agree on it, whatever their machines.
-            is_of_set.then(|| Self::default().estimate(plan, None)),
+            (is_of_set && plan.rounds().is_none()).then(|| Self::default().estimate(plan, None)),
         )
     }
 

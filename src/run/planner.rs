@@ -234,7 +234,12 @@ impl<'a> Planner<'a> {
         );
         ended.sort_by_cached_key(|at| {
             (
-                alike(*at).count() * if self.plans[*at].is_directed() { 1 } else { 3 },
+                alike(*at).count()
+                    * if self.plans[*at].is_directed() || self.plans[*at].races_transactions() {
+                        1
+                    } else {
+                        3
+                    },
                 self.campaign.budget.rank(&self.plans[*at]),
             )
         });
@@ -457,6 +462,9 @@ fn is_open(plan: &Scenario, verdict: &RunVerdict) -> bool {
 fn drawn(plan: &Scenario) -> Scenario {
     let mut drawn = super::with_rounds(plan);
     let mut rng = Seeds::new(plan.seed).source(&plan.name);
+    if plan.races_transactions() {
+        drawn.load.keys = rng.random_range(2..=10);
+    }
     for fault in drawn.faults.iter_mut().filter(|_| plan.policy().is_of_set) {
         if let Effect::Clock(clock) = &mut fault.effect
             && clock.stays

@@ -216,11 +216,19 @@ impl Standard {
             let scripted = trials.iter().map(|(_, one)| one).filter(|one| {
                 one.operations().is_some() && obstacle(one, base, true, true).is_none()
             });
-            let changing = Vec::from_iter(scripted.filter_map(|one| rounds::changing(&trial, one)));
-            trials.extend(rounds::clusters(&trial).into_iter().chain(changing));
+            let changing = scripted.filter_map(|one| rounds::changing(&trial, one));
+            let apart = Suite::Apart
+                .workloads()
+                .filter(speaks_all)
+                .filter(checks)
+                .filter(|workload| *workload != main)
+                .filter_map(|workload| rounds::apart(&fit(&file, workload)));
+            let special = changing.chain(apart).collect();
+            trials.extend(rounds::all(&trial, special));
         }
         for (_, trial) in trials.iter_mut().filter(|(_, trial)| {
-            trial.rounds().is_some() || trial.takes_backups() || trial.upgrades()
+            trial.load.workload == main
+                && (trial.rounds().is_some() || trial.takes_backups() || trial.upgrades())
         }) {
             trial.load.beside = beside.iter().map(|name| (*name).to_owned()).collect();
             trial.load.clients += trial.load.clients_beside();

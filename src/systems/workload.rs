@@ -2,7 +2,7 @@
 
 use checkers::history::Value;
 
-use self::Suite::{Beside, Contended, Standard};
+use self::Suite::{Apart, Beside, Contended, Standard};
 
 /// A row of [`TABLE`].
 #[derive(Debug)]
@@ -45,6 +45,8 @@ pub(crate) enum Suite {
     Contended,
     /// Those that can run beside registers and each other, since their functions or keys tell them apart.
     Beside,
+    /// Those that cannot, and so get a cluster of rounds to themselves.
+    Apart,
 }
 
 /// In the order in which suites prefer them.
@@ -57,10 +59,10 @@ static TABLE: &[Properties] = &[
     row("watch",          Objects::Opaque,           &[Beside]),
     row("lease",          Objects::Leases,           &[Beside]),
     row("append",         Objects::Lists,            &[Standard, Contended, Beside]),
-    row("ranges",         Objects::Opaque,           &[]),
+    row("ranges",         Objects::Opaque,           &[Contended, Apart]),
     row("counter",        Objects::Counters,         &[Standard, Beside]),
-    row("convergence",    Objects::Deletable,        &[Standard]),
-    row("command",        Objects::Opaque,           &[Standard]),
+    row("convergence",    Objects::Deletable,        &[Standard, Apart]),
+    row("command",        Objects::Opaque,           &[Standard, Apart]),
     row("bank",           Objects::Accounts,         &[Contended]),
     row("lock",           Objects::Opaque,           &[Contended]),
     row("mixed",          Objects::RegistersAndSets, &[]),

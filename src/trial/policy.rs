@@ -52,6 +52,14 @@ impl Scenario {
         label.map_or(&self.name, |label| &label.fault)
     }
 
+    /// Whether it is the standard trial of a real server's isolation. Its seed decides the number of keys.
+    pub(crate) fn races_transactions(&self) -> bool {
+        self.policy().is_of_set
+            && self.faults.is_empty()
+            && self.system.is(|system| system.deploy)
+            && crate::systems::workload::Properties::of(&self.load.workload).has_transactions()
+    }
+
     pub(crate) fn policy(&self) -> Policy {
         Policy {
             is_of_set: self.purpose == Purpose::Standard,

@@ -34,6 +34,10 @@ pub(super) fn operations(trial: &mut Scenario, speaks: &[&str]) {
         let load = &mut trial.load;
         (load.keys, load.writes_per_key, load.read_percent) = (2, 100_000, Some(30));
     }
+    if trial.races_transactions() {
+        // Most of them abort, and a race of isolation takes thousands that commit.
+        trial.load.time *= 4;
+    }
     if trial.has_late_effects() {
         // A job may run much later, so its set must still be read then. Workers that cannot keep up would seem to stall.
         let load = &mut trial.load;

@@ -2,16 +2,36 @@
 
 use crate::nemesis::effects::crashes::Harm;
 use crate::nemesis::effects::operations::Procedure;
+use crate::systems::client::Route;
 use crate::systems::description::survival::After;
 use crate::trial::Scenario;
 
 /// The name of all of them.
 pub(super) const ALL: &str = "rounds";
 /// One node has fewer combinations, and the user's hosts take one cluster at a time.
-const CLUSTERS: (usize, usize) = (4, 19);
+const CLUSTERS: (usize, usize) = (4, 21);
+
+/// The `special` clusters follow the first of each setting, and take the place of the last ones.
+pub(super) fn all(trial: &Scenario, special: Vec<(String, Scenario)>) -> Vec<(String, Scenario)> {
+    let mut all = clusters(trial);
+    let first = CLUSTERS.0.min(all.len());
+    all.splice(first..first, special);
+    all.truncate(CLUSTERS.1);
+    all
+}
+
+/// The cluster of a workload that cannot run beside others.
+pub(super) fn apart(trial: &Scenario) -> Option<(String, Scenario)> {
+    let (_, mut cluster) = clusters(trial).into_iter().next()?;
+    cluster
+        .rounds_mut()?
+        .without
+        .push(crate::trial::rounds::THOUSANDS.to_owned());
+    Some((format!("{ALL}-{}", trial.load.workload), cluster))
+}
 
 /// Settings are dealt and not drawn, since each kind has bugs of its own.
-pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
+fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
     let Some(system) = trial.system.described() else {
         return Vec::new();
     };
@@ -43,6 +63,10 @@ pub(super) fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
         cluster
             .choose(options.collect())
             .expect("the system file was checked");
+        // A follower that serves a read all the same, as just after its start, may be behind.
+        if at % 4 == 2 && system.followers_refuse_reads() {
+            cluster.load.clients_ask = Route::Random;
+        }
         let rounds = cluster.rounds_mut().expect("it is their trial");
         // An excuse would cover much of a cluster's life, so what has one gets clusters of its own.
         let may_have_excuse = at % 4 == 3;

@@ -32,6 +32,27 @@ fn correct_modes_hold_and_each_trial_reaches_its_situations() {
 }
 
 #[test]
+fn each_workload_with_a_promise_meets_rounds() {
+    let base = system(Path::new("etcd")).unwrap().unwrap();
+    let speaks = ["read", "write", "add", "remove", "read-set", "txn", "scan"];
+    let trials = Standard::of(&base, &speaks, &[]).unwrap().trials;
+    let clusters = Vec::from_iter(trials.iter().filter(|trial| trial.rounds().is_some()));
+    let met = std::collections::BTreeSet::from_iter(
+        clusters.iter().flat_map(|trial| trial.load.workloads()),
+    );
+    assert_eq!(
+        Vec::from_iter(met),
+        ["append", "convergence", "ranges", "register", "set"]
+    );
+    assert_eq!(clusters.len(), 21);
+    assert!(
+        trials
+            .iter()
+            .any(|trial| trial.short_name() == "contention-ranges")
+    );
+}
+
+#[test]
 fn clock_jumps_await_a_slow_failover_and_spare_a_deposed_primary() {
     let clock_jumps = |name: &str| {
         let base = system(Path::new(name)).unwrap().unwrap();
