@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::account::logs;
+use super::account::{crashed, logs};
 use super::verdict::RunVerdict;
 use super::words::many;
 use crate::hosts::uncaught;
@@ -17,7 +17,7 @@ use crate::trial::Scenario;
 pub(super) struct Uncaught {
     node: String,
     message: String,
-    /// On all nodes.
+    /// On all nodes, or on those that crashed.
     count: usize,
 }
 
@@ -53,7 +53,10 @@ impl RunVerdict {
                 !roles.is_empty() && roles.iter().all(|role| role.is_bystander())
             })
         };
+        // An error of another node would seem to explain the crash.
+        let crashed = Vec::from_iter(self.findings.iter().filter_map(crashed).map(str::to_owned));
         let mut all = logs::kept(directory)
+            .filter(|log| crashed.is_empty() || crashed.contains(&log.node))
             .filter(|log| !is_bystander(&log.node))
             .flat_map(|log| {
                 uncaught::all(&log.text)

@@ -135,6 +135,33 @@ impl<'r> Faults<'r> {
             .collect()
     }
 
+    /// What a node's last restart in this time took from its disk, if that was a power loss of it alone.
+    pub(super) fn undone(&self, node: &str, from: Nanos, to: Nanos) -> Option<Step> {
+        let last = self
+            .restarts_of(node, from, to)
+            .last()
+            .filter(|window| window.fault == "power-loss" && window.nodes.len() == 1)?;
+        let mut records = self.run.verdict.faults.iter();
+        let proof = records
+            .find(|record| {
+                record.fault == last.fault && record.number(AT_MS) == Some(last.from_ms)
+            })?
+            .record()
+            .proof?;
+        // The rest only proves that it was down.
+        let (undone, _) = proof.rsplit_once(", and ")?;
+        Some(Step::meanwhile(
+            began(last),
+            format!("on the disk of {node}, {undone}"),
+        ))
+    }
+
+    fn restarts_of(&self, node: &str, from: Nanos, to: Nanos) -> impl Iterator<Item = &Window> {
+        self.windows.iter().filter(move |window| {
+            restarts(window) && window.meets(from, to) && window.nodes.iter().any(|one| one == node)
+        })
+    }
+
     /// The crashes at crash points, each with its window.
     fn at_points(&self) -> Vec<(Crash, &Window)> {
         let tally = Observed::of(&self.run.calls).and_then(|observed| observed.seen.at_points);

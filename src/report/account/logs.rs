@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::LazyLock;
 
+use checkers::history::Nanos;
 use regex_lite::Regex;
 
 use super::Account;
@@ -80,6 +81,48 @@ impl Line {
         self.at_ms
             .map_or("?".to_owned(), |ms| format!("{:.2} s", ms as f64 / 1e3))
     }
+}
+
+impl Kept {
+    /// Its records, each with the number of its first line and its time.
+    fn timed(&self, run: &Recorded, times: &LogTimes) -> Vec<(usize, Option<u64>, String)> {
+        let has_clock = times.began_ms > 0 && run.length() / 1_000_000 < ZONE_MS;
+        let growth = times.files.get(&self.path).map_or(&[][..], Vec::as_slice);
+        let mut last = None;
+        Vec::from_iter(records(&self.text).into_iter().map(|(number, text)| {
+            let seen = growth.get(growth.partition_point(|(_, lines)| *lines <= number));
+            last = seen.map(|(at, _)| *at).or_else(|| {
+                own_time(&text, times.began_ms)
+                    .or(last)
+                    .filter(|_| has_clock)
+            });
+            (number, last, text)
+        }))
+    }
+}
+
+/// Whether a proof quotes one of the record's lines.
+pub(super) fn is_quoted(record: &str, proof: &[String]) -> bool {
+    let mut lines = record
+        .split(" | ")
+        .map(str::trim)
+        .filter(|line| line.len() > 8);
+    lines.any(|line| {
+        proof
+            .iter()
+            .any(|step| step.contains(&format!(": {line:.120}")))
+    })
+}
+
+/// When a node last logged the fatal line of a proof.
+pub(super) fn died_at(run: &Recorded, node: &str, proof: &[String]) -> Option<Nanos> {
+    let times: LogTimes = run.json(LOG_TIMES);
+    let all = kept(&run.directory)
+        .filter(|log| log.node == node)
+        .flat_map(|log| log.timed(run, &times));
+    all.filter_map(|(_, at_ms, text)| at_ms.filter(|_| is_quoted(&text, proof)))
+        .max()?
+        .checked_mul(1_000_000)
 }
 
 /// The logs in the directory of a run, one at a time.
@@ -249,7 +292,6 @@ impl Account {
         else {
             return Vec::new();
         };
-        let has_clock = times.began_ms > 0 && run.length() / 1_000_000 < ZONE_MS;
         let (mut lines, mut usual) = (Vec::new(), run.json::<BTreeSet<String>>(HEALTHY));
         // The run was a healthy one until its first fault, and a node that crashed survived what it logged earlier.
         let healthy_until = match self.is_crash {
@@ -258,20 +300,8 @@ impl Account {
         };
         for log in kept(&run.directory) {
             let (first, mut forms) = (lines.len(), HashMap::<String, usize>::new());
-            let (growth, mut last) = (
-                times.files.get(&log.path).map_or(&[][..], Vec::as_slice),
-                None,
-            );
-            for (number, text) in records(&log.text) {
+            for (number, last, text) in log.timed(run, &times) {
                 let text = &text;
-                let seen = growth
-                    .get(growth.partition_point(|(_, lines)| *lines <= number))
-                    .map(|(at, _)| *at);
-                last = seen.or_else(|| {
-                    own_time(text, times.began_ms)
-                        .or(last)
-                        .filter(|_| has_clock)
-                });
                 if last.is_some_and(|at| {
                     !(from.saturating_sub(MARGIN_MS)..=to + MARGIN_MS).contains(&at)
                 }) {

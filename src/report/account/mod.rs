@@ -126,11 +126,7 @@ fn breached_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
 
 /// When the crash of a finding was noticed.
 fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
-    let node = finding
-        .key
-        .as_deref()
-        .filter(|_| finding.claim == Claim::NO_CRASH)?
-        .trim_matches('"');
+    let node = crashed(finding)?;
     let crashes = crate::trial::evidence::Observed::of(&run.calls)?
         .seen
         .crashes;
@@ -139,6 +135,17 @@ fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
         .find(|crash| crash.node == node)?
         .seen_ms?
         .checked_mul(1_000_000)
+}
+
+/// The node, if the finding is its crash.
+pub(super) fn crashed(finding: &Finding) -> Option<&str> {
+    Some(
+        finding
+            .key
+            .as_deref()
+            .filter(|_| finding.claim == Claim::NO_CRASH)?
+            .trim_matches('"'),
+    )
 }
 
 /// The options that the run's cluster had, and that others of its campaign may lack.
@@ -232,11 +239,16 @@ let (is_delete, distance) = shape.distance();
                 .or_else(|| crashed_at(run, finding))
                 .unwrap_or(run.length()),
         ));
+        // A crash may be noticed several faults later.
+        let death = crashed(finding)
+            .filter(|_| run.is_run() && failed_starts(run, finding).is_none())
+            .and_then(|node| logs::died_at(run, node, &finding.argument))
+            .filter(|at| *at <= to);
         // What came after a write was first missed did not lose it.
         let to = if let Shape::Lost { miss, .. } = &shape {
             miss.ended
         } else {
-            to
+            death.unwrap_or(to)
         };
         let mut between = faults.steps(from, to);
         between.extend(elections(run).filter(|step| (from..=to).contains(&step.at)));
@@ -246,7 +258,10 @@ let (is_delete, distance) = shape.distance();
         moments.extend(between.iter().rev().take(recent).map(|step| step.at));
         steps.extend(shape.pending(&run.calls, to));
         if finding.claim == Claim::NO_CRASH {
-            moments.splice(..0, faults.last_start(to));
+            moments = match death {
+                Some(at) => vec![at],
+                None => [faults.last_start(to), moments].concat(),
+            };
             faults.name_points(&mut between);
         }
         let chain = chains(run, if shown.is_empty() { to } else { from }, to);
@@ -265,6 +280,15 @@ let (is_delete, distance) = shape.distance();
         } else {
             decisive.unwrap_or_else(|| thinned(between, !shown.is_empty()))
         });
+        let accused = match &shape {
+            Shape::Lost { miss: read, .. } | Shape::Stale { read, .. } => read.node.as_deref(),
+            _ => crashed(finding),
+        };
+        steps.extend(
+            accused
+                .filter(|_| cause.is_none())
+                .and_then(|node| faults.undone(node, from, to)),
+        );
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding
             .argument
@@ -313,14 +337,9 @@ let (is_delete, distance) = shape.distance();
             steps,
             moments,
             key: key.map(str::to_owned),
-            accused: match finding.claim == Claim::NO_CRASH {
-                true => Vec::from_iter(
-                    finding
-                        .key
-                        .iter()
-                        .map(|node| node.trim_matches('"').to_owned()),
-                ),
-                false => shown.iter().filter_map(|op| op.node.clone()).collect(),
+            accused: match crashed(finding) {
+                Some(node) => vec![node.to_owned()],
+                None => shown.iter().filter_map(|op| op.node.clone()).collect(),
             },
             has_cause: cause.is_some(),
             is_crash: finding.claim == Claim::NO_CRASH,
@@ -350,17 +369,7 @@ let (is_delete, distance) = shape.distance();
 
     /// Whether its proof quotes this line of a log.
     pub(crate) fn quotes(&self, line: &str) -> bool {
-        // A record of the log can have several lines.
-        let mut parts = line
-            .split(" | ")
-            .map(str::trim)
-            .filter(|part| part.len() > 8);
-        self.is_crash
-            && parts.any(|part| {
-                self.reasons
-                    .iter()
-                    .any(|reason| reason.contains(&format!(": {part:.120}")))
-            })
+        self.is_crash && logs::is_quoted(line, &self.reasons)
     }
 
     pub(crate) fn title(&self) -> String {

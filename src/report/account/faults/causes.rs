@@ -32,7 +32,7 @@ fn absence(window: &Window, source: &str) -> String {
 fn holders<'w>(
     windows: &'w [Window],
     nodes: &[&'w str],
-    (source, written): (&str, Nanos),
+    (source, [invoked, written]): (&str, [Nanos; 2]),
     (reader, missed): (&str, Nanos),
 ) -> Option<(Vec<&'w str>, Vec<&'w Window>)> {
     let is_apart = |from: &str, node: &str, at: Nanos| {
@@ -44,7 +44,7 @@ fn holders<'w>(
         nodes
             .iter()
             .copied()
-            .filter(|node| !is_apart(source, node, written)),
+            .filter(|node| !is_apart(source, node, invoked) || !is_apart(source, node, written)),
     );
     let mut crashes = Vec::new();
     for holder in holders
@@ -168,7 +168,7 @@ impl Faults<'_> {
         let mut nodes = self.run.nodes();
         nodes.retain(|node| *node != ANY_NODE);
         nodes.sort_unstable();
-        let written = (write.node.as_deref()?, write.ended);
+        let written = (write.node.as_deref()?, [write.began, write.ended]);
         let (holders, crashes) = holders(
             &self.windows,
             &nodes,
@@ -218,11 +218,10 @@ impl Faults<'_> {
             .windows
             .iter()
             .find(|window| window.covers(write.ended) && separates(window, source, reader));
-        let has_restarted = self.windows.iter().any(|window| {
-            restarts(window)
-                && window.meets(write.ended, miss.ended)
-                && window.nodes.iter().any(|node| node == reader)
-        });
+        let has_restarted = self
+            .restarts_of(reader, write.ended, miss.ended)
+            .next()
+            .is_some();
         let why = match apart {
             Some(window) => format!(
                 "{reader} was {} during that write, and had not caught up",
@@ -241,6 +240,15 @@ impl Faults<'_> {
         let apart = self.windows.iter().find(|window| {
             newer.is_write && window.covers(newer.ended) && separates(window, source, reader)
         })?;
+        if self
+            .restarts_of(reader, ended(apart), read.ended)
+            .any(|window| began(window) > ended(apart))
+        {
+            return Some(format!(
+                " {reader} was {} during that write, and still lacked it after its return and a restart.",
+                absence(apart, source)
+            ));
+        }
         let has_led = leads(&self.run.calls)
             .iter()
             .any(|lead| lead.node == reader && (lead.from..=lead.to).contains(&read.ended));
@@ -287,7 +295,7 @@ mod tests {
             holders(
                 &windows,
                 &["a", "b", "c"],
-                ("a", 2 * JUST_AFTER),
+                ("a", [JUST_AFTER, 2 * JUST_AFTER]),
                 ("c", 9 * JUST_AFTER),
             )
             .map(|(holders, crashes)| (holders.concat(), crashes[0].nodes.concat()))
@@ -307,6 +315,8 @@ mod tests {
         );
         assert_eq!(blamed(&[minority, kill]), None);
         assert_eq!(blamed(&[kill, moved]), None);
+        // It may have got the write before that partition.
+        assert_eq!(blamed(&[("partition", "c", 2, 4), kill, moved]), None);
         assert_eq!(blamed(&[minority, kill, moved, ("stop", "b", 6, 7)]), None);
     }
 }
