@@ -97,6 +97,9 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static st
     {
         return Some("the system file says rolling-upgrades = false");
     }
+    if operations.has(Procedure::Promotion) && base.data_count() == 1 {
+        return Some("there is only one node");
+    }
     if system.promises.needs_majority && operations.has(Procedure::FullUpgrade) {
         return Some("the system file says promises.needs-majority");
     }

@@ -53,6 +53,21 @@ fn each_workload_with_a_promise_meets_rounds() {
 }
 
 #[test]
+fn one_node_needs_no_procedure_that_takes_several() {
+    for name in ["postgresql", "etcd", "zookeeper"] {
+        let mut base = system(Path::new(name)).unwrap().unwrap();
+        base.resize(1);
+        let list = Standard::of(&base, &["read", "write"], &[])
+            .unwrap()
+            .checklist;
+        let open = list
+            .open()
+            .find(|entry| !entry.planned && entry.item.kind == Topic::Procedure);
+        assert!(open.is_none(), "{name}: {open:?}");
+    }
+}
+
+#[test]
 fn clock_jumps_await_a_slow_failover_and_spare_a_deposed_primary() {
     let clock_jumps = |name: &str| {
         let base = system(Path::new(name)).unwrap().unwrap();
