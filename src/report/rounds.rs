@@ -63,7 +63,7 @@ fn advice(plan: &Scenario) -> Option<&'static str> {
             "maintenance commands in operations.actions",
         ),
         (
-            plan.load.beside.is_empty(),
+            plan.load.beside.is_empty() && plan.load.takes_others(),
             "more data types in the client, such as txn",
         ),
         (

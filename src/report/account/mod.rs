@@ -264,7 +264,12 @@ let (is_delete, distance) = shape.distance();
             };
             faults.name_points(&mut between);
         }
-        let chain = chains(run, if shown.is_empty() { to } else { from }, to);
+        // The last write is the one that went missing, such as a delete.
+        let writes = shown
+            .iter()
+            .filter(|op| op.is_write && op.ended < to && matches!(shape, Shape::Other(_)));
+        let written = writes.map(|op| op.ended).max().unwrap_or(from);
+        let chain = chains(run, if shown.is_empty() { to } else { written }, to);
         let has_chain = !chain.is_empty();
         if has_chain && finding.claim == Claim::PROCEDURES {
             moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to]));
