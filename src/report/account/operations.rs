@@ -90,28 +90,6 @@ impl Operation {
         matches!(&*self.f, "read" | "final-read" | "write" | "cas" | "delete")
     }
 
-    /// Another node that still returned this write after `miss` did not.
-    pub(super) fn survivor(&self, calls: &Calls, miss: &Self) -> Option<String> {
-        let of_key = (0..)
-            .zip(&calls.key)
-            .filter(|(_, key)| **key == calls.key[self.call as usize]);
-        of_key
-            .map(|(call, _)| Self::of(calls, call, false))
-            .filter(|read| {
-                read.is_read()
-                    && read.node != miss.node
-                    && (read.is_final() || read.began > miss.ended)
-            })
-            .find(|read| {
-                read.value == self.value
-                    || read
-                        .value
-                        .as_list()
-                        .is_some_and(|all| all.contains(&self.value))
-            })?
-            .node
-    }
-
     pub(super) fn who(&self) -> &str {
         self.node.as_deref().unwrap_or("the cluster")
     }

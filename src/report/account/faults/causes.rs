@@ -1,6 +1,6 @@
 //! Follows a write: which nodes could have it, and what became of them. Where several faults could explain it, this says nothing.
 
-use checkers::history::{Nanos, Value};
+use checkers::history::Nanos;
 
 use super::super::Step;
 use super::super::operations::{Operation, Shape};
@@ -156,9 +156,7 @@ impl Faults<'_> {
     pub(in super::super) fn cause(&self, shape: &Shape) -> Option<String> {
         match shape {
             _ if self.run.verdict.groups().len() > 1 => None,
-            Shape::Lost { write, miss, .. } => self
-                .forgetting(write, miss)
-                .or_else(|| self.divergence(write, miss)),
+            Shape::Lost { write, miss, .. } => self.forgetting(write, miss),
             Shape::Stale { newer, read } => self.lag(newer, read),
             Shape::Uncommitted { .. } | Shape::Other(_) => None,
         }
@@ -206,33 +204,6 @@ impl Faults<'_> {
             crashes.join(" and "),
             away.unwrap_or_default()
         ))
-    }
-
-    /// Why one replica lacks a write that another has.
-    fn divergence(&self, write: &Operation, miss: &Operation) -> Option<String> {
-        let (source, reader) = (write.node.as_deref()?, miss.node.as_deref()?);
-        let other = write
-            .survivor(&self.run.calls, miss)
-            .filter(|_| write.value != Value::Nil)?;
-        let apart = self
-            .windows
-            .iter()
-            .find(|window| window.covers(write.ended) && separates(window, source, reader));
-        let has_restarted = self
-            .restarts_of(reader, write.ended, miss.ended)
-            .next()
-            .is_some();
-        let why = match apart {
-            Some(window) => format!(
-                "{reader} was {} during that write, and had not caught up",
-                absence(window, source)
-            ),
-            None if has_restarted => format!(
-                "{reader} restarted in between, and neither its recovery nor a peer restored it"
-            ),
-            None => "the replicas diverged".to_owned(),
-        };
-        Some(format!(" {other} still had it: {why}."))
     }
 
     fn lag(&self, newer: &Operation, read: &Operation) -> Option<String> {
