@@ -54,7 +54,7 @@ def boot(stack: ExitStack, image: Path, log: Path) -> Path:
     place = image.with_name("mounted")
     place.mkdir(exist_ok=True)
     subprocess.run(["mount", "-o", "loop", image, place], check=True)
-    stack.callback(subprocess.run, ["umount", place], check=True)
+    stack.callback(subprocess.check_call, ["umount", place])
     start(stack, VICTIM, place, log)
     return place / f"{VICTIM}.etcd/member/snap"
 
