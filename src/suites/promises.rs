@@ -87,8 +87,20 @@ impl Promises {
     }
 
     /// Adds the invariants of counters and banks, which follow from linearizability, unless the system file has
-    /// `promises.claims`.
+    /// `promises.claims`. Serializability rules out write skew.
     pub(crate) fn with_invariants(mut self, base: &Scenario) -> Self {
+        let mut levels = self
+            .0
+            .iter()
+            .filter_map(|claim| Level::find(claim.checker()));
+        if levels.any(|level| {
+            matches!(
+                level,
+                Level::Serializable | Level::StrongSessionSerializable | Level::StrictSerializable
+            )
+        }) {
+            self.0.extend("write-skew".parse::<Claim>());
+        }
         // On a sharded ring, a reference node that coordinates an increment may not store the counter.
         if self.0.contains(&Claim::LINEARIZABLE)
             && !base.is_sharded()

@@ -73,7 +73,7 @@ static TABLE: &[Properties] = &[
     row("long-fork",      Objects::Opaque,           &[]),
     row("causal-reverse", Objects::Opaque,           &[]),
     row("wr",             Objects::Opaque,           &[]),
-    row("write-skew",     Objects::Opaque,           &[]),
+    row("write-skew",     Objects::Opaque,           &[Contended]),
 ];
 
 /// For a name that is not validated yet, and for a library user's own workload.

@@ -68,6 +68,22 @@ fn one_node_needs_no_procedure_that_takes_several() {
 }
 
 #[test]
+fn only_serializability_rules_out_write_skew() {
+    for (isolation, is_tested) in [("serializable", true), ("repeatable read", false)] {
+        let mut base = system(Path::new("postgresql")).unwrap().unwrap();
+        base.choose(crate::settings::of_data(serde_json::json!({"isolation": isolation})).unwrap())
+            .unwrap();
+        let trials = Standard::of(&base, &["txn", "insert"], &[]).unwrap().trials;
+        assert_eq!(
+            trials
+                .iter()
+                .any(|trial| trial.load.workload == "write-skew"),
+            is_tested
+        );
+    }
+}
+
+#[test]
 fn clock_jumps_await_a_slow_failover_and_spare_a_deposed_primary() {
     let clock_jumps = |name: &str| {
         let base = system(Path::new(name)).unwrap().unwrap();
