@@ -1,5 +1,6 @@
 //! The order of standard trials, their shares of `--time`, and estimates: pure.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -66,7 +67,8 @@ fn is_further(plan: &Scenario) -> bool {
 }
 
 impl Budget {
-    /// The lowest runs first. After those that find most come the shortest, so that each kind of bug gets its turn soon.
+    /// The lowest runs first. After those that find most come the short scripts, so that each kind of bug gets its turn soon.
+    /// In each group the longest leads, so that the labs end together.
     pub(crate) fn rank(&self, plan: &Scenario) -> impl Ord + use<> {
         let is_of_set = plan.policy().is_of_set;
         let at = FIRST
@@ -78,7 +80,12 @@ impl Budget {
             !plan.hits_only_workers(),
             at.unwrap_or(FIRST.len()),
             // The parts of a search must agree on it, whatever their machines.
-            (is_of_set && plan.rounds().is_none()).then(|| Self::default().estimate(plan, None)),
+            (is_of_set && plan.rounds().is_none()).then(|| {
+                (
+                    plan.is_directed(),
+                    Reverse(Self::default().estimate(plan, None)),
+                )
+            }),
         )
     }
 

@@ -200,9 +200,21 @@ impl Account {
         let faults = Faults::of(run);
         let first = findings.min_by_key(|finding| {
             let shape = Shape::of(&run.calls, finding);
-            let is_explained = faults.cause(&shape).is_some() || matches!(&shape, Shape::Lost { write, miss, .. } if faults.promotion(write, miss.ended).is_some());
-let (is_delete, distance) = shape.distance();
-(rank(finding), shape.rank(), is_delete, !is_explained, distance)
+            let is_explained = faults.cause(&shape).is_some()
+                || match &shape {
+                    Shape::Lost { write, miss, .. } => {
+                        faults.promotion(write, miss.ended).is_some()
+                    }
+                    _ => false,
+                };
+            let (is_delete, distance) = shape.distance();
+            (
+                rank(finding),
+                shape.rank(),
+                is_delete,
+                !is_explained,
+                distance,
+            )
         });
         Some(Self::of(run, first?))
     }
