@@ -148,7 +148,7 @@ pub(crate) struct FaultTable {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]
     old: BTreeMap<String, Word>,
-    /// With `kind = "rounds"`: the rounds, in order. None begins after `time`. Default: twenty, which the seed draws.
+    /// With `kind = "rounds"`: the rounds, in order. None begins after `time`. Default: 15, which the seed draws.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     round: Vec<super::effects::rounds::Round>,
     /// With `kind = "rounds"`: the values and kinds of fault that are not drawn, or `operations` for all procedures.

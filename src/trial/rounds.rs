@@ -87,6 +87,7 @@ impl Scenario {
                 has_quorums && has_leader && !facts.in_memory
             }
             Ingredient::Moment(When::Election) => has_quorums && has_leader,
+            Ingredient::Moment(When::PeerCatchUp) => nodes > 1 && !facts.needs_majority,
             Ingredient::Procedure(task @ (Task::Resize | Task::Upgrade)) => {
                 rounds.procedures == task.procedure().as_slice()
             }
@@ -165,8 +166,10 @@ impl Scenario {
             .zip(self.rounds_mut())
             .filter(|(_, rounds)| rounds.round.is_empty())
         {
+            // The first round measures how long a failover takes, which times the faults of the others.
+            let mut first = menu.failovers();
             for _ in 0..OF_ONE_CLUSTER {
-                let round = menu.draw(rng);
+                let round = first.take().as_ref().unwrap_or(&menu).draw(rng);
                 // A new member has no past, so a cluster that replaced them all the time would never get old.
                 if round.procedure == Task::Replace {
                     menu.0.remove(&Ingredient::Procedure(Task::Replace));

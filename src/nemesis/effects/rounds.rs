@@ -121,16 +121,19 @@ impl Ingredient {
                 (
                     Self::Victim(Who::OtherRole),
                     Self::Missed(_)
-                    | Self::Moment(When::Start | When::CatchUp)
+                    | Self::Moment(When::Start | When::CatchUp | When::PeerCatchUp)
                     | Self::Aftermath(Aftermath::VictimServes),
                 )
                 | (Self::Victim(Who::Leader), Self::Moment(When::Election))
-                | (Self::Missed(Missed::Nothing), Self::Moment(When::CatchUp))
+                | (
+                    Self::Missed(Missed::Nothing),
+                    Self::Moment(When::CatchUp | When::PeerCatchUp),
+                )
                 | (
                     Self::Procedure(Task::None | Task::Resize),
                     Self::Moment(When::AfterProcedure),
                 ) => false,
-                (Self::Victim(Who::Leader), Self::Missed(_) | Self::Moment(When::CatchUp))
+                (Self::Victim(Who::Leader), Self::Moment(When::CatchUp))
                 | (Self::Procedure(Task::Replace), Self::On(Who::Leader)) => elects,
                 (Self::Procedure(task), Self::Moment(When::InsideProcedure)) => {
                     matches!(task, Task::Action(_))
@@ -174,6 +177,22 @@ impl Menu {
             .into_iter()
             .cloned()
             .fold(Round::default(), Round::with)
+    }
+
+    /// Only the rounds that pause or partition the leader of a whole cluster until it is deposed. None if it has no such round.
+    pub(crate) fn failovers(&self) -> Option<Self> {
+        let mut menu = self.clone();
+        menu.0.retain(|one| match one {
+            Ingredient::Victim(who) => *who == Who::Leader,
+            Ingredient::Missed(missed) => *missed == Missed::Nothing,
+            Ingredient::Fault(blow) => matches!(blow, Blow::Pause | Blow::Partition),
+            Ingredient::Moment(moment) => *moment == When::Steady,
+            Ingredient::Length(length) => *length == Length::Noticed,
+            _ => true,
+        });
+        self.0
+            .contains(&Ingredient::Moment(When::Election))
+            .then_some(menu)
     }
 
     /// An ingredient of the round that it lacks, or that does not go with an earlier one.

@@ -54,7 +54,7 @@ impl Who {
     pub(crate) const ALL: [Self; 3] = [Self::Follower, Self::Leader, Self::OtherRole];
 }
 
-/// What the victim misses behind a partition, before its fault.
+/// What the victim misses behind a partition, before its fault. A follower stands in for a leader that cannot fail over.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -100,6 +100,8 @@ pub(crate) enum When {
     Start,
     /// As the victim returns from its partition.
     CatchUp,
+    /// As another follower returns, which was partitioned in its place. The aftermath takes that follower.
+    PeerCatchUp,
     /// While the leader is partitioned.
     Election,
     /// While the action runs.
@@ -109,10 +111,11 @@ pub(crate) enum When {
 }
 
 impl When {
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 7] = [
         Self::Steady,
         Self::Start,
         Self::CatchUp,
+        Self::PeerCatchUp,
         Self::Election,
         Self::InsideProcedure,
         Self::AfterProcedure,
@@ -190,7 +193,7 @@ pub(crate) enum Length {
     /// It ends before the cluster notices it.
     #[default]
     Brief,
-    /// Longer than a failover takes.
+    /// Up to three times as long as a failover takes, so that leases and sessions can expire.
     Noticed,
     /// Brief, and three times in a row.
     Repeated,

@@ -149,6 +149,16 @@ impl<'a, B: Backend> Operator<'a, B> {
         victim
     }
 
+    /// The node that is partitioned before the fault.
+    fn absentee(&self, victim: usize, moment: When) -> usize {
+        let (scene, leader) = (&self.director.scene, self.director.leader);
+        if moment != When::PeerCatchUp && (leader != Some(victim) || self.elects()) {
+            return victim;
+        }
+        let apart = [&[victim], leader.as_slice(), &self.outdated].concat();
+        scene.others(&apart).pop().unwrap_or(victim)
+    }
+
     async fn play(&mut self, round: &Round, compares: bool) -> Result<(), End> {
         self.director.turn_to(Moment::Load).await?;
         self.write().await;
@@ -164,22 +174,33 @@ impl<'a, B: Backend> Operator<'a, B> {
         if is_early && !is_light {
             self.proceed(round).await?;
         }
-        let victim = self.victim(round.victim);
-        Box::pin(self.miss(victim, round.missed)).await?;
+        let mut victim = self.victim(round.victim);
+        let absent = self.absentee(victim, moment);
+        Box::pin(self.miss(absent, round.missed)).await?;
+        if absent != victim && round.victim == Who::Leader {
+            // There may have been an election.
+            victim = self.victim(Who::Leader);
+        }
         if round.load == Pressure::Large {
             self.fill().await;
         }
         if is_early && is_light {
             self.proceed(round).await?;
         }
-        if !matches!(moment, When::CatchUp | When::Start) && self.director.cut.is_some() {
+        let stays_away = match moment {
+            When::CatchUp | When::Start => absent == victim,
+            When::PeerCatchUp => absent != victim,
+            _ => false,
+        };
+        if !stays_away && self.director.cut.is_some() {
             self.heal_and_settle().await?;
         }
         Box::pin(self.strike(round, moment, victim)).await?;
         self.steering().surges.set(false);
         self.inspect(compares).await?;
         if round.aftermath != Aftermath::Nothing {
-            Box::pin(self.follow_up(round.aftermath, victim)).await?;
+            let node = if stays_away { absent } else { victim };
+            Box::pin(self.follow_up(round.aftermath, node)).await?;
             self.inspect(compares).await?;
         }
         self.press(Pressure::Steady);

@@ -39,7 +39,7 @@ impl<B: Backend> Operator<'_, B> {
             .leader
             .filter(|leader| *leader != victim && self.elects());
         if moment == When::Election && leader.is_none()
-            || moment == When::CatchUp && self.director.cut.is_none()
+            || matches!(moment, When::CatchUp | When::PeerCatchUp) && self.director.cut.is_none()
         {
             (moment, self.played().moment) = (When::Steady, When::Steady);
         }
@@ -65,6 +65,8 @@ impl<B: Backend> Operator<'_, B> {
                 .map(|()| (Moment::Load, Duration::ZERO))?,
             When::InsideProcedure => (Moment::Compaction, POLL / 3),
             When::CatchUp => (Moment::CatchUp, POLL * 2),
+            // A donor may have to write a snapshot first.
+            When::PeerCatchUp => (Moment::Compaction, POLL * 2),
             When::Election => (Moment::Election, self.failover()),
         };
         if round.fault.is_at_call() {
@@ -83,7 +85,7 @@ impl<B: Backend> Operator<'_, B> {
                 )
                 .await?;
         }
-        if moment == When::CatchUp {
+        if self.director.cut.is_some() {
             self.director.tell("the partition healed".to_owned());
         }
         let moved = match leader.filter(|_| moment == When::Election) {
@@ -185,7 +187,7 @@ impl<B: Backend> Operator<'_, B> {
             1
         } {
             let lasts = if round.length == Length::Noticed {
-                self.failover() * 3 / 2
+                self.failover() * 3 / 2 + self.up_to(self.failover() * 3 / 2)
             } else {
                 self.up_to(POLL / 2)
             };
@@ -268,6 +270,9 @@ impl<B: Backend> Operator<'_, B> {
                 .await
         {
             self.round.failover = Some(self.now() - begun);
+            scene
+                .within(self.up_to(self.failover() * 2), |_| false)
+                .await;
         } else {
             scene.within(lasts, |_| false).await;
         }
