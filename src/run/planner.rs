@@ -20,6 +20,7 @@ use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::store;
 use crate::trial::Scenario;
+use crate::trial::claim::Claim;
 use crate::trial::evidence::GapKind;
 use crate::trial::situation::Situations;
 
@@ -166,10 +167,12 @@ impl<'a> Planner<'a> {
     fn fitted(&self, plan: &Scenario, pace: &Pace, now: Duration) -> Scenario {
         let budget = self.campaign.budget;
         let mut fitted = budget.fitted(plan, pace, self.left(now));
-        // The same bug would end most of the others too.
-        let failed = self
-            .of_set(plan)
-            .filter(|run| run.word() == Word::Violated && run.rounds().is_some());
+        // The same bug would end most of the others too. One that only a side workload shows hides no other.
+        let failed = self.of_set(plan).filter(|run| {
+            run.word() == Word::Violated
+                && run.rounds().is_some()
+                && breaks_main_workload(plan, run)
+        });
         if let Some(time) = fitted.rounds_mut().and_then(|all| all.time.as_mut()) {
             time.0 = Duration::from_secs((time.0.as_secs() >> failed.count().min(3)).max(1));
         }
@@ -440,6 +443,15 @@ fn is_same_set(one: &Scenario, other: &Scenario) -> bool {
     one.policy().is_of_set && other.policy().is_of_set && mode(one) == mode(other)
 }
 
+fn breaks_main_workload(plan: &Scenario, run: &RunVerdict) -> bool {
+    let main = &plan.each_workload()[0];
+    let is_beside =
+        |claim: Claim| plan.expect.contains_key(&claim) && !main.expect.contains_key(&claim);
+    run.claims
+        .iter()
+        .any(|one| run.breaks(one) && !one.claim.parse().is_ok_and(is_beside))
+}
+
 /// Whether another attempt may decide what this one did not.
 fn is_open(plan: &Scenario, verdict: &RunVerdict) -> bool {
     // The fault need not count for a second try to be worth it.
@@ -482,6 +494,30 @@ mod tests {
     use super::*;
     use crate::trial::catalog::built_in;
     use crate::trial::scenario::Purpose;
+
+    #[test]
+    fn a_bug_of_leases_does_not_shorten_other_rounds() {
+        let mut plan = built_in("standard/rounds/").remove(0).plan;
+        plan.load.beside = vec!["lease".to_owned()];
+        plan.expect =
+            serde_json::from_value(serde_json::json!({"leases": "held", "linearizable": "held"}))
+                .unwrap();
+        let shortens = |claim: &str| {
+            let claims =
+                serde_json::json!([{"claim": claim, "verdict": "violated", "expected": "held"}]);
+            let run = RunVerdict {
+                status: Status::Violated,
+                exit_code: 1,
+                claims: serde_json::from_value(claims).unwrap(),
+                ..RunVerdict::default()
+            };
+            breaks_main_workload(&plan, &run)
+        };
+        assert_eq!(
+            ["leases", "linearizable", "no-crash"].map(shortens),
+            [false, true, true]
+        );
+    }
 
     #[test]
     fn an_allowed_anomaly_does_not_prevent_a_repeat() {
