@@ -102,7 +102,7 @@ struct Record {
 }
 
 /// The trial with the rounds that its seed draws.
-fn with_rounds(plan: &Scenario) -> Scenario {
+pub(crate) fn with_rounds(plan: &Scenario) -> Scenario {
     let mut drawn = plan.clone();
     drawn.draw_rounds(&mut recorder::Seeds::new(plan.seed).source(&plan.name));
     drawn

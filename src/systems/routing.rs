@@ -271,9 +271,11 @@ impl Router {
             self.believe(leader);
         }
         let anywhere = anywhere || !self.has_leader;
+        let own = self.member(self.slot);
         match self.route {
-            Route::Leader if !self.has_leader => self.member(self.slot),
-            Route::Pinned if anywhere => self.member(self.slot),
+            _ if self.directory.steering.spreads.is_on() && self.directory.roster.has(own) => own,
+            Route::Leader if !self.has_leader => own,
+            Route::Pinned if anywhere => own,
             Route::Random if anywhere => self.at_random(),
             Route::Leader | Route::Pinned | Route::Random => self.belief(),
         }
@@ -386,6 +388,30 @@ mod tests {
         assert_eq!(refused_by_n1(), [1, 1, 0, 1, 1, 0]);
         directory.cut_off(&[]);
         assert_eq!(refused_by_n1(), [1; 6]);
+    }
+
+    #[test]
+    fn spread_clients_ask_each_member_even_if_it_is_cut_off() {
+        let clientele = Clientele {
+            workload: "register",
+            route: Route::Leader,
+            slots: 3,
+            seed: 1,
+        };
+        let directory = Arc::<Directory>::default();
+        let routing = Routing::new(
+            ["n1", "n2", "n3"].map(Arc::from),
+            clientele,
+            Arc::clone(&directory),
+        )
+        .among_equals(true);
+        let asked = || [0, 1, 2].map(|slot| routing.open(slot, 0).choose(None, false));
+        directory.cut_off(&[1]);
+        assert_eq!(asked(), [0, 0, 0]);
+        directory.steering.spreads.set(true);
+        assert_eq!(asked(), [0, 1, 2]);
+        directory.roster.absent().insert(2);
+        assert_eq!(asked(), [0, 1, 0]);
     }
 
     #[test]

@@ -25,6 +25,8 @@ pub(crate) struct Steering {
     pub awaits_writes: std::sync::Arc<()>,
     /// Hardly anything is enqueued, so that queues run empty.
     pub drains: Switch,
+    /// Each client asks a member of its own.
+    pub spreads: Switch,
     /// Large values are written.
     pub grows: Switch,
     /// As the keys of `[load]`.

@@ -33,6 +33,8 @@ pub(crate) enum Objects {
     Accounts,
     /// Leases, which expire unless they are renewed in time.
     Leases,
+    /// Keys whose changes are watched.
+    Streams,
     /// Objects that only the workload's own checkers know.
     Opaque,
 }
@@ -56,7 +58,7 @@ static TABLE: &[Properties] = &[
     row("set",            Objects::Sets,             &[Standard, Beside]),
     row("log",            Objects::Opaque,           &[Standard, Beside]),
     row("queue",          Objects::Opaque,           &[Standard, Beside]),
-    row("watch",          Objects::Opaque,           &[Beside]),
+    row("watch",          Objects::Streams,          &[Beside]),
     row("lease",          Objects::Leases,           &[Beside]),
     row("append",         Objects::Lists,            &[Standard, Contended, Beside]),
     row("ranges",         Objects::Opaque,           &[Contended, Apart]),

@@ -5,8 +5,14 @@ use super::load::Load;
 use crate::systems::workload::{Objects, Properties, Suite};
 use crate::trial::claim::Claim;
 
-/// The clients of each workload beside the main one.
-pub(crate) const CLIENTS: u32 = 3;
+/// The clients of a workload beside the main one: one for each of three members. Watchers need publishers too.
+fn clients(workload: &str) -> u32 {
+    if Objects::of(workload) == Objects::Streams {
+        6
+    } else {
+        3
+    }
+}
 
 impl Load {
     /// The main workload, and then those beside it.
@@ -15,12 +21,14 @@ impl Load {
             let (keys, writes_per_key, read_percent) = match Objects::of(workload) {
                 Objects::Lists | Objects::Counters => (4, 24, 30),
                 Objects::Sets => (2, 50, 5),
+                // Each new key opens new watches.
+                Objects::Streams => (2, 50, 50),
                 // A broker is slow to create a topic.
                 _ => (2, 100_000, 35),
             };
             Self {
                 workload: workload.clone(),
-                clients: CLIENTS,
+                clients: clients(workload),
                 keys,
                 writes_per_key,
                 read_percent: Some(read_percent),
@@ -37,7 +45,7 @@ impl Load {
     }
 
     pub(crate) fn clients_beside(&self) -> u32 {
-        self.beside.iter().map(|_| CLIENTS).sum()
+        self.beside.iter().map(|workload| clients(workload)).sum()
     }
 
     pub(crate) fn workloads(&self) -> impl Iterator<Item = &String> {
@@ -115,7 +123,7 @@ impl Scenario {
             } else if !Properties::of(workload).runs_with(&self.system.operations()) {
                 "the client lacks its operations; see `schism list workloads`"
             } else if load.clients <= load.clients_beside() {
-                "each such workload takes three clients; raise load.clients"
+                "each such workload takes three clients, and watch six; raise load.clients"
             } else {
                 continue;
             };

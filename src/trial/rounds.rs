@@ -78,6 +78,7 @@ impl Scenario {
                 .load
                 .workloads()
                 .any(|workload| Properties::of(workload).owns("dequeue", None)),
+            Ingredient::Spread(_) => has_leader && system.equals && !system.client.chooses,
             Ingredient::Victim(Who::Leader) | Ingredient::On(Who::Leader) => has_leader,
             Ingredient::Victim(Who::OtherRole) => self.node_count() > nodes,
             Ingredient::On(Who::OtherRole) => false,
@@ -239,6 +240,7 @@ fn all(system: &SystemFile) -> Vec<Ingredient> {
     [
         &Vec::from_iter(tasks.map(Ingredient::Procedure))[..],
         &[false, true].map(Ingredient::Thrice),
+        &[false, true].map(Ingredient::Spread),
         &Pressure::ALL.map(Ingredient::Load),
         &Who::ALL.map(Ingredient::Victim),
         &Missed::ALL.map(Ingredient::Missed),
@@ -270,6 +272,7 @@ fn kind_of(one: &Ingredient) -> Option<Kind> {
 fn names(one: &Ingredient) -> Vec<String> {
     let groups: &[&str] = match one {
         Ingredient::Procedure(Task::None) => return Vec::new(),
+        Ingredient::Spread(true) => &["spread"],
         Ingredient::Procedure(Task::Action(_)) => &["operations", "actions", "action"],
         Ingredient::Procedure(_) => &["operations"],
         Ingredient::Missed(Missed::Election | Missed::Everything) => &["partition"],

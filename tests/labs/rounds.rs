@@ -30,6 +30,31 @@ fn a_round_finds_what_needs_all_its_ingredients() {
 }
 
 #[test]
+fn a_round_kills_the_leader_as_a_follower_catches_up() {
+    let place = run(RAFT, &[], "--plan --only rounds", 0, &[]);
+    place.file("t.toml", "name = 't'\nsystem = 'system.toml'\nload = { workload = 'register', clients = 6, rate = 50, time = '2m', until-recovered = true }\n\
+         fault = [{ kind = 'rounds', target = 'random', at = '1s', round = [{ victim = 'leader', missed = 'writes', fault = 'kill', moment = 'peer-catch-up' }] }]");
+    output(
+        0,
+        place
+            .command("run t.toml --into out")
+            .envs(std::env::vars()),
+    );
+    let verdict: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(place.0.join("out/t-s1/verdict.json")).unwrap())
+            .unwrap();
+    let hit = |fault: &str| {
+        let mut all = verdict["faults"].as_array().unwrap().iter();
+        all.find(|one| one["fault"] == fault).unwrap()["done"].clone()
+    };
+    let (absent, killed) = (&hit("partition")["groups"][0][0], &hit("kill")["nodes"][0]);
+    assert!(
+        absent.is_string() && killed.is_string() && absent != killed,
+        "{verdict}"
+    );
+}
+
+#[test]
 fn drawn_rounds_find_forgotten_deletes() {
     finds(
         STORE,

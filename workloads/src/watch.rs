@@ -2,7 +2,7 @@
 //!
 //! Each process continues after the last revision that it got. A new one, or one whose revision was
 //! compacted, starts after the newest revision that any client knows, which its node may not have yet.
-//! Up to a quarter of the processes only watch: a publish that times out would end their streams.
+//! Some processes only watch: a publish that times out would end their streams.
 
 use std::collections::{HashMap, HashSet};
 
@@ -49,13 +49,20 @@ impl Generator for Streams {
     fn next(&mut self, ctx: &mut Context<'_>) -> Next {
         let place = self.keys.pick(ctx.rng);
         let key = self.keys.at(place);
-        let has_room = self.watchers.len() < ctx.total.div_ceil(4);
+        // The first three are at different nodes, if clients are pinned.
+        let has_room = self.watchers.len() < ctx.total.div_ceil(4).max(3.min(ctx.total / 2));
+        let recruit = ctx
+            .free
+            .iter()
+            .filter(|process| has_room && !self.watchers.contains(process))
+            .min()
+            .copied();
         let free = ctx.free.iter().copied();
         if key.state.newest > 0
             && percent(ctx.rng, self.watch_percent)
             && let Some(process) = free
                 .clone()
-                .filter(|process| has_room || self.watchers.contains(process))
+                .filter(|process| Some(*process) == recruit || self.watchers.contains(process))
                 .choose(ctx.rng)
         {
             self.watchers.insert(process);
@@ -72,6 +79,10 @@ impl Generator for Streams {
         else {
             return Next::Wait { until: None };
         };
+        // One of several keys is never retired, since some bugs need an old watch and others a new one.
+        if place == 1 {
+            key.changes = 0;
+        }
         Next::Invoke(
             process,
             on(

@@ -31,6 +31,9 @@ pub(crate) struct Round {
     /// The load. Default: `steady`.
     #[serde(skip_serializing_if = "is_default")]
     pub load: Pressure,
+    /// Whether each member has clients of its own, whatever happens to it. It needs `equals` and a leader, which they follow otherwise.
+    #[serde(skip_serializing_if = "is_default")]
+    pub spread: bool,
     /// The node that gets the fault. Default: `follower`.
     #[serde(skip_serializing_if = "is_default")]
     pub victim: Who,
@@ -66,6 +69,7 @@ pub(crate) struct Round {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Ingredient {
     Load(Pressure),
+    Spread(bool),
     Victim(Who),
     Missed(Missed),
     Procedure(Task),
@@ -211,6 +215,7 @@ impl Round {
     pub(crate) fn with(mut self, ingredient: Ingredient) -> Self {
         match ingredient {
             Ingredient::Load(value) => self.load = value,
+            Ingredient::Spread(value) => self.spread = value,
             Ingredient::Victim(value) => self.victim = value,
             Ingredient::Missed(value) => self.missed = value,
             Ingredient::Procedure(value) => self.procedure = value,
@@ -224,9 +229,10 @@ impl Round {
         self
     }
 
-    pub(crate) fn values(&self) -> [Ingredient; 10] {
+    pub(crate) fn values(&self) -> [Ingredient; 11] {
         [
             Ingredient::Load(self.load),
+            Ingredient::Spread(self.spread),
             Ingredient::Victim(self.victim),
             Ingredient::Missed(self.missed),
             Ingredient::Procedure(self.procedure.clone()),

@@ -1,6 +1,6 @@
 //! Runs several workloads at once. Each process stays with one of them, and the main one gets half of the invocations.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 use checkers::history::{Kind, Op, Process};
 use rand::RngExt;
@@ -11,12 +11,13 @@ use crate::trial::load::Load;
 struct Lane {
     workload: Box<dyn Generator>,
     seats: usize,
-    taken: usize,
 }
 
 struct Mixture {
     lanes: Vec<Lane>,
     seated: HashMap<Process, usize>,
+    /// The lanes of the next processes. A lane has adjacent slots, and so clients at each node.
+    vacant: VecDeque<usize>,
 }
 
 pub(super) fn with_others(
@@ -33,10 +34,15 @@ pub(super) fn with_others(
             .take()
             .unwrap_or_else(|| load.build_for(shards).generator),
         seats: load.clients as usize,
-        taken: 0,
     });
+    let lanes = Vec::from_iter(lanes);
     Box::new(Mixture {
-        lanes: lanes.collect(),
+        vacant: lanes
+            .iter()
+            .enumerate()
+            .flat_map(|(at, lane)| vec![at; lane.seats])
+            .collect(),
+        lanes,
         seated: HashMap::new(),
     })
 }
@@ -44,14 +50,15 @@ pub(super) fn with_others(
 impl Generator for Mixture {
     fn next(&mut self, ctx: &mut Context<'_>) -> Next {
         let lanes = &mut self.lanes;
-        for process in ctx.free {
-            self.seated.entry(*process).or_insert_with(|| {
-                let at = (0..lanes.len())
-                    .min_by_key(|at| lanes[*at].taken * 1000 / lanes[*at].seats)
-                    .unwrap_or(0);
-                lanes[at].taken += 1;
-                at
-            });
+        let mut new = Vec::from_iter(
+            ctx.free
+                .iter()
+                .filter(|process| !self.seated.contains_key(process)),
+        );
+        new.sort_unstable();
+        for process in new {
+            self.seated
+                .insert(*process, self.vacant.pop_front().unwrap_or(0));
         }
         let first = if ctx.rng.random() {
             0
@@ -86,8 +93,71 @@ impl Generator for Mixture {
         };
         lane.workload.update(ctx, op);
         if op.kind == Kind::Info {
-            lane.taken -= 1;
-            self.seated.remove(&op.process);
+            self.vacant.extend(self.seated.remove(&op.process));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use checkers::history::Value;
+    use rand::SeedableRng;
+
+    use super::*;
+
+    #[test]
+    fn a_workload_keeps_adjacent_slots_when_its_processes_time_out() {
+        let load = Load {
+            workload: "register".to_owned(),
+            beside: vec!["set".to_owned(), "watch".to_owned()],
+            clients: 12,
+            ..Load::default()
+        };
+        let mut mixture = with_others(load.build_for(1).generator, &load, 1);
+        let (mut slots, mut nodes) = (
+            Vec::from_iter((0..12).map(Process::Client)),
+            BTreeMap::<_, BTreeSet<_>>::new(),
+        );
+        let rng = &mut rand::rngs::ChaCha8Rng::seed_from_u64(1);
+        for turn in 0..2000_u32 {
+            let ctx = &mut Context {
+                now: 0,
+                free: &slots.clone(),
+                total: 12,
+                rng,
+            };
+            let Next::Invoke(process, call) = mixture.next(ctx) else {
+                panic!("all are free")
+            };
+            let slot = slots.iter().position(|one| *one == process).unwrap();
+            nodes.entry(call.f.to_string()).or_default().insert(slot);
+            let kind = if turn % 7 == 0 && call.f != "watch" {
+                Kind::Info
+            } else {
+                Kind::Ok
+            };
+            mixture.update(
+                ctx,
+                &Op {
+                    index: 0,
+                    time: 0,
+                    process,
+                    kind,
+                    f: call.f,
+                    key: call.key,
+                    value: Value::Int(turn.into()),
+                    node: None,
+                    error: None,
+                },
+            );
+            if kind == Kind::Info {
+                slots[slot] = Process::Client(12 + turn);
+            }
+        }
+        assert_eq!(nodes["write"], [0, 1, 2].into());
+        assert_eq!(nodes["add"], [3, 4, 5].into());
+        assert_eq!(nodes["watch"].len(), 3);
     }
 }

@@ -53,6 +53,33 @@ fn each_workload_with_a_promise_meets_rounds() {
 }
 
 #[test]
+fn a_cluster_begins_with_a_failover_and_every_drawn_round_is_valid() {
+    use crate::nemesis::effects::rounds::{Length, When, Who};
+    for (name, elects) in [("etcd", true), ("postgresql", false)] {
+        let base = system(Path::new(name)).unwrap().unwrap();
+        let set = Standard::of(&base, &["read", "write"], &["rounds".to_owned()]).unwrap();
+        let clusters = Vec::from_iter(set.trials.iter().map(|trial| {
+            let drawn = crate::run::with_rounds(trial);
+            drawn.validate().unwrap();
+            drawn.rounds().unwrap().round.clone()
+        }));
+        assert_eq!(
+            clusters
+                .iter()
+                .all(|all| (all[0].victim, all[0].length) == (Who::Leader, Length::Noticed)),
+            elects
+        );
+        let all = clusters.concat();
+        assert!(
+            all.iter()
+                .any(|one| (one.victim, one.moment) == (Who::Leader, When::PeerCatchUp)),
+            "{name}"
+        );
+        assert_eq!(all.iter().any(|one| one.spread), name == "etcd");
+    }
+}
+
+#[test]
 fn one_node_needs_no_procedure_that_takes_several() {
     for name in ["postgresql", "etcd", "zookeeper"] {
         let mut base = system(Path::new(name)).unwrap().unwrap();

@@ -33,6 +33,11 @@ impl Pressure {
         Self::Large,
         Self::Drain,
     ];
+
+    /// Whether it is meant to have few operations.
+    pub(crate) fn is_thin(self) -> bool {
+        matches!(self, Self::Quiet | Self::Trickle)
+    }
 }
 
 /// A node, by its role when it is chosen.

@@ -53,7 +53,9 @@ impl<'a, B: Backend> Operator<'a, B> {
             self.director.tally.coverage.episodes += 1;
             self.results.rounds.push(round.clone());
             self.results.rounds_begun_ms.push(self.stamp());
+            self.steering().spreads.set(round.spread);
             ended = Box::pin(self.play(round, compares)).await;
+            self.steering().spreads.set(false);
             self.press(Pressure::Steady);
             if ended.is_err() {
                 break;
@@ -198,6 +200,11 @@ impl<'a, B: Backend> Operator<'a, B> {
         Box::pin(self.strike(round, moment, victim)).await?;
         self.steering().surges.set(false);
         self.inspect(compares).await?;
+        if round.spread && !round.load.is_thin() {
+            // Only its own clients show what a member has done to their streams and sessions, and a restart would end those.
+            let burst = self.write_beside(&[], WRITES.1 / 2, self.patience() / 8);
+            self.steering().surges.during(burst).await;
+        }
         if round.aftermath != Aftermath::Nothing {
             let node = if stays_away { absent } else { victim };
             Box::pin(self.follow_up(round.aftermath, node)).await?;

@@ -1,6 +1,7 @@
 //! The fault of a round, at its moment.
 
 use std::cell::Cell;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::RngExt;
@@ -262,6 +263,9 @@ impl<B: Backend> Operator<'_, B> {
             && round.length == Length::Noticed
             && self.director.leader == Some(victim)
             && self.elects();
+        // The load does not idle while there may be two leaders, or while its packets are the target.
+        let needs_traffic = matches!(round.fault, Blow::Slow | Blow::Loss) && !round.load.is_thin();
+        let _busy = (deposes || needs_traffic).then(|| Arc::clone(&self.steering().awaits_writes));
         if life.has_missed.get() {
             self.played().fault = Blow::None;
         } else if deposes
@@ -277,6 +281,7 @@ impl<B: Backend> Operator<'_, B> {
             scene.within(lasts, |_| false).await;
         }
         scene.end(&life).await;
+        scene.within(POLL * 3 * u32::from(deposes), |_| false).await;
         scene.goes_on()
     }
 }
