@@ -247,6 +247,14 @@ impl<'a> Aim<'a> {
         Vec::from_iter(leads.iter().map(|leads| self.trap(moment, *leads, chain)))
     }
 
+    /// A trap for the next call of the load, even if that has had its crash.
+    pub(super) fn any_call(&mut self, leads: bool) -> Trap {
+        Trap {
+            except: Vec::new(),
+            ..self.traps(Moment::Load, &[leads], Some(0)).remove(0)
+        }
+    }
+
     fn trap(&mut self, moment: Moment, leads: bool, chain: Option<usize>) -> Trap {
         let fails = self.by == Harm::DiskError;
         let needs_tear = moment == Moment::TornWrite;

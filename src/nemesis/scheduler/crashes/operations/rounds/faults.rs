@@ -66,8 +66,7 @@ impl<B: Backend> Operator<'_, B> {
                 .map(|()| (Moment::Load, Duration::ZERO))?,
             When::InsideProcedure => (Moment::Compaction, POLL / 3),
             When::CatchUp => (Moment::CatchUp, POLL * 2),
-            // A donor may have to write a snapshot first.
-            When::PeerCatchUp => (Moment::Compaction, POLL * 2),
+            When::PeerCatchUp => (Moment::Load, POLL * 2),
             When::Election => (Moment::Election, self.failover()),
         };
         if round.fault.is_at_call() {
@@ -118,9 +117,33 @@ impl<B: Backend> Operator<'_, B> {
             if moment == When::InsideProcedure && has_ended.get() && hit.is_none() {
                 self.played().moment = When::AfterProcedure;
             }
+            if round.fault.is_at_call() && hit.is_none() {
+                return Box::pin(self.strike_late(round, victim)).await;
+            }
             self.inflict(round, victim, during, hit).await
         };
         tokio::join!(action, Box::pin(fault)).1.and(moved)
+    }
+
+    /// The victim came to no crash point of its moment, which has passed. It gets its fault at any call.
+    async fn strike_late(&mut self, round: &Round, victim: usize) -> Result<(), End> {
+        if matches!(self.played().moment, When::CatchUp | When::PeerCatchUp) {
+            self.played().moment = When::Steady;
+        }
+        let mut hit = None;
+        if round.load != Pressure::Quiet {
+            let _awaited = Arc::clone(&self.steering().awaits_writes);
+            let trap = self
+                .director
+                .aim
+                .any_call(self.director.leader == Some(victim));
+            self.scene().hosts.arm(victim, trap).await?;
+            hit = self
+                .director
+                .sprung(victim, Moment::Load, self.patience() / 8)
+                .await?;
+        }
+        self.inflict(round, victim, Moment::Load, hit).await
     }
 
     async fn strike_start(&mut self, round: &Round, victim: usize) -> Result<(), End> {
