@@ -131,8 +131,10 @@ pub(crate) struct Runner<'a> {
     settings: Settings<'a>,
     slots: BTreeMap<usize, Slot>,
     slots_made: usize,
-    /// Jobs that wait for room, each with whether it must run alone.
-    waiting: VecDeque<(Job, bool)>,
+    /// Jobs that wait for room.
+    waiting: VecDeque<Job>,
+    /// Repeats that must run alone. They come last, since all other labs would idle until the longest run has ended.
+    deferred: VecDeque<Job>,
     done: VecDeque<Done>,
     /// The runs that wait for their control runs.
     controlled: Vec<Done>,
@@ -170,6 +172,7 @@ impl<'a> Runner<'a> {
             slots: BTreeMap::new(),
             slots_made: 0,
             waiting: VecDeque::new(),
+            deferred: VecDeque::new(),
             done: VecDeque::new(),
             controlled: Vec::new(),
             layers: Vec::new(),
@@ -196,8 +199,7 @@ impl<'a> Runner<'a> {
     pub(crate) fn all(&mut self, jobs: Vec<Job>) -> Result<Vec<Done>, RunnerError> {
         let places = Vec::from_iter(jobs.iter().map(|job| job.directory.clone()));
         let position = |done: &Done| places.iter().position(|place| *place == done.job.directory);
-        self.waiting
-            .extend(jobs.into_iter().map(|job| (job, false)));
+        self.waiting.extend(jobs);
         while self.done.iter().filter_map(position).count() < places.len()
             && self.advance(&mut |_, _| Ok(None))?
         {}
@@ -246,17 +248,23 @@ impl<'a> Runner<'a> {
                     free.map_or(&Cluster::default(), |(_, slot)| &slot.cluster),
                     self.now(),
                 )?;
-                self.waiting.extend(job.map(|job| (job, false)));
+                self.waiting.extend(job);
             }
             let free = free.map(|(id, _)| *id);
-            let Some((job, is_alone)) = self.waiting.pop_front() else {
-                break;
-            };
-            let is_alone = is_alone || !has_own_hosts(&job.plan);
+            let is_alone = self
+                .waiting
+                .front()
+                .is_none_or(|job| !has_own_hosts(&job.plan));
             if is_alone && self.running().next().is_some() {
-                self.waiting.push_front((job, is_alone));
                 break;
             }
+            let Some(job) = self
+                .waiting
+                .pop_front()
+                .or_else(|| self.deferred.pop_front())
+            else {
+                break;
+            };
             self.start(free, job, is_alone)?;
         }
         if self.running().next().is_none() {
@@ -500,7 +508,7 @@ impl Labs for Runner<'_> {
 
     fn repeat(&mut self, job: Job) -> Result<(), RunnerError> {
         set_aside(&job.directory)?;
-        self.waiting.push_back((job, false));
+        self.waiting.push_back(job);
         Ok(())
     }
 
@@ -517,7 +525,8 @@ impl Labs for Runner<'_> {
     fn abandon(&mut self) -> Result<(), RunnerError> {
         let running = self.running().map(|running| running.job.directory.clone());
         let mut places = Vec::from_iter(running);
-        places.extend(self.waiting.drain(..).map(|(job, _)| job.directory));
+        let queued = self.waiting.drain(..).chain(self.deferred.drain(..));
+        places.extend(queued.map(|job| job.directory));
         self.controlled.clear();
         self.close();
         Ok(places.iter().try_for_each(|place| store::remove(place))?)

@@ -28,13 +28,16 @@ impl Runner<'_> {
             self.repeat(job)?;
         } else if goes_on && deserves_repeat && done.verdict.has_only_gaps() {
             self.board.erase();
-            tracing::warn!("{} decided nothing, and is repeated alone", job.plan.name);
+            tracing::warn!(
+                "{} decided nothing, and is repeated alone in the end",
+                job.plan.name
+            );
             set_aside(&job.directory)?;
             let mut job = done.job;
             if job.tenancy == Tenancy::Later {
                 job.tenancy = Tenancy::First;
             }
-            self.waiting.push_back((job, true));
+            self.deferred.push_back(job);
         } else if let Some(at) = controlled {
             let mut run = self.controlled.remove(at);
             run.verdict.recall(&run.job.directory, Default::default());
@@ -53,7 +56,7 @@ impl Runner<'_> {
             };
             store::make(&control.directory)?;
             self.retire_cluster(&done);
-            self.waiting.push_front((control, false));
+            self.waiting.push_front(control);
             self.controlled.push(done);
         } else {
             self.done.push_back(done);
