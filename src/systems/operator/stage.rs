@@ -179,10 +179,11 @@ impl Stage {
                 .map(|_| String::new())
                 .map_err(|why| wrong(doing, &node.name, why));
         }
-        let limit = if name == "install" {
-            INSTALL_LIMIT
-        } else {
-            STEP_LIMIT
+        let limit = match name {
+            "install" => INSTALL_LIMIT,
+            // It may create the data directory, under the tracer and beside other labs.
+            "start" => STEP_LIMIT * 4,
+            _ => STEP_LIMIT,
         };
         let run = match name {
             "start" | "wipe" => step.run.clone(),
