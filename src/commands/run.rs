@@ -336,6 +336,10 @@ fn run_trials(
         || args.trials.is_narrowed()
         || args.fail_fast
         || args.time.is_some());
+    // The parts of a campaign must agree on its runs, whatever their machines.
+    if is_whole && args.seeds.is_none() && args.common.partition.is_none() && !args.reuse_cluster {
+        budget.split(&mut plans, checkers::cores());
+    }
     let follow_up = args
         .follow_up
         .unwrap_or(std::time::Duration::from_secs(120) * u32::from(is_whole));

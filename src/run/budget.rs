@@ -52,6 +52,8 @@ pub(crate) struct Budget {
     pub tried: Tried,
     /// How many runs share it.
     pub shares: u32,
+    /// Whether two clusters share the rounds of each one.
+    pub is_split: bool,
 }
 
 /// What an earlier campaign has done, and so comes last.
@@ -74,7 +76,12 @@ impl Budget {
         let at = FIRST
             .iter()
             .position(|name| is_of_set && *name == plan.short_name());
+        // With that many labs, only the longest trials decide the time. Others wait for a measured failover.
+        let length = self
+            .is_split
+            .then(|| (plan.short_name() == FIRST[0], self.estimate(plan, None)));
         (
+            Reverse(length),
             is_further(plan),
             self.tried.trials.contains(&plan.name),
             !plan.hits_only_workers(),
@@ -112,6 +119,32 @@ impl Budget {
             .map_or(usize::MAX, |labs| (labs * 2).max(4))
     }
 
+    /// Gives half of each cluster's rounds to one with the next seed, if these cores would idle until it ends.
+    /// Some bugs need an old cluster, so it is not split further.
+    pub(crate) fn split(&mut self, plans: &mut Vec<Scenario>, cores: usize) {
+        let labs = self.most_labs(cores).unwrap_or(usize::MAX).min(cores * 2);
+        let serial: Duration = plans.iter().map(|plan| self.estimate(plan, None)).sum();
+        let clusters = plans.iter().filter(|plan| plan.rounds().is_some());
+        self.is_split = plans
+            .iter()
+            .all(|plan| plan.policy().is_of_set && plan.uses_lab())
+            && clusters
+                .clone()
+                .any(|plan| self.estimate(plan, None).mul_f64(labs as f64) > serial);
+        if self.is_split {
+            let twins = Vec::from_iter(clusters.map(|plan| Scenario {
+                seed: plan.seed.wrapping_add(1),
+                ..plan.clone()
+            }));
+            plans.extend(twins);
+        }
+    }
+
+    /// How many clusters share the rounds of one.
+    pub(super) fn parts(&self) -> u32 {
+        1 + u32::from(self.is_split)
+    }
+
     /// The trial at a pace, with its share of the time. `left` is what `--time` has left.
     pub(super) fn fitted(&self, plan: &Scenario, pace: &Pace, left: Option<Duration>) -> Scenario {
         let mut plan = pace.fit(plan);
@@ -132,6 +165,9 @@ impl Budget {
                 if is_of_rounds && lag.max(SHORTEST_LAG) * 4 > all.time() {
                     all.without.push(THOUSANDS.to_owned());
                     all.without.dedup();
+                }
+                if is_of_rounds && self.is_split {
+                    all.time = Some(Span(whole(all.time() / self.parts())));
                 }
             } else if let Effect::Crashes(crashes) = &mut fault.effect {
                 let usual = crashes
@@ -172,10 +208,9 @@ impl Budget {
                 Some(crashes) if start >= SLOW_START => crashes.longest() + start * 2,
                 Some(crashes) => (crashes.time() + crashes.longest()) / 2 + start,
                 None if plan.rounds().is_some() => plan.rounds().map_or(start, |all| {
-                    all.time().min(
-                        Duration::from_secs(62) * u32::try_from(plan.data_count()).unwrap_or(1)
-                            + start * 15,
-                    ) + start
+                    let nodes = u32::try_from(plan.data_count()).unwrap_or(1);
+                    let usual = Duration::from_secs(62) * nodes + start * 15;
+                    all.time().min(usual / self.parts()) + start
                 }),
                 None if fault.effect.is_directed() => Duration::from_secs(30) + start * 6,
                 None if fault.effect.nature().outage == Outage::Down => {

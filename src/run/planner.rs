@@ -189,7 +189,12 @@ impl<'a> Planner<'a> {
                     .chain(budget.tried.points.clone()),
             ));
         }
-        drawn(&fitted)
+        let mut drawn = drawn(&fitted);
+        if let Some(all) = drawn.rounds_mut() {
+            all.round
+                .truncate(all.round.len().div_ceil(budget.parts() as usize));
+        }
+        drawn
     }
 
     /// The verdicts of the set that a plan is of.

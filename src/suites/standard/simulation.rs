@@ -103,13 +103,16 @@ fn run_some(
         }),
         ..Measured::default()
     };
-    let budget = Budget {
+    let mut budget = Budget {
         paces: [("simulated".to_owned(), pace)].into(),
         time,
         stride: time.map(|_| 1),
         shares: 8,
         ..Budget::default()
     };
+    if time.is_none() {
+        budget.split(&mut set.trials, width / 2);
+    }
     let campaign = Campaign {
         plans: &set.trials,
         directory: place.path(),
@@ -329,10 +332,10 @@ fn an_evicted_member_that_needs_all_peers() {
     );
 }
 
-/// Each core gets two labs. The longest cluster of rounds is the limit.
+/// Each core gets two labs.
 #[test]
 #[ignore = "it simulates all clusters twice; make soak runs it"]
-fn sixteen_cores_take_under_a_third_of_the_time_of_two() {
+fn sixteen_cores_take_at_most_a_fifth_of_the_time_of_two() {
     let [two, sixteen] = [2, 16].map(|cores| run_some(plain(), 1, None, cores * 2, |_| true));
     assert_eq!(
         [two.verdict.exit_code, sixteen.verdict.exit_code],
@@ -340,10 +343,17 @@ fn sixteen_cores_take_under_a_third_of_the_time_of_two() {
         "{}",
         two.story
     );
+    let [slow, fast] = [&two, &sixteen].map(|ran| {
+        let rounds = ran.verdict.runs.iter().filter_map(|run| run.rounds());
+        (
+            ran.labs.now(),
+            rounds.map(|all| all.rounds.len()).sum::<usize>(),
+        )
+    });
+    println!("time and rounds: {slow:?} and {fast:?}");
     assert!(
-        sixteen.labs.now() <= two.labs.now() / 3,
-        "{:?}, {}",
-        two.labs.now(),
+        fast.0 <= slow.0 / 5 && fast.1 >= slow.1,
+        "{}",
         sixteen.story
     );
 }
