@@ -19,6 +19,61 @@ pub(crate) const COMMON_NAMES: [(&str, &str); 12] = [
     ("phantom-element", "garbage read"),
 ];
 
+/// What an anomaly means for the users of a system, as a clause for a headline.
+const CONSEQUENCES: [(&str, &str); 31] = [
+    ("watch-gap", "a watch skipped an event"),
+    ("watch-out-of-order", "a watch went back to older events"),
+    ("watch-duplicate", "a watch delivered an event twice"),
+    (
+        "watch-conflict",
+        "clients disagree about the revision of an event",
+    ),
+    (
+        "watch-garbage",
+        "a watch delivered an event that was not published",
+    ),
+    ("lease-ended-early", "a lease ended before its TTL"),
+    ("lease-revived", "an expired lease came back"),
+    ("repeated-job", "a job ran twice"),
+    ("late-job", "a job waited too long"),
+    ("lost-element", "an element was lost"),
+    ("lost-removal", "a removed element came back"),
+    ("duplicate-delivery", "a message was delivered twice"),
+    (
+        "inconsistent-offsets",
+        "an offset has two different messages",
+    ),
+    ("poll-skip", "a consumer skipped messages"),
+    (
+        "nonmonotonic-poll",
+        "a consumer went back to older messages",
+    ),
+    ("out-of-bounds", "a counter had an impossible value"),
+    ("wrong-final-value", "a counter ended with a wrong sum"),
+    ("duplicate-id", "an id was given out twice"),
+    ("id-went-back", "ids went back"),
+    ("mutual-exclusion", "two clients held one lock"),
+    ("too-many-permits", "a semaphore had too many holders"),
+    ("duplicate-token", "a fencing token was given out twice"),
+    ("token-went-back", "fencing tokens went back"),
+    ("stale-token-accepted", "a stale fencing token was accepted"),
+    ("two-leaders", "two nodes led in one term"),
+    ("term-went-back", "a node's term went back"),
+    ("wrong-total", "the accounts do not add up to their total"),
+    ("negative-balance", "an account was overdrawn"),
+    ("read-your-writes", "a session missed its own write"),
+    ("dirty-read", "a read returned a write that had failed"),
+    (
+        "phantom-read",
+        "a read returned a value that no write explains",
+    ),
+];
+
+pub(super) fn consequence(anomaly: &str) -> Option<&'static str> {
+    let (_, clause) = CONSEQUENCES.iter().find(|(id, _)| *id == anomaly)?;
+    Some(clause)
+}
+
 /// Splits `G2-item-realtime` into `G2-item` and the order that its cycle needs.
 pub(crate) fn split_order(anomaly: &str) -> Option<(&str, &'static str)> {
     [("-process", "session-order"), ("-realtime", "real-time")]

@@ -134,7 +134,10 @@ pub(super) fn harms(verdict: &RunVerdict, mut violated: Vec<&ClaimVerdict>) -> O
     let of_level = weakest
         .and_then(|claim| verdict.first_finding(claim))
         .map(|finding| format!("transactions showed {}", anomaly::title(&finding.anomaly)));
-    let harm = Vec::from_iter(harm.chain(of_level));
+    // One anomaly can violate several claims.
+    let mut said = BTreeSet::new();
+    let harm = Vec::from_iter(harm.chain(of_level).filter(|one| said.insert(one.clone())));
+
     Some(match harm.split_last()? {
         (last, []) => last.clone(),
         (last, others) => format!("{}, and {last}", others.join(", ")),
@@ -205,10 +208,9 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             let were = if stale == 1 { "was" } else { "were" };
             format!("{} {were} stale{worst}", many(stale, "read"))
         }
-        "read-after-write" if shows("phantom-read") => {
-            "a read returned a value that no write explains".into()
+        "read-after-write" if !shows("phantom-read") => {
+            "a read missed an acknowledged write".into()
         }
-        "read-after-write" => "a read missed an acknowledged write".into(),
         "no-crash" => {
             let crashes = claim
                 .findings
@@ -227,9 +229,7 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
             let noun = if nodes.len() > 1 { "nodes" } else { "node" };
             format!("{noun} {} crashed", Vec::from_iter(nodes).join(", "))
         }
-        _ if shows("repeated-job") => "a job ran twice".into(),
-        _ if shows("late-job") => "a job waited too long".into(),
-        _ if shows("lease-ended-early") => "a lease ended before its TTL".into(),
+
         "invariants" => "an invariant was broken".into(),
         "assertions" => "an assertion in the server failed".into(),
         "procedures" => {
@@ -247,7 +247,13 @@ fn harm(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
         },
         other => match super::losses::Losses::of_claim(verdict, other) {
             Some(losses) => losses.to_string(),
-            None => format!("the claim “{}” does not hold", spaced(other)),
+            None => verdict
+                .first_finding(claim)
+                .and_then(|first| anomaly::consequence(&first.anomaly))
+                .map_or_else(
+                    || format!("the claim “{}” does not hold", spaced(other)),
+                    str::to_owned,
+                ),
         },
     }
 }
@@ -548,6 +554,32 @@ pub(crate) fn decided_by(verdict: &RunVerdict) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use super::{Finding, RunVerdict};
+
+    #[test]
+    fn a_headline_gives_each_consequence_once() {
+        let mut verdict = RunVerdict::default();
+        for (claim, anomaly) in [
+            ("watch", "watch-gap"),
+            ("set", "dirty-read"),
+            ("set-full", "dirty-read"),
+        ] {
+            let of =
+                serde_json::json!({"claim": claim, "verdict": "violated", "findings": [claim]});
+            verdict.claims.push(serde_json::from_value(of).unwrap());
+            verdict.findings.push(Finding {
+                id: claim.into(),
+                claim: claim.into(),
+                anomaly: anomaly.into(),
+                ..Finding::default()
+            });
+        }
+        assert_eq!(
+            super::harms(&verdict, verdict.claims.iter().collect()).unwrap(),
+            "a watch skipped an event, and a read returned a write that had failed"
+        );
+    }
+
     #[test]
     fn a_version_does_not_repeat_the_name_of_its_product() {
         for (said, version) in [
