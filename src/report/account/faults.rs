@@ -10,9 +10,9 @@ use super::operations::{Operation, Shape};
 use crate::nemesis::effects::crashes::Crash;
 use crate::trial::evidence::Observed;
 
+use crate::nemesis::narration::narrate;
 use crate::report::html::windows::{Window, single_faults};
 use crate::report::recorded::Recorded;
-use crate::report::words::spaced;
 
 const MS: Nanos = 1_000_000;
 /// A response so soon after a fault may still come from the state that it left.
@@ -83,40 +83,7 @@ impl<'r> Faults<'r> {
             }
             some => (some.join(" and "), "were"),
         };
-        let (start, end) = match &*window.fault {
-            "partition" => (
-                format!("{who} {was} partitioned"),
-                format!("{who} {was} reconnected"),
-            ),
-            "kill" => (format!("{who} {was} killed"), format!("{who} restarted")),
-            "stop" => (format!("{who} {was} stopped"), format!("{who} restarted")),
-            "power-loss" => (format!("{who} lost power"), format!("{who} restarted")),
-            "pause" => (format!("{who} {was} paused"), format!("{who} resumed")),
-            "clock" => (
-                format!("the clock of {who} was moved"),
-                format!("the clock of {who} was reset"),
-            ),
-            "slow" => (
-                format!("packets of {who} were delayed"),
-                "the delays ended".to_owned(),
-            ),
-            "loss" => (
-                format!("{who} lost packets"),
-                "the packet loss ended".to_owned(),
-            ),
-            "reset" => (
-                format!("connections of {who} were reset"),
-                format!("{who} could connect again"),
-            ),
-            "failover" => (
-                "the failover began".to_owned(),
-                "the failover ended".to_owned(),
-            ),
-            other => (
-                format!("{who} had the fault “{}”", spaced(other)),
-                format!("“{}” ended on {who}", spaced(other)),
-            ),
-        };
+        let (start, end) = narrate(&window.fault, &who, was);
         (start + &window.detail, end)
     }
 

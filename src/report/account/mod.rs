@@ -281,10 +281,18 @@ impl Account {
             .iter()
             .filter(|op| op.is_write && op.ended < to && matches!(shape, Shape::Other(_)));
         let written = writes.map(|op| op.ended).max().unwrap_or(from);
-        let chain = chains(run, if shown.is_empty() { to } else { written }, to);
+        let mut chain = chains(run, if shown.is_empty() { to } else { written }, to);
         let has_chain = !chain.is_empty();
         if has_chain && finding.claim == Claim::PROCEDURES {
             moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to]));
+        }
+        // A round tells only what schism did.
+        if let Some(begun) = run.verdict.rounds().and(chain.first()).map(|step| step.at) {
+            chain.extend(
+                elections(run)
+                    .filter(|step| (begun..=to).contains(&step.at))
+                    .last(),
+            );
         }
         let promotion = match &shape {
             Shape::Lost { write, .. } => faults.promotion(write, to),

@@ -13,8 +13,9 @@ use crate::hosts::agent::files::Hit;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::Outage;
 use crate::nemesis::effects::crashes::Moment;
-use crate::nemesis::effects::rounds::{Blow, Length, Pressure, Round, When};
+use crate::nemesis::effects::rounds::{Blow, Ingredient, Length, Pressure, Round, When};
 use crate::nemesis::fault::Fault;
+use crate::nemesis::narration::narrate;
 use crate::nemesis::servers::Servers;
 
 impl<B: Backend> Operator<'_, B> {
@@ -275,11 +276,8 @@ impl<B: Backend> Operator<'_, B> {
             lasts: most,
             ..all[entry].clone()
         };
-        let words = format!(
-            "{} got the fault {}",
-            self.name(victim),
-            serde_json::json!(round.fault).as_str().unwrap_or_default()
-        );
+        let name = Ingredient::Fault(round.fault).words().1;
+        let (words, end) = narrate(&name, &self.nodes[victim].name, "was");
         self.director.tell(words.clone());
         let life = scene.begin((entry, &fault), vec![victim], words).await;
         let deposes = matches!(round.fault, Blow::Pause | Blow::Partition)
@@ -302,6 +300,9 @@ impl<B: Backend> Operator<'_, B> {
                 .await;
         } else {
             scene.within(lasts, |_| false).await;
+        }
+        if round.length == Length::Noticed && !life.has_missed.get() {
+            self.director.tell(end);
         }
         scene.end(&life).await;
         scene.within(POLL * 3 * u32::from(deposes), |_| false).await;

@@ -1,0 +1,51 @@
+//! Faults in the words of a finding's story.
+
+/// The start and the end of a fault, by its name in a history or a round. `was` is the verb that fits `who`.
+pub(crate) fn narrate(fault: &str, who: &str, was: &str) -> (String, String) {
+    match fault {
+        "partition" => (
+            format!("{who} {was} partitioned"),
+            format!("{who} {was} reconnected"),
+        ),
+        "kill" => (format!("{who} {was} killed"), format!("{who} restarted")),
+        "stop" => (format!("{who} {was} stopped"), format!("{who} restarted")),
+        "power-loss" => (format!("{who} lost power"), format!("{who} restarted")),
+        "pause" => (format!("{who} {was} paused"), format!("{who} resumed")),
+        "clock" => (
+            format!("the clock of {who} was moved"),
+            format!("the clock of {who} was reset"),
+        ),
+        "slow" => (
+            format!("packets of {who} were delayed"),
+            "the delays ended".to_owned(),
+        ),
+        "loss" => (
+            format!("{who} lost packets"),
+            "the packet loss ended".to_owned(),
+        ),
+        "reset" => (
+            format!("connections of {who} were reset"),
+            format!("{who} could connect again"),
+        ),
+        "lost-replies" => (
+            format!("{who} {was} partitioned one way"),
+            format!("{who} {was} reconnected"),
+        ),
+        "hold" => (
+            format!("traffic of {who} was held"),
+            "that traffic was released".to_owned(),
+        ),
+        "stalled-disk" => (
+            format!("the disk of {who} stalled"),
+            format!("the disk of {who} worked again"),
+        ),
+        "failover" => (
+            "the failover began".to_owned(),
+            "the failover ended".to_owned(),
+        ),
+        other => (
+            format!("{who} had the fault “{}”", other.replace('-', " ")),
+            format!("“{}” ended on {who}", other.replace('-', " ")),
+        ),
+    }
+}
