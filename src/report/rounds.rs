@@ -45,6 +45,14 @@ impl RunVerdict {
             .filter(|begun| shown.is_some_and(|shown| *begun > shown));
         Some(played.rounds.len().saturating_sub(later.count()))
     }
+
+    /// The same for its earliest violation. A trial without rounds has none.
+    pub(crate) fn rounds_to_violation(&self) -> Option<usize> {
+        let broken = self.violations().0.into_iter();
+        broken
+            .filter_map(|one| self.rounds_until(one.claim.parse().ok()?))
+            .min()
+    }
 }
 
 fn advice(plan: &Scenario) -> Option<&'static str> {

@@ -13,6 +13,11 @@ fn a_round_finds_what_needs_all_its_ingredients() {
     for (round, code, part) in [
         ("fault = 'pause'", 0, "1 round of register covered"),
         ("aftermath = 'stop-all'", 1, "lost"),
+        (
+            "aftermath = 'stop-all', fault = 'pause', length = 'noticed'",
+            1,
+            "n1 resumed",
+        ),
     ] {
         place.file(
             "t.toml",
@@ -60,7 +65,7 @@ fn drawn_rounds_find_forgotten_deletes() {
         STORE,
         &[("\"none\"", "\"forgets-deletes\"")],
         "rounds --follow-up 0s",
-        &["VIOLATED"],
+        &["VIOLATED", "coverage", "pairs of"],
     );
 }
 

@@ -64,7 +64,7 @@ pub(super) fn note_replay(
     })
 }
 
-/// Follows the first run of each symptom.
+/// Follows the run that showed each symptom soonest, since its repeats are shortest.
 pub(super) fn all(
     campaign: &Campaign<'_>,
     runs: &mut [RunVerdict],
@@ -84,7 +84,9 @@ pub(super) fn all(
             .filter_map(place),
     );
     let mut firsts: Vec<(Signature, PathBuf, &mut RunVerdict)> = Vec::new();
-    for run in runs.iter_mut().filter(|run| run.word() == Word::Violated) {
+    let mut violated = Vec::from_iter(runs.iter_mut().filter(|run| run.word() == Word::Violated));
+    violated.sort_by_cached_key(|run| run.rounds_to_violation());
+    for run in violated {
         let Some(place) = place(run) else { continue };
         let signature = Signature::of_run(&verdict_in(&place)?);
         if let Some(signature) =

@@ -61,7 +61,7 @@ pub(crate) struct Found {
 }
 
 impl Found {
-    /// The example is the run that names a cause, or has had its causes measured, with the fewest faults.
+    /// The example is the run that names a cause, or has had its causes measured, with the fewest rounds and faults.
     fn obscurity(&self) -> impl Ord + use<> {
         (
             !self
@@ -69,6 +69,7 @@ impl Found {
                 .as_ref()
                 .is_some_and(|account| account.has_cause),
             self.run.verdict.causes().rates().is_none(),
+            self.run.verdict.rounds_to_violation(),
             self.run.verdict.faults.len(),
         )
     }

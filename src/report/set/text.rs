@@ -3,6 +3,7 @@
 use super::MOST_LISTED;
 use super::Set;
 use crate::report::escape::one_line;
+use crate::report::rounds::Played;
 use crate::report::table::Charset;
 use crate::report::terminal::{self, fold, line};
 use crate::report::verdict::word::Word;
@@ -117,6 +118,8 @@ impl Set<'_> {
         if !self.found.is_empty() && !self.checklist.entries.is_empty() {
             text += &format!("\n{}", fold(&self.checklist.text(), width));
         }
+        let played = Played::of_all(self.runs).filter(|_| self.code == 1);
+        text.extend(played.map(|all| fold(&line("coverage", &all.sentences()), width)));
         text.extend(
             self.situations
                 .iter()
