@@ -1,6 +1,7 @@
 //! Rounds on small stores.
 
 use crate::defaults::{RAFT, STORE, finds, run};
+use crate::support::place::Place;
 use crate::support::program::{has, output};
 
 #[test]
@@ -57,6 +58,23 @@ fn a_round_kills_the_leader_as_a_follower_catches_up() {
         absent.is_string() && killed.is_string() && absent != killed,
         "{verdict}"
     );
+}
+
+#[test]
+fn a_round_kills_the_leader_that_its_action_has_made() {
+    let place = Place::new("rounds");
+    place.file("t.toml", "name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nload = { workload = 'register', clients = 6, rate = 50, time = '2m', until-recovered = true }\n\
+         fault = [{ kind = 'rounds', target = 'random', at = '1s', round = [{ procedure.action = 'move-leader', on = 'follower', victim = 'leader', fault = 'kill' }] }]");
+    output(
+        0,
+        place
+            .command("run t.toml --into out")
+            .envs(std::env::vars()),
+    );
+    let file = std::fs::File::open(place.0.join("out/t-s1/history.jsonl.zst")).unwrap();
+    let history = String::from_utf8(zstd::decode_all(file).unwrap()).unwrap();
+    let node = |words| &history[history.find(words).unwrap() - 2..][..2];
+    assert_eq!(node(" ran the action move-leader"), node(" was killed"));
 }
 
 #[test]

@@ -161,6 +161,16 @@ impl<'a, B: Backend> Operator<'a, B> {
         scene.others(&apart).pop().unwrap_or(victim)
     }
 
+    /// Asks who leads, since an action may hand that role on. It waits for no write, which would end a quiet time.
+    async fn has_new_leader(&mut self) -> bool {
+        let scene = self.scene();
+        let near = scene.others(&self.director.cut_off());
+        match scene.life.backend.leader(&near).await {
+            Ok(Some(leader)) => self.director.leader.replace(leader) != Some(leader),
+            Ok(None) | Err(_) => false,
+        }
+    }
+
     async fn play(&mut self, round: &Round, compares: bool) -> Result<(), End> {
         self.director.turn_to(Moment::Load).await?;
         self.write().await;
@@ -177,7 +187,7 @@ impl<'a, B: Backend> Operator<'a, B> {
             self.proceed(round).await?;
         }
         let mut victim = self.victim(round.victim);
-        let absent = self.absentee(victim, moment);
+        let mut absent = self.absentee(victim, moment);
         Box::pin(self.miss(absent, round.missed)).await?;
         if absent != victim && round.victim == Who::Leader {
             // There may have been an election.
@@ -188,6 +198,10 @@ impl<'a, B: Backend> Operator<'a, B> {
         }
         if is_early && is_light {
             self.proceed(round).await?;
+            if self.has_new_leader().await && !self.director.cut_off().contains(&victim) {
+                victim = self.victim(round.victim);
+                absent = self.director.cut_off().pop().unwrap_or(victim);
+            }
         }
         let stays_away = match moment {
             When::CatchUp | When::Start => absent == victim,

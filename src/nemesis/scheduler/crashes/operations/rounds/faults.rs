@@ -294,7 +294,10 @@ impl<B: Backend> Operator<'_, B> {
                 .await_writes(&[victim], self.patience(), &mut self.director.leader)
                 .await
         {
-            self.round.failover = Some(self.now() - begun);
+            // The procedure may have deposed it already.
+            if !matches!(round.moment, When::InsideProcedure | When::AfterProcedure) {
+                self.round.failover = Some(self.now() - begun);
+            }
             scene
                 .within(self.up_to(self.failover() * 2), |_| false)
                 .await;
