@@ -114,6 +114,7 @@ impl Operation {
                 format!("returned {element}")
             }
             (_, _, Some(element)) => format!("did not return {element}"),
+            (_, Value::List(events), None) if self.f == "watch" => delivered(events),
             (_, Value::Nil, None) => "returned nothing".to_owned(),
             (_, Value::Int(value), None) => format!("returned {value}"),
             _ => format!("answered {}", self.what),
@@ -157,6 +158,25 @@ impl Operation {
             is_proof: self.is_proof,
             response: self.response.clone(),
         }
+    }
+}
+
+/// The revisions of a watch's events, up to where they first go back.
+fn delivered(events: &[Value]) -> String {
+    let revisions = Vec::from_iter(
+        events
+            .iter()
+            .filter_map(|event| event.as_list()?.first()?.as_int()),
+    );
+    let rising = revisions.chunk_by(|one, next| one < next).take(2);
+    let spans = Vec::from_iter(rising.map(|span| match span {
+        [first, .., last] => format!("{first} to {last}"),
+        _ => span[0].to_string(),
+    }));
+    match revisions.len() {
+        0 => "delivered no event".to_owned(),
+        1 => format!("delivered revision {}", spans[0]),
+        _ => format!("delivered revisions {}", spans.join(", then ")),
     }
 }
 
@@ -591,6 +611,23 @@ mod tests {
     use super::super::Account;
     use super::*;
     use crate::report::recorded::Recorded;
+
+    #[test]
+    fn a_watch_shows_where_it_went_back() {
+        for (events, words) in [
+            ("[]", "no event"),
+            ("[[7,1]]", "revision 7"),
+            ("[[7,1],[9,2],[12,3]]", "revisions 7 to 12"),
+            ("[[7,1],[9,2],[5,3],[7,1]]", "revisions 7 to 9, then 5 to 7"),
+            ("[[7,1],[7,1]]", "revisions 7, then 7"),
+        ] {
+            let events: Value = serde_json::from_str(events).unwrap();
+            assert_eq!(
+                delivered(events.as_list().unwrap()),
+                format!("delivered {words}")
+            );
+        }
+    }
 
     #[test]
     fn one_contradiction_gets_the_name_that_the_rest_of_the_history_supports() {
