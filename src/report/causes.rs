@@ -27,9 +27,27 @@ pub(crate) struct Variant {
     pub shown: u32,
     /// Those that could have shown it.
     pub runs: u32,
+    /// Whether it differs in an option of the system.
+    #[serde(default, rename = "is-option")]
+    pub is_option: bool,
 }
 
 impl Causes {
+    /// The options that prevented a violation which every repeat showed. One run of each could be chance.
+    pub(super) fn workaround(&self) -> Option<String> {
+        let (same, others) = self.variants.split_first()?;
+        let cures = others
+            .iter()
+            .filter(|one| one.is_option && one.runs > 1 && one.shown == 0);
+        let cures = Vec::from_iter(cures.map(|one| &*one.words));
+        (same.runs > 1 && same.shown == same.runs && !cures.is_empty()).then(|| {
+            format!(
+                "It did not recur {}. Try that as a workaround.",
+                cures.join(", or ")
+            )
+        })
+    }
+
     /// The rates, and what was not measured.
     pub(crate) fn rates(&self) -> Option<String> {
         let (run, left): (Vec<_>, Vec<_>) = self.variants.iter().partition(|one| one.runs > 0);

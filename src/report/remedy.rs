@@ -18,6 +18,9 @@ use crate::trial::evidence::{Observed, Settling};
 const FENCE: &str = "Fence the old primary before another takes writes: stop it, or close its connections. Do not fail back \
                      automatically. Synchronous replication does not prevent split brain.";
 
+const COMPLETE_LATER: &str = "Only the workers had faults, so the application lost this work. Complete a job only after its \
+                              effect is stored.";
+
 /// Its section of a verdict.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -26,6 +29,9 @@ pub(super) struct Remedy {
     settings: BTreeMap<String, String>,
     /// Empty without a loss.
     prevention: Vec<String>,
+    /// No setting explains the loss, so the prevention only says what to check.
+    #[serde(rename = "is-guess", skip_serializing_if = "std::ops::Not::not")]
+    is_guess: bool,
 }
 
 impl Remedy {
@@ -41,9 +47,12 @@ impl Remedy {
                 .iter()
                 .any(|one| one.fault == Kind::PowerLoss.row().name);
         events.extend(has_lost_power.then_some(Event::PowerLoss));
+        let (has_lost, advice) = (Losses::of(verdict).is_some(), advice(&durability, &events));
         Some(Self {
-            prevention: match Losses::of(verdict).is_some() {
-                true if plan.hits_only_workers() => vec!["Only the workers had faults, so the application lost this work. Complete a job only after its effect is stored.".to_owned()], true => explained(advice(&durability, &events), &durability.unknown, &events),
+            is_guess: has_lost && advice.is_empty() && !plan.hits_only_workers(),
+            prevention: match has_lost {
+                true if plan.hits_only_workers() => vec![COMPLETE_LATER.to_owned()],
+                true => explained(advice, &durability.unknown, &events),
                 false => Vec::new(),
             },
             product: durability.product,
@@ -149,9 +158,17 @@ pub(crate) fn prevention(verdict: &RunVerdict) -> Vec<String> {
     verdict.section::<Remedy>().unwrap_or_default().prevention
 }
 
-/// After a loss: the settings and the prevention, as lines with their labels.
+/// The prevention and the settings, as lines with their labels. A measured workaround replaces a guess.
 pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
-    match prevention(verdict) {
+    let remedy = verdict.section::<Remedy>().unwrap_or_default();
+    if let Some(workaround) = verdict
+        .causes()
+        .workaround()
+        .filter(|_| remedy.is_guess || remedy.prevention.is_empty())
+    {
+        return vec![("prevention", workaround)];
+    }
+    match remedy.prevention {
         none if none.is_empty() => Vec::new(),
         advice => Vec::from_iter(
             labelled("prevention", advice).chain(labelled("settings", settings(verdict))),
@@ -173,6 +190,42 @@ pub(super) fn labelled(
 mod tests {
     use super::*;
     use crate::hosts::durability::{Advice, SplitBrain};
+
+    #[test]
+    fn a_measured_workaround_replaces_a_guess() {
+        use crate::report::causes::{Causes, Variant};
+        let told = |is_guess, repeats: (u32, u32), other: (u32, u32), is_option| {
+            let variant = |words: &str, (shown, runs), is_option| Variant {
+                words: words.to_owned(),
+                shown,
+                runs,
+                is_option,
+            };
+            let mut verdict = RunVerdict::default();
+            verdict.add_section(Some(Remedy {
+                prevention: vec!["advice".to_owned()],
+                is_guess,
+                ..Remedy::default()
+            }));
+            verdict.note_causes(Causes {
+                variants: vec![
+                    variant("repeats", repeats, false),
+                    variant("without login", other, is_option),
+                ],
+                ..Causes::default()
+            });
+            answers(&verdict).remove(0).1
+        };
+        assert_eq!(
+            told(true, (3, 3), (0, 3), true),
+            "It did not recur without login. Try that as a workaround."
+        );
+        assert_eq!(told(false, (3, 3), (0, 3), true), "advice");
+        assert_eq!(told(true, (2, 3), (0, 3), true), "advice");
+        assert_eq!(told(true, (3, 3), (1, 3), true), "advice");
+        assert_eq!(told(true, (1, 1), (0, 1), true), "advice");
+        assert_eq!(told(true, (3, 3), (0, 3), false), "advice");
+    }
 
     #[test]
     fn advice_fits_what_happened() {

@@ -204,11 +204,13 @@ fn measure(
     ]
     .concat();
     let (words, plans): (Vec<_>, Vec<_>) = all.into_iter().unzip();
-    let mut variants = Vec::from_iter(words.into_iter().map(|words| Variant {
-        words,
-        shown: 0,
-        runs: 0,
-    }));
+    let mut variants =
+        Vec::from_iter(words.into_iter().zip(&plans).map(|(words, other)| Variant {
+            words,
+            is_option: other.system != plan.system,
+            shown: 0,
+            runs: 0,
+        }));
     repeater.each(
         plans.iter().cycle().take(plans.len() * REPEATS).cloned(),
         deadline,
