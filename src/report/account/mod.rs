@@ -268,7 +268,11 @@ impl Account {
         // Without operations nothing bounds the time, and the first faults of a run tell little of its end.
         let recent = if shown.is_empty() { RECENT } else { usize::MAX };
         moments.extend(between.iter().rev().take(recent).map(|step| step.at));
-        steps.extend(shape.pending(&run.calls, to));
+        let (retry, earlier) = shape.retry(&run.calls).unzip();
+        match earlier {
+            Some(both) => steps.extend(both),
+            None => steps.extend(shape.pending(&run.calls, to)),
+        }
         if finding.claim == Claim::NO_CRASH {
             moments = match death {
                 Some(at) => vec![at],
@@ -299,7 +303,7 @@ impl Account {
             _ => None,
         };
         let (cause, decisive) = promotion.unzip();
-        let other_cause = faults.cause(&shape);
+        let other_cause = faults.cause(&shape).or(retry);
         steps.extend(if has_chain && cause.is_none() {
             chain
         } else {

@@ -222,14 +222,7 @@ impl Shape {
             .first()
             .filter(|_| proof.iter().all(Operation::is_of_register))
             .map(|op| calls.key[op.call as usize]);
-        let of_key = (0..)
-            .zip(&calls.key)
-            .filter(|(_, other)| Some(**other) == key);
-        let register = Register(
-            of_key
-                .map(|(call, _)| Operation::of(calls, call, proof.iter().any(|op| op.call == call)))
-                .collect(),
-        );
+        let register = Register::of(calls, key, &proof);
         let shape = match &*finding.anomaly {
             "lost-write" | "lost-element" => unappended(calls, &proof)
                 .or_else(|| register.lost(&proof))
@@ -333,6 +326,28 @@ impl Shape {
                 op.response.clone_from(raw);
             }
         }
+    }
+
+    /// If a lost write gave way to one of unknown outcome: a sentence after a blank, and the steps that show which came first.
+    pub(super) fn retry(&self, calls: &Calls) -> Option<(String, [Step; 2])> {
+        let Self::Lost { write, miss, .. } = self else {
+            return None;
+        };
+        let key = write
+            .is_of_register()
+            .then(|| calls.key[write.call as usize])?;
+        let register = Register::of(calls, Some(key), &[]);
+        let both = register.returned_again(miss, write)?;
+        Some((
+            format!(
+                " The earlier {} got no acknowledgement, so a retry may have applied it twice.",
+                both[0].what
+            ),
+            both.map(|op| Step {
+                is_proof: true,
+                ..op.step(None)
+            }),
+        ))
     }
 
     /// The writes of unknown outcome that its register got until then. Undoing one can remove what was there.
@@ -464,6 +479,31 @@ fn dirty(proof: &[Operation]) -> Option<Shape> {
 struct Register(Vec<Operation>);
 
 impl Register {
+    fn of(calls: &Calls, key: Option<u32>, proof: &[Operation]) -> Self {
+        let of_key = (0..)
+            .zip(&calls.key)
+            .filter(|(_, other)| Some(**other) == key);
+        Self(
+            of_key
+                .map(|(call, _)| Operation::of(calls, call, proof.iter().any(|op| op.call == call)))
+                .collect(),
+        )
+    }
+
+    /// The write of unknown outcome that `read` returned, and a read that shows its effect before `write` began.
+    fn returned_again(&self, read: &Operation, write: &Operation) -> Option<[&Operation; 2]> {
+        let value = read.seen.as_ref().filter(|value| **value != Value::Nil)?;
+        let mut writers = self.0.iter().filter(|op| op.is_write && op.value == *value);
+        let old = writers.next().filter(|op| {
+            matches!(op.outcome, Kind::Info | Kind::Invoke) && writers.next().is_none()
+        })?;
+        let earlier = self
+            .0
+            .iter()
+            .rfind(|op| op.seen == read.seen && op.ended < write.began)?;
+        Some([old, earlier])
+    }
+
     fn finals(&self) -> impl Iterator<Item = &Operation> {
         self.0.iter().filter(|op| op.is_read() && op.is_final())
     }
@@ -514,7 +554,8 @@ impl Register {
         let first = self
             .0
             .iter()
-            .find(|op| op.is_read() && self.is_older(op, write))
+            .filter(|op| op.is_read() && op.began > write.ended)
+            .find(|op| self.precedes(op, write) || self.returned_again(op, write).is_some())
             .filter(|op| self.finals().all(|read| op.began < read.began));
         Shape::Lost {
             write: write.clone(),
@@ -611,6 +652,38 @@ mod tests {
     use super::super::Account;
     use super::*;
     use crate::report::recorded::Recorded;
+
+    #[test]
+    fn a_write_that_came_back_is_shown_with_the_read_that_dates_it() {
+        let told = |first: &str| {
+            let calls = Calls::of(&h(&format!(
+                "0:w1%n1 0:{first}%n1 1:r%n1 1:ok=1%n1 1:w2%n1 1:ok%n1 1:r%n1 1:ok=1%n1 9:fr%n1 9:ok=1%n1"
+            )));
+            let anomaly = checkers::loss::Loss
+                .judge(&calls, &Budget::unlimited())
+                .anomalies
+                .remove(0);
+            let finding = Finding {
+                anomaly: anomaly.name,
+                ops: anomaly.ops,
+                ..Finding::default()
+            };
+            Account::of(&Recorded::of_history(calls, Default::default()), &finding)
+        };
+        let account = told("info");
+        assert!(account.gist.ends_with("a retry may have applied it twice."));
+        assert_eq!(
+            Vec::from_iter(account.steps.iter().map(|step| &*step.text)),
+            [
+                "n1 got write 1, and never acknowledged it",
+                "n1 returned 1",
+                "n1 acknowledged write 2",
+                "n1 returned 1",
+                "n1 returned 1 in its final read"
+            ]
+        );
+        assert!(!told("ok").gist.contains("retry"));
+    }
 
     #[test]
     fn a_watch_shows_where_it_went_back() {
