@@ -72,7 +72,7 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
     sentences.extend(
         verdict
             .rounds()
-            .filter(|_| verdict.word().passes())
+            .filter(|_| verdict.word().passes() && !verdict.has_symptoms())
             .map(|played| played.sentences()),
     );
     if verdict.word().passes() {

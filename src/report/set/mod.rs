@@ -62,8 +62,10 @@ pub(crate) struct Found {
 
 impl Found {
     /// The example is the run that names a cause, or has had its causes measured, with the fewest rounds and faults.
+    /// One that needed a control comes last, since its story may blame a fault that the system does not promise to survive.
     fn obscurity(&self) -> impl Ord + use<> {
         (
+            self.run.verdict.outcome().control.is_some(),
             !self
                 .account
                 .as_ref()

@@ -121,13 +121,20 @@ impl Faults<'_> {
                 && own.to + JUST_AFTER >= write.ended
                 && own.to > next.from + JUST_AFTER;
             let has_one_group = self.run.verdict.groups().len() <= 1;
+            let deposing = self
+                .windows
+                .iter()
+                .filter(|window| window.nodes.contains(old) && window.covers(next.from));
+            let steps = deposing
+                .take(1)
+                .map(|window| Step::meanwhile(began(window), self.words(window).0));
             return (is_split && has_one_group).then(|| {
                 (
                     format!(
                         " {} had been promoted, but {old} was not fenced and still took writes.",
                         next.node
                     ),
-                    vec![led],
+                    steps.chain([led]).collect(),
                 )
             });
         };
