@@ -10,6 +10,7 @@ use regex_lite::Regex;
 
 use super::Account;
 use crate::hosts::uncaught::{is_filler, time_at};
+use crate::report::causes::SHORTEST;
 use crate::report::recorded::{LOG_BYTES, Recorded};
 use crate::store;
 use crate::systems::notebook::{LOG_TIMES, LogTimes};
@@ -42,6 +43,8 @@ pub(crate) struct Line {
     pub is_marked: bool,
     /// Whether it is a frame of a stack, or comes all the time.
     pub is_routine: bool,
+    /// Whether it is the first of a kind of warning that healthy runs lack.
+    pub is_telling: bool,
 }
 
 impl Line {
@@ -57,17 +60,21 @@ impl Line {
         let stamp = time_at(&self.text)
             .filter(|at| self.text[..*at].matches(char::is_alphabetic).count() <= 4);
         stamp
-            .and_then(|at| self.text[at..].split_once([' ', '\t']))
+            .and_then(|at| self.text[at..].split_once([' ', '\t', '|']))
             .map_or(&self.text, |(_, message)| message)
     }
 
-    /// Its message without the zone, the thread and the logger that come first, and would fill a terminal's line. A level stays.
+    /// Its message without the zone, date, thread, logger and UUID that come first, and would fill a terminal's line. A level stays.
     pub(crate) fn gist(&self) -> String {
         static FIELD: LazyLock<Regex> = LazyLock::new(|| {
             let level =
                 r"\[?(?i:trace|debug|info|notice|warn|warning|error|fatal|inf|wrn|err|ftl)\]?";
             let source = r"UTC|-|\[(?:[^\[\]]|\[[^\[\]]*\])*\]|(?:[a-z]\w*\.){2,}[A-Z][\w$]*";
-            Regex::new(&format!(r"^\s*(?:({level})|{source})\s+")).expect("the pattern is valid")
+            let header = r"\||\d+/\d+/\d+|\w+: [0-9a-f]{8}(?:-[0-9a-f]+){4}";
+            Regex::new(&format!(
+                r"^\s*(?:({level})[\s|]|(?:{source}|{header})\s|[\w()]+\|)\s*"
+            ))
+            .expect("the pattern is valid")
         });
         let (mut rest, mut gist) = (self.message(), String::new());
         while let Some(field) = FIELD.captures(rest) {
@@ -292,7 +299,14 @@ impl Account {
         else {
             return Vec::new();
         };
-        let (mut lines, mut usual) = (Vec::new(), run.json::<BTreeSet<String>>(HEALTHY));
+        // A shrunk repeat is in the directory of its trial.
+        let above = if run.directory.ends_with(SHORTEST) {
+            "../"
+        } else {
+            ""
+        };
+        let mut usual: BTreeSet<String> = run.json(&format!("{above}{HEALTHY}"));
+        let (mut lines, is_compared) = (Vec::new(), !usual.is_empty());
         // The run was a healthy one until its first fault, and a node that crashed survived what it logged earlier.
         let healthy_until = match self.is_crash {
             true => Some(*from),
@@ -334,6 +348,7 @@ impl Account {
                         text: text.chars().take(600).collect(),
                         is_marked: has_key || has_value,
                         is_routine: false,
+                        is_telling: false,
                     };
                     *forms.entry(form(&line.text)).or_default() += 1;
                     lines.push((
@@ -351,12 +366,17 @@ impl Account {
                     ));
                 }
             }
+            let mut told = BTreeSet::new();
             for (.., line) in &mut lines[first..] {
                 let form = form(&line.text);
+                line.is_telling = is_compared
+                    && is_warning(&line.text)
+                    && !usual.contains(&form)
+                    && told.insert(form.clone());
                 line.is_routine = !line.is_marked
                     && !self.quotes(&line.text)
                     && (form.is_empty()
-                        || forms[&form] > ROUTINE
+                        || forms[&form] > ROUTINE && !line.is_telling
                         || is_filler(&line.text)
                         || crate::hosts::fatal::is_frame(&line.text)
                         || self.is_crash && usual.contains(&form));
@@ -380,6 +400,7 @@ mod tests {
             text: text.into(),
             is_marked: false,
             is_routine: false,
+            is_telling: false,
         }
     }
 
@@ -432,10 +453,42 @@ mod tests {
                 "FATAL:  empty",
             ),
             ("[7] 2026/01/01 12:00:01.2 [WRN] orphaned", "[WRN] orphaned"),
+            (
+                "2026-01-01T12:00:01Z|00001|log(sync4)|WARN|fsync failed",
+                "WARN fsync failed",
+            ),
+            (
+                "Time: 12:00:01 UTC 01/01/2026 | Site: d4617376-301d-492a-942c-fdc321ed8e26 | Error: a | b",
+                "Error: a | b",
+            ),
             ("java.io.IOException: full", "java.io.IOException: full"),
         ] {
             assert_eq!(line(text).gist(), gist);
         }
+    }
+
+    #[test]
+    fn a_frequent_warning_is_told_once_if_healthy_runs_lack_it() {
+        let top = tempfile::tempdir().unwrap();
+        let [healthy, failed] = ["healthy", "failed"].map(|name| top.path().join(name));
+        let shrunk = failed.join(SHORTEST);
+        let usual = "00:00:01 WARN slow\n".repeat(9);
+        let both = usual.clone() + &"00:00:01 ERROR dropped\n".repeat(9);
+        for (run, log) in [(&healthy, &usual), (&failed, &both), (&shrunk, &both)] {
+            std::fs::create_dir_all(run.join("nodes/n1")).unwrap();
+            std::fs::write(run.join("nodes/n1/output.log"), log).unwrap();
+            std::fs::write(run.join(LOG_TIMES), r#"{"began-ms": 3600000}"#).unwrap();
+        }
+        let told = |place: &Path| {
+            let run = Recorded::read(place);
+            let mut account = Account::of(&run, &Default::default());
+            account.moments = vec![1_000_000_000];
+            let lines = account.log(&run, 3);
+            Vec::from_iter(lines.iter().filter(|line| !line.is_routine).map(Line::gist))
+        };
+        assert!(told(&failed).is_empty());
+        note_healthy(&failed, &[healthy]);
+        assert_eq!([told(&failed), told(&shrunk)], [["ERROR dropped"]; 2]);
     }
 
     #[test]

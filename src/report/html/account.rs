@@ -31,6 +31,8 @@ pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
                 "marked fatal"
             } else if line.is_marked {
                 "marked"
+            } else if line.is_telling {
+                "telling"
             } else {
                 ""
             };

@@ -55,9 +55,9 @@
   }, { rootMargin: "0px 0px -70% 0px" });
   for (const section of all("main section")) seen.observe(section);
 
-  /* A log opens at its fatal line, or else at the first marked one. */
+  /* A log opens at its fatal line, or else at the first marked one, or at a warning that healthy runs lack. */
   for (const log of all("ol.log")) {
-    const line = log.querySelector(".fatal") || log.querySelector(".marked");
+    const line = log.querySelector(".fatal") || log.querySelector(".marked") || log.querySelector(".telling");
     if (line) log.scrollTop = line.getBoundingClientRect().top - log.getBoundingClientRect().top - log.clientHeight / 3;
   }
 
