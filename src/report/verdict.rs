@@ -787,7 +787,9 @@ impl RunVerdict {
     /// The first finding against a claim.
     #[must_use]
     pub fn first_finding(&self, claim: &ClaimVerdict) -> Option<&Finding> {
+        // A campaign's row may have kept another one of that kind.
         self.finding(claim.findings.first()?)
+            .or_else(|| self.findings.iter().find(|one| one.claim == claim.claim))
     }
 
     /// How many operations of clients there were.
@@ -941,6 +943,22 @@ mod tests {
             assert_eq!((status, code), (Status::NotValid, 3));
             assert!(why.is_some_and(|why| why.starts_with("seen; ")));
         }
+    }
+
+    #[test]
+    fn a_row_names_its_anomaly_if_a_later_finding_was_complete_first() {
+        let claims = json!([{"claim": "watch", "verdict": "violated", "findings": ["F1", "F2"]}]);
+        let mut run: RunVerdict = serde_json::from_value(json!({"claims": claims})).unwrap();
+        run.findings
+            .extend([("F1", 9), ("F2", 3)].map(|(id, op)| Finding {
+                id: id.into(),
+                claim: "watch".into(),
+                anomaly: "watch-out-of-order".into(),
+                ops: vec![op],
+                ..Finding::default()
+            }));
+        let row = run.row();
+        assert_eq!(row.first_finding(&row.claims[0]).unwrap().id, "F2");
     }
 
     #[test]
