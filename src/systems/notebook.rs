@@ -12,6 +12,8 @@ use super::operator::inspector::Inspector;
 
 /// The file of a run with its [`LogTimes`].
 pub(crate) const LOG_TIMES: &str = "log-times.json";
+/// The key under which a history has the output of the step `state`. No server knows it.
+pub(crate) const STATE_KEY: &str = "state after an entry of the log";
 /// The file of a run with the [`Response`] to each operation of a finding, by the index of its invocation.
 pub(crate) const RESPONSES: &str = "responses.json";
 /// Older responses are dropped.

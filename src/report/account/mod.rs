@@ -421,6 +421,7 @@ impl Account {
             .key
             .iter()
             .filter(|_| !times.prefix.is_empty())
+            .filter(|key| !key.starts_with(crate::systems::notebook::STATE_KEY))
             .map(|key| format!(", and {key} is {}{key}", times.prefix));
         Some(format!(
             "{:.2} s is {}{}",

@@ -117,6 +117,14 @@ impl Operation {
             (_, Value::List(events), None) if self.f == "watch" => delivered(events),
             (_, Value::Nil, None) => "returned nothing".to_owned(),
             (_, Value::Int(value), None) => format!("returned {value}"),
+            // Only the end of a collection tells, but any part of a register's value may.
+            (_, value, None)
+                if self.is_of_register()
+                    && value.as_list().is_none()
+                    && value.to_string().len() < 80 =>
+            {
+                format!("returned {value}")
+            }
             _ => format!("answered {}", self.what),
         }
     }

@@ -51,8 +51,8 @@ pub(crate) fn page(set: &Set<'_>) -> String {
             r#"<section class="found" id="found{}"><h2><a href="{}">{}</a>: {}</h2>{}</section>"#,
             &[
                 &number,
-                &link(verdict),
-                &found.trials[0],
+                &proof,
+                &found.example(),
                 &describe::result(verdict),
                 &found
                     .account

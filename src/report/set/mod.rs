@@ -61,6 +61,12 @@ pub(crate) struct Found {
 }
 
 impl Found {
+    /// The name of the example. A shrunk repeat has other counts than the row of its trial.
+    pub(crate) fn example(&self) -> String {
+        let suffix = if self.is_shrunk { ", shrunk" } else { "" };
+        format!("{}{suffix}", self.trials[0])
+    }
+
     /// The example is the run that names a cause, or has had its causes measured, with the fewest rounds and faults.
     /// One that needed a control comes last, since its story may blame a fault that the system does not promise to survive.
     fn obscurity(&self) -> impl Ord + use<> {

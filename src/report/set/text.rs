@@ -32,7 +32,7 @@ impl Set<'_> {
             let verdict = &found.run.verdict;
             text += &format!(
                 "\n  {}: {}\n",
-                one_line(&found.trials[0]),
+                one_line(&found.example()),
                 one_line(&describe::result(verdict))
             );
             text.extend(

@@ -513,7 +513,7 @@ impl Db for Operator {
                 Some(NodeState {
                     node: Arc::clone(&node.name),
                     f: "final-read",
-                    key: Value::str(&format!("state after an entry of the log{of_shard}")),
+                    key: Value::str(&format!("{}{of_shard}", super::notebook::STATE_KEY)),
                     argument: Value::Nil,
                     result: Value::map([("version", place), ("value", Value::str(state))]),
                 })
