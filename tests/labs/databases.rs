@@ -134,6 +134,11 @@ fn assert_found_by(system: &str, finding: &str, attempts: &[&[&str]]) {
         .find(|output| output.status.success());
     let output = found.unwrap_or_else(|| run(last));
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    assert!(
+        !text(&output).contains("failed to find the shard"),
+        "{}",
+        text(&output)
+    );
     let verdict: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let environment = &verdict["environment"];
     assert_eq!(environment["system"], system);

@@ -94,23 +94,31 @@ impl Placer {
     async fn by_redirection(&self, keys: Vec<String>, asked: usize) -> Result<Vec<usize>, String> {
         let shared = &self.stage.shared;
         let described = shared.options.client.described().unwrap_or_default();
-        let f = if described.contains(&"read") {
-            "read"
-        } else {
-            "read-set"
-        };
+        let mut reads = vec!["read", "read-set"];
+        reads.retain(|f| described.contains(f));
+        reads.extend(reads.is_empty().then_some("read-set"));
         let (mut link, mut shards) = (shared.open(u32::MAX), Vec::new());
         for key in keys {
-            let request = Request {
-                f,
-                key: Some(key),
-                is_final: true,
-                ..Request::default()
-            };
-            if let Answer::Fail(why) | Answer::Unknown(why) = link.ask(asked, &request, EVERY).await
-            {
-                return Err(why.text);
+            // A key that exists takes only the read of its type.
+            let mut refusal = None;
+            for f in &reads {
+                let request = Request {
+                    f,
+                    key: Some(key.clone()),
+                    is_final: true,
+                    ..Request::default()
+                };
+                match link.ask(asked, &request, EVERY).await {
+                    Answer::Fail(why) | Answer::Unknown(why) => {
+                        refusal = refusal.or(Some(why.text))
+                    }
+                    _ => {
+                        refusal = None;
+                        break;
+                    }
+                }
             }
+            refusal.map_or(Ok(()), Err)?;
             let shard = link
                 .reached(asked)
                 .and_then(|node| shared.names.shards.of_node(node));
