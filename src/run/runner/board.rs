@@ -20,6 +20,8 @@ pub(super) struct Board {
     logged_at: Instant,
     overview: Option<Rc<RefCell<Overview>>>,
     drawn_at: Option<Instant>,
+    /// The last line of the log, and how often it has come since.
+    last: (String, u32),
 }
 
 impl Board {
@@ -29,6 +31,7 @@ impl Board {
             logged_at: Instant::now(),
             drawn_at: None,
             overview: None,
+            last: (String::new(), 0),
         }
     }
 
@@ -41,13 +44,12 @@ impl Board {
                 let left = String::from_iter(left.map(|left| format!("   {} left", about(left))));
                 return write(&format!("{done}{left}   {} running\n", lines.count()));
             }
-            match Vec::from_iter(lines)[..] {
-                [] => {}
-                [only] => write(&format!("{only}\n")),
-                [first, ref others @ ..] => {
-                    write(&format!("{first}   and {} more\n", others.len()))
-                }
-            }
+            let line = match Vec::from_iter(lines)[..] {
+                [] => return,
+                [only] => only.to_owned(),
+                [first, ref others @ ..] => format!("{first}   and {} more", others.len()),
+            };
+            write(&self.news(line));
         } else if self.mode == Mode::Line && self.drawn_at.is_none_or(|at| at.elapsed() >= TICK) {
             let size = rustix::termios::tcgetwinsize(std::io::stderr())
                 .ok()
@@ -57,6 +59,19 @@ impl Board {
             write(&frame(lines.take(rows - 1), columns));
             self.drawn_at = Some(Instant::now());
         }
+    }
+
+    /// A run has no new counts while it waits for its cluster.
+    fn news(&mut self, line: String) -> String {
+        if line != self.last.0 {
+            self.last = (line, 0);
+            return format!("{}\n", self.last.0);
+        }
+        self.last.1 += 1;
+        format!(
+            " still waiting, for {}\n",
+            about(LOGGED_EVERY * self.last.1)
+        )
     }
 
     pub(super) fn erase(&mut self) {
@@ -92,5 +107,21 @@ impl super::Runner<'_> {
             self.settings.context.progress = Mode::None;
             Rc::clone(self.board.overview.insert(Rc::new((line, None).into())))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_gets_no_line_twice() {
+        let mut board = Board::new(Mode::Plain);
+        assert_eq!(
+            ["load", "recover", "recover", "recover", "final"]
+                .map(|line| board.news(line.into()))
+                .concat(),
+            "load\nrecover\n still waiting, for 30 s\n still waiting, for 60 s\nfinal\n"
+        );
     }
 }
