@@ -39,6 +39,10 @@ pub(crate) fn narrate(fault: &str, who: &str, was: &str) -> (String, String) {
             format!("the disk of {who} stalled"),
             format!("the disk of {who} worked again"),
         ),
+        "repeat" => (
+            "requests were repeated".to_owned(),
+            "the repeats ended".to_owned(),
+        ),
         "failover" => (
             "the failover began".to_owned(),
             "the failover ended".to_owned(),

@@ -26,6 +26,9 @@ pub(crate) struct Exposure {
     /// The crash after which the first violation showed. It is a hint, and no proof.
     #[serde(skip_serializing_if = "is_default")]
     pub crash: Option<Crash>,
+    /// Whether the violation's cause does not need `crash`. Then no report blames it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_cleared: bool,
     /// Crashes at other points, which the history cannot rule out.
     #[serde(skip_serializing_if = "is_default")]
     pub rivals: Vec<Crash>,
@@ -57,6 +60,11 @@ pub(crate) struct Exposure {
 }
 
 impl Exposure {
+    /// The crash that reports name.
+    pub(crate) fn blamed(&self) -> Option<Crash> {
+        self.crash.clone().filter(|_| !self.is_cleared)
+    }
+
     /// None if there is nothing to say.
     pub(super) fn of(plan: &Scenario, calls: &Calls, verdict: &RunVerdict) -> Option<Self> {
         let tally = plan
@@ -148,6 +156,9 @@ impl Exposure {
                 let coverage = &seen.at_points.as_ref()?.coverage;
                 (!coverage.points.is_empty()).then(|| coverage.clone())
             }),
+            is_cleared: crash
+                .as_ref()
+                .is_some_and(|crash| super::account::clears(verdict, calls, &crash.node)),
             crash,
             rivals,
             lost_keys: std::collections::BTreeSet::from_iter(lost().map(|row| row.key())).len(),

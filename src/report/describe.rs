@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use checkers::Verdict;
 use serde_json::Value;
 
+use super::account::Account;
 use super::metric::{Metric, UNRECOVERED};
 use super::table::thousands;
 use super::verdict::word::Word;
@@ -25,7 +26,7 @@ pub(crate) fn headline(verdict: &RunVerdict) -> String {
 pub(crate) fn caveats(verdict: &RunVerdict) -> String {
     let crash = verdict
         .exposure()
-        .crash
+        .blamed()
         .map(|crash| format!(" It showed after {crash}."));
     let mut text = crash.unwrap_or_default();
     text.extend(super::assertions::unreached([verdict]).map(|sentence| format!(" {sentence}")));
@@ -93,7 +94,10 @@ pub(super) fn misses_failover(verdict: &RunVerdict) -> bool {
 }
 
 /// What to change, each with its label.
-pub(crate) fn next_steps(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
+pub(crate) fn next_steps(
+    verdict: &RunVerdict,
+    account: Option<&Account>,
+) -> Vec<(&'static str, String)> {
     match verdict.section::<super::drill::Figures>() {
         Some(_) => Vec::new(),
         None => {
@@ -105,7 +109,10 @@ pub(crate) fn next_steps(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
                 measured
                     .into_iter()
                     .chain(super::unsynced::hints(verdict))
-                    .chain(super::remedy::answers(verdict)),
+                    .chain(super::remedy::answers(
+                        verdict,
+                        account.and_then(|one| one.cause),
+                    )),
             )
         }
     }

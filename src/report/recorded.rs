@@ -55,6 +55,17 @@ pub struct Log {
     pub troubled_lines: Vec<(usize, String)>,
 }
 
+/// The nodes that were asked, and those that only the recovery names.
+pub(super) fn nodes<'r>(verdict: &'r RunVerdict, calls: &'r Calls) -> Vec<&'r str> {
+    let mut names: Vec<&str> = calls.nodes().iter().map(|node| &**node).collect();
+    for name in verdict.recovery.nodes.keys() {
+        if !names.contains(&name.as_str()) {
+            names.push(name);
+        }
+    }
+    names
+}
+
 impl Recorded {
     /// Reads a run's directory. Nothing that is wrong with it is an error.
     #[must_use]
@@ -157,14 +168,7 @@ impl Recorded {
     /// The names of all nodes: first those that clients asked, by number, then those that only
     /// recovered.
     pub(crate) fn nodes(&self) -> Vec<&str> {
-        let asked = self.calls.nodes();
-        let mut names: Vec<&str> = asked.iter().map(|node| &**node).collect();
-        for name in self.verdict.recovery.nodes.keys() {
-            if !names.contains(&name.as_str()) {
-                names.push(name);
-            }
-        }
-        names
+        nodes(&self.verdict, &self.calls)
     }
 
     /// When the last entry of the history was made, in nanoseconds.

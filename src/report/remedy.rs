@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 
+use super::account::cause::Kind as Cause;
 use super::losses::Losses;
 use super::verdict::RunVerdict;
 use crate::databases::Event;
@@ -15,7 +16,7 @@ use crate::nemesis::target::Target;
 use crate::trial::Scenario;
 use crate::trial::evidence::{Observed, Settling};
 
-const FENCE: &str = "Fence the old primary before another takes writes: stop it, or close its connections. Do not fail back \
+pub(super) const FENCE: &str = "Fence the old primary before another takes writes: stop it, or close its connections. Do not fail back \
                      automatically. Synchronous replication does not prevent split brain.";
 
 const COMPLETE_LATER: &str = "Only the workers had faults, so the application lost this work. Complete a job only after its \
@@ -29,6 +30,9 @@ pub(super) struct Remedy {
     settings: BTreeMap<String, String>,
     /// Empty without a loss.
     prevention: Vec<String>,
+    /// The event that a prevention is about, if it has one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    events: Vec<Option<Event>>,
     /// No setting explains the loss, so the prevention only says what to check.
     #[serde(rename = "is-guess", skip_serializing_if = "std::ops::Not::not")]
     is_guess: bool,
@@ -48,7 +52,9 @@ impl Remedy {
                 .any(|one| one.fault == Kind::PowerLoss.row().name);
         events.extend(has_lost_power.then_some(Event::PowerLoss));
         let (has_lost, advice) = (Losses::of(verdict).is_some(), advice(&durability, &events));
+        let event_of = |text: &String| durability.remedies.iter().find(|one| one.text == *text)?.at;
         Some(Self {
+            events: Vec::from_iter(advice.iter().filter(|_| has_lost).map(event_of)),
             is_guess: has_lost && advice.is_empty() && !plan.hits_only_workers(),
             prevention: match has_lost {
                 true if plan.hits_only_workers() => vec![COMPLETE_LATER.to_owned()],
@@ -158,15 +164,25 @@ pub(crate) fn prevention(verdict: &RunVerdict) -> Vec<String> {
     verdict.section::<Remedy>().unwrap_or_default().prevention
 }
 
-/// The prevention and the settings, as lines with their labels. A measured workaround replaces a guess.
-pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
-    let remedy = verdict.section::<Remedy>().unwrap_or_default();
-    if let Some(workaround) = verdict
+/// The prevention and the settings, as lines with their labels. Where no setting explains a violation, a measured workaround comes
+/// first, then what prevents its `cause` in any system, and then a guess.
+pub(crate) fn answers(verdict: &RunVerdict, cause: Option<Cause>) -> Vec<(&'static str, String)> {
+    let mut remedy = verdict.section::<Remedy>().unwrap_or_default();
+    let other = verdict
         .causes()
         .workaround()
-        .filter(|_| remedy.is_guess || remedy.prevention.is_empty())
+        .or(cause.map(|cause| cause.prevention().to_owned()));
+    if let Some(other) = other.filter(|_| remedy.is_guess || remedy.prevention.is_empty()) {
+        return vec![("prevention", other)];
+    }
+    let event = cause.and_then(Cause::event);
+    if let Some(at) = remedy
+        .events
+        .iter()
+        .position(|own| event.is_some() && *own == event)
+        && let Some(first) = remedy.prevention.get_mut(..=at)
     {
-        return vec![("prevention", workaround)];
+        first.rotate_right(1);
     }
     match remedy.prevention {
         none if none.is_empty() => Vec::new(),
@@ -214,7 +230,7 @@ mod tests {
                 ],
                 ..Causes::default()
             });
-            answers(&verdict).remove(0).1
+            answers(&verdict, None).remove(0).1
         };
         assert_eq!(
             told(true, (3, 3), (0, 3), true),
@@ -225,6 +241,26 @@ mod tests {
         assert_eq!(told(true, (3, 3), (1, 3), true), "advice");
         assert_eq!(told(true, (1, 1), (0, 1), true), "advice");
         assert_eq!(told(true, (3, 3), (0, 3), false), "advice");
+    }
+
+    #[test]
+    fn a_cause_picks_the_prevention() {
+        let told = |is_guess, cause| {
+            let mut verdict = RunVerdict::default();
+            verdict.add_section(Some(Remedy {
+                prevention: vec!["wait".to_owned(), "sync".to_owned()],
+                events: vec![Some(Event::Failover), Some(Event::Crash)],
+                is_guess,
+                ..Remedy::default()
+            }));
+            Vec::from_iter(answers(&verdict, cause).into_iter().map(|(_, text)| text))
+        };
+        assert_eq!(told(false, None), ["wait", "sync"]);
+        assert_eq!(told(false, Some(Cause::Restart)), ["sync", "wait"]);
+        assert_eq!(
+            told(true, Some(Cause::Restart)),
+            [Cause::Restart.prevention()]
+        );
     }
 
     #[test]

@@ -1,44 +1,73 @@
 //! The faults around a finding, in words.
 
-mod causes;
-
+use checkers::calls::Calls;
 use checkers::faults::{AT_MS, FAULT_ID};
 use checkers::history::Nanos;
 
 use super::Step;
-use super::operations::{Operation, Shape};
+use super::cause::{Cause, Group, Kind};
+use super::operations::Operation;
+use super::shape::Shape;
 use crate::nemesis::effects::crashes::Crash;
 use crate::trial::evidence::Observed;
 
 use crate::nemesis::narration::narrate;
+use crate::report::html::leaders::{Lead, leads};
 use crate::report::html::windows::{Window, single_faults};
-use crate::report::recorded::Recorded;
+use crate::report::recorded::{Recorded, nodes};
+use crate::report::verdict::RunVerdict;
+use crate::systems::clients::ANY_NODE;
+use crate::systems::layout::Layout;
 
 const MS: Nanos = 1_000_000;
 /// A response so soon after a fault may still come from the state that it left.
-const JUST_AFTER: Nanos = 1000 * MS;
+pub(super) const JUST_AFTER: Nanos = 1000 * MS;
 
 pub(super) struct Faults<'r> {
-    run: &'r Recorded,
+    verdict: &'r RunVerdict,
+    calls: &'r Calls,
+    /// Only schism's own runs record every fault and leader.
+    is_run: bool,
     windows: Vec<Window>,
+    leads: Vec<Lead>,
+    nodes: Vec<&'r str>,
+    layout: Layout,
 }
 
-fn began(window: &Window) -> Nanos {
+pub(super) fn began(window: &Window) -> Nanos {
     window.from_ms.saturating_mul(MS)
 }
 
-fn ended(window: &Window) -> Nanos {
+pub(super) fn ended(window: &Window) -> Nanos {
     window.to_ms.map_or(Nanos::MAX, |ms| ms.saturating_mul(MS))
 }
 
-fn restarts(window: &Window) -> bool {
+pub(super) fn restarts(window: &Window) -> bool {
     matches!(&*window.fault, "kill" | "stop" | "power-loss")
+}
+
+/// The start and the end of a fault in a cluster of these nodes.
+pub(super) fn words(window: &Window, all: &[&str]) -> (String, String) {
+    let (who, was) = match &window.nodes[..] {
+        [] => ("the cluster".to_owned(), "was"),
+        [one] => (one.clone(), "was"),
+        some if all.iter().all(|node| some.iter().any(|one| one == node)) => {
+            ("all nodes".to_owned(), "were")
+        }
+        some => (some.join(" and "), "were"),
+    };
+    let (start, end) = narrate(&window.fault, &who, was);
+    (start + &window.detail, end)
 }
 
 impl<'r> Faults<'r> {
     pub(super) fn of(run: &'r Recorded) -> Self {
+        Self::new(&run.verdict, &run.calls, run.is_run())
+    }
+
+    pub(super) fn new(verdict: &'r RunVerdict, calls: &'r Calls, is_run: bool) -> Self {
         // A node serves until a fault is applied, some time after it was ordered.
-        let mut records = run.verdict.faults.clone();
+        let mut records = verdict.faults.clone();
         for record in records.iter_mut().filter(|record| {
             matches!(
                 &*record.fault,
@@ -54,15 +83,23 @@ impl<'r> Faults<'r> {
         {
             record.done_ms = record.number(AT_MS).or(record.done_ms);
         }
+        let mut nodes = nodes(verdict, calls);
+        nodes.retain(|node| *node != ANY_NODE);
+        nodes.sort_unstable();
         Self {
-            run,
+            verdict,
+            calls,
+            is_run,
+            nodes,
+            leads: leads(calls),
+            layout: verdict.section().unwrap_or_default(),
             windows: single_faults(&records),
         }
     }
 
     /// When the last restart began, and when it had succeeded or failed.
     pub(super) fn last_start(&self, before: Nanos) -> Vec<Nanos> {
-        let last = self.run.verdict.faults.iter().rfind(|record| {
+        let last = self.verdict.faults.iter().rfind(|record| {
             record.begun_ms <= before / MS && matches!(&*record.fault, "start" | "power-on")
         });
         let times = last
@@ -71,20 +108,83 @@ impl<'r> Faults<'r> {
         times.flatten().map(|ms| ms.saturating_mul(MS)).collect()
     }
 
-    /// Its start, and its end.
     fn words(&self, window: &Window) -> (String, String) {
-        let mut all = self.run.nodes();
-        all.retain(|node| *node != crate::systems::clients::ANY_NODE);
-        let (who, was) = match &window.nodes[..] {
-            [] => ("the cluster".to_owned(), "was"),
-            [one] => (one.clone(), "was"),
-            some if all.iter().all(|node| some.iter().any(|one| one == node)) => {
-                ("all nodes".to_owned(), "were")
+        words(window, &self.nodes)
+    }
+
+    /// The replication group that an operation went to. Other roles and shards cannot have its write.
+    fn group(&self, op: &Operation) -> Option<Group<'_>> {
+        let nodes = match self.layout.is_plain() {
+            true => self.nodes.clone(),
+            false => {
+                let of_node = || self.layout.group_of(op.node.as_deref()?);
+                let at = self
+                    .layout
+                    .group_of_call(self.calls, op.call)
+                    .or_else(of_node)?;
+                let members = self.layout.groups().into_iter().nth(at)?;
+                Vec::from_iter(
+                    members
+                        .iter()
+                        .filter_map(|at| Some(&**self.layout.nodes.get(*at)?)),
+                )
             }
-            some => (some.join(" and "), "were"),
         };
-        let (start, end) = narrate(&window.fault, &who, was);
-        (start + &window.detail, end)
+        let is_member = |node: &String| nodes.contains(&&**node);
+        // The crash of an agent leaves the data process of its node alone.
+        let is_of_group = |window: &&Window| {
+            (window.nodes.is_empty() || window.nodes.iter().any(is_member))
+                && !self
+                    .layout
+                    .roles
+                    .iter()
+                    .skip(1)
+                    .any(|(role, _)| window.detail == format!(" ({role})"))
+        };
+        Some(Group {
+            windows: self.windows.iter().filter(is_of_group).collect(),
+            leads: self
+                .leads
+                .iter()
+                .filter(|lead| is_member(&lead.node))
+                .collect(),
+            nodes,
+        })
+    }
+
+    pub(super) fn cause(&self, shape: &Shape) -> Option<Cause> {
+        match shape {
+            Shape::Uncommitted { write, .. } if write.has_failed() => {
+                Some(Cause::new(Kind::Refusal, String::new()))
+            }
+            _ if !self.is_run && self.windows.is_empty() => None,
+            Shape::Lost { write, miss, .. } => self.group(write)?.loss(write.act(), miss.act()),
+            Shape::Stale { newer, read } => self.group(newer)?.staleness(newer.act(), read.act()),
+            Shape::Uncommitted { read, later, .. } => {
+                self.group(read)?.undoing(read.act(), later.as_ref()?.act())
+            }
+            Shape::Other(_) => None,
+        }
+    }
+
+    /// Whether a finding's cause needs no crash point of this node.
+    pub(super) fn clears(&self, shape: &Shape, node: &str) -> bool {
+        match (self.cause(shape).map(|cause| cause.kind), shape) {
+            (Some(Kind::Promotion | Kind::SplitBrain | Kind::DeposedLeader), _) => true,
+            // An earlier crash may have prepared the loss, but only on a node that restarted again.
+            (Some(Kind::Election | Kind::Restart), Shape::Lost { write, miss, .. }) => self
+                .restarts_of(node, write.began, miss.ended)
+                .next()
+                .is_none(),
+            _ => false,
+        }
+    }
+
+    /// The new leaders. One that was silent for a while is no news.
+    pub(super) fn elections(&self) -> impl Iterator<Item = Step> {
+        let mut all = Vec::from_iter(&self.leads);
+        all.dedup_by_key(|lead| &lead.node);
+        all.into_iter().skip(1).map(Step::election)
     }
 
     /// The starts of those that met this time, and the ends of a few.
@@ -108,7 +208,7 @@ impl<'r> Faults<'r> {
             .restarts_of(node, from, to)
             .last()
             .filter(|window| window.fault == "power-loss" && window.nodes.len() == 1)?;
-        let mut records = self.run.verdict.faults.iter();
+        let mut records = self.verdict.faults.iter();
         let proof = records
             .find(|record| {
                 record.fault == last.fault && record.number(AT_MS) == Some(last.from_ms)
@@ -131,13 +231,13 @@ impl<'r> Faults<'r> {
 
     /// The crashes at crash points, each with its window.
     fn at_points(&self) -> Vec<(Crash, &Window)> {
-        let tally = Observed::of(&self.run.calls).and_then(|observed| observed.seen.at_points);
+        let tally = Observed::of(self.calls).and_then(|observed| observed.seen.at_points);
         let crashes = tally
             .into_iter()
             .flat_map(|tally| tally.crashes)
             .filter(|crash| crash.at.is_some());
         Vec::from_iter(crashes.filter_map(|crash| {
-            let mut records = self.run.verdict.faults.iter();
+            let mut records = self.verdict.faults.iter();
             let at_ms = records
                 .find(|record| record.number(FAULT_ID) == Some(crash.fault_id as u64))?
                 .number(AT_MS)?;
@@ -190,7 +290,7 @@ impl<'r> Faults<'r> {
 
     /// Which fault exposed a finding of that time, in a sentence.
     pub(super) fn suspect(&self, shape: &Shape, from: Nanos, to: Nanos) -> Option<String> {
-        if let Some(mut crash) = self.run.verdict.exposure().crash {
+        if let Some(mut crash) = self.verdict.exposure().crash {
             // The run's suspect may belong to another loss.
             if let Shape::Lost { write, miss, .. } = shape {
                 let mut within = self.at_points();
@@ -201,7 +301,7 @@ impl<'r> Faults<'r> {
                     crash = last;
                 }
             }
-            return Some(format!("It showed after {crash}."));
+            return (!self.clears(shape, &crash.node)).then(|| format!("It showed after {crash}."));
         }
         let (from, to) = match (shape, shape.culprit()) {
             (Shape::Lost { write, miss, .. }, _) => (write.ended, miss.ended),
@@ -219,7 +319,7 @@ impl<'r> Faults<'r> {
         );
         starts.dedup();
         match starts.is_empty() {
-            true => self.run.is_run().then(|| "It needed no fault.".to_owned()),
+            true => self.is_run.then(|| "It needed no fault.".to_owned()),
             false => Some(format!("It showed after {}.", starts.join(" and "))),
         }
     }

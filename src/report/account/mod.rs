@@ -2,17 +2,23 @@
 //!
 //! It is made from the directory of a run, and changes nothing in the verdict.
 
+pub(crate) mod cause;
 mod faults;
 pub(crate) mod logs;
 mod operations;
 pub(crate) mod responses;
+mod shape;
 mod text;
 
+use std::collections::BTreeSet;
+
+use checkers::calls::Calls;
 use checkers::history::Nanos;
 
 use self::faults::Faults;
-use self::operations::{Operation, Shape};
-use super::html::leaders::leads;
+use self::operations::Operation;
+use self::shape::Shape;
+use super::html::leaders::Lead;
 use super::recorded::Recorded;
 use super::verdict::{Finding, RunVerdict, refusals};
 use super::words::capital;
@@ -48,8 +54,11 @@ pub(crate) struct Account {
     /// The nodes that gave its responses, or that crashed.
     accused: Vec<String>,
     pub is_crash: bool,
-    /// Whether the gist says why it happened, so that no log is needed.
+    /// Whether the gist says why it happened.
     pub has_cause: bool,
+    /// Whether its steps are only those of the cause, so that no log is needed.
+    is_decided: bool,
+    pub cause: Option<cause::Kind>,
 }
 
 pub(crate) struct Step {
@@ -69,6 +78,13 @@ impl Step {
             is_proof: false,
             response: None,
             is_election: false,
+        }
+    }
+
+    fn election(lead: &Lead) -> Self {
+        Self {
+            is_election: true,
+            ..Self::meanwhile(lead.from, format!("{} said that it leads", lead.node))
         }
     }
 }
@@ -122,6 +138,12 @@ fn breached_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
         .get(at)?
         .at_ms
         .checked_mul(1_000_000)
+}
+
+/// When the last status that is part of a proof was recorded.
+fn reported_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
+    let mut statuses = run.calls.nemesis().iter().filter(|op| op.f == *"status");
+    Some(statuses.rfind(|op| finding.ops.contains(&op.index))?.time)
 }
 
 /// When the crash of a finding was noticed.
@@ -192,31 +214,30 @@ fn candidates(verdict: &RunVerdict) -> impl Iterator<Item = &Finding> {
         .filter_map(|id| verdict.finding(id))
 }
 
+/// The finding that says most. Anomalies of isolation have a form of their own.
+fn leading<'v>(verdict: &'v RunVerdict, calls: &Calls, faults: &Faults<'_>) -> Option<&'v Finding> {
+    let findings = candidates(verdict).filter(|finding| !isolation::is_level(&finding.claim));
+    findings.min_by_key(|finding| {
+        let shape = Shape::of(calls, finding);
+        let (is_delete, distance) = shape.distance();
+        let is_obscure = faults.cause(&shape).is_none();
+        (rank(finding), shape.rank(), is_delete, is_obscure, distance)
+    })
+}
+
+/// Whether the cause of a run's leading finding clears a crash of this node.
+pub(super) fn clears(verdict: &RunVerdict, calls: &Calls, node: &str) -> bool {
+    let faults = Faults::new(verdict, calls, true);
+    leading(verdict, calls, &faults)
+        .is_some_and(|finding| faults.clears(&Shape::of(calls, finding), node))
+}
+
 impl Account {
-    /// That of the finding which says most. Anomalies of isolation have a form of their own.
     pub(crate) fn lead(run: &Recorded) -> Option<Self> {
-        let findings =
-            candidates(&run.verdict).filter(|finding| !isolation::is_level(&finding.claim));
-        let faults = Faults::of(run);
-        let first = findings.min_by_key(|finding| {
-            let shape = Shape::of(&run.calls, finding);
-            let is_explained = faults.cause(&shape).is_some()
-                || match &shape {
-                    Shape::Lost { write, miss, .. } => {
-                        faults.promotion(write, miss.ended).is_some()
-                    }
-                    _ => false,
-                };
-            let (is_delete, distance) = shape.distance();
-            (
-                rank(finding),
-                shape.rank(),
-                is_delete,
-                !is_explained,
-                distance,
-            )
-        });
-        Some(Self::of(run, first?))
+        Some(Self::of(
+            run,
+            leading(&run.verdict, &run.calls, &Faults::of(run))?,
+        ))
     }
 
     pub(crate) fn of(run: &Recorded, finding: &Finding) -> Self {
@@ -249,6 +270,7 @@ impl Account {
             breached_at(run, finding)
                 .or_else(|| finding.noticed(&run.calls))
                 .or_else(|| crashed_at(run, finding))
+                .or_else(|| reported_at(run, finding))
                 .unwrap_or(run.length()),
         ));
         // A crash may be noticed several faults later.
@@ -262,8 +284,13 @@ impl Account {
         } else {
             death.unwrap_or(to)
         };
+        moments.retain(|at| *at <= to);
         let mut between = faults.steps(from, to);
-        between.extend(elections(run).filter(|step| (from..=to).contains(&step.at)));
+        between.extend(
+            faults
+                .elections()
+                .filter(|step| (from..=to).contains(&step.at)),
+        );
         between.sort_by_key(|step| step.at);
         // Without operations nothing bounds the time, and the first faults of a run tell little of its end.
         let recent = if shown.is_empty() { RECENT } else { usize::MAX };
@@ -293,21 +320,19 @@ impl Account {
         // A round tells only what schism did.
         if let Some(begun) = run.verdict.rounds().and(chain.first()).map(|step| step.at) {
             chain.extend(
-                elections(run)
+                faults
+                    .elections()
                     .filter(|step| (begun..=to).contains(&step.at))
                     .last(),
             );
         }
-        let promotion = match &shape {
-            Shape::Lost { write, .. } => faults.promotion(write, to),
-            _ => None,
-        };
-        let (cause, decisive) = promotion.unzip();
-        let other_cause = faults.cause(&shape).or(retry);
-        steps.extend(if has_chain && cause.is_none() {
-            chain
-        } else {
-            decisive.unwrap_or_else(|| thinned(between, !shown.is_empty()))
+        let mut cause = faults.cause(&shape).or(retry);
+        let decisive = cause.as_mut().and_then(|cause| cause.steps.take());
+        let is_decided = decisive.is_some();
+        steps.extend(match decisive {
+            Some(steps) => steps,
+            None if has_chain => chain,
+            None => thinned(between, !shown.is_empty()),
         });
         let accused = match &shape {
             Shape::Lost { miss: read, .. } | Shape::Stale { read, .. } => read.node.as_deref(),
@@ -315,7 +340,7 @@ impl Account {
         };
         steps.extend(
             accused
-                .filter(|_| cause.is_none())
+                .filter(|_| !is_decided)
                 .and_then(|node| faults.undone(node, from, to)),
         );
         steps.sort_by_key(|step| step.at);
@@ -336,15 +361,18 @@ impl Account {
             },
             |(name, gist)| (name.to_owned(), gist),
         );
+        let sentences = cause
+            .as_ref()
+            .map(|cause| &cause.sentences)
+            .filter(|text| !text.is_empty());
         Self {
             id: finding.id.clone(),
             rank: (rank(finding), shape.rank()),
             name,
-            gist: gist
-                + cause
-                    .as_deref()
-                    .or(other_cause.as_deref())
-                    .unwrap_or_default(),
+            gist: match sentences {
+                Some(sentences) => format!("{gist} {sentences}"),
+                None => gist,
+            },
             reasons: if shown.is_empty() {
                 reasons.to_vec()
             } else {
@@ -359,10 +387,10 @@ impl Account {
                             .is_none_or(|last| !hint.ends_with(&format!("{}.", last.text)))
                 })
                 // It can still add the crash point.
-                .filter(|_| other_cause.is_none() || run.verdict.exposure().crash.is_some())
+                .filter(|_| sentences.is_none() || run.verdict.exposure().crash.is_some())
                 // The SDKs do not record when an assertion failed.
                 .filter(|_| finding.claim != Claim::ASSERTIONS)
-                .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain && cause.is_none()),
+                .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain),
             steps,
             moments,
             key: key.map(str::to_owned),
@@ -370,7 +398,9 @@ impl Account {
                 Some(node) => vec![node.to_owned()],
                 None => shown.iter().filter_map(|op| op.node.clone()).collect(),
             },
-            has_cause: cause.is_some(),
+            has_cause: sentences.is_some(),
+            is_decided,
+            cause: cause.as_ref().map(|cause| cause.kind),
             is_crash: finding.claim == Claim::NO_CRASH,
             values: shape
                 .culprit()
@@ -502,34 +532,52 @@ fn told(shape: &Shape, key: &str, faults: &Faults<'_>) -> Option<(&'static str, 
     })
 }
 
-/// A leader that was silent for a while is no news.
-fn elections(run: &Recorded) -> impl Iterator<Item = Step> {
-    let mut all = leads(&run.calls);
-    all.dedup_by(|next, last| next.node == last.node);
-    all.into_iter().skip(1).map(|lead| Step {
-        is_election: true,
-        ..Step::meanwhile(lead.from, format!("{} said that it leads", lead.node))
-    })
+/// The first fault after an operation and the next leader matter as much as the last steps before the proof.
+fn thinned(steps: Vec<Step>, has_beginning: bool) -> Vec<Step> {
+    if steps.len() <= MOST.1 {
+        return steps;
+    }
+    let election = steps.iter().position(|step| step.is_election);
+    let mut kept = match election.filter(|_| has_beginning) {
+        // With the fault that led to it.
+        Some(at) => BTreeSet::from([0, at.saturating_sub(1), at]),
+        None => BTreeSet::from_iter(has_beginning.then_some(0)),
+    };
+    for at in (0..steps.len()).rev() {
+        kept.extend((kept.len() < MOST.1 - 1).then_some(at));
+    }
+    let all = Vec::from_iter(
+        steps
+            .into_iter()
+            .enumerate()
+            .map(|(at, step)| (kept.contains(&at), step)),
+    );
+    let lengths = Vec::from_iter(all.chunk_by(|one, next| !one.0 && !next.0).map(<[_]>::len));
+    let mut all = all.into_iter().map(|(_, step)| step);
+    Vec::from_iter(lengths.into_iter().filter_map(|length| {
+        let first = all.by_ref().take(length).reduce(|first, _| first)?;
+        Some(match length {
+            1 => first,
+            _ => Step::meanwhile(first.at, format!("({length} more faults and elections)")),
+        })
+    }))
 }
 
-/// The first faults after an operation and the next leader matter as much as the last ones before the proof.
-fn thinned(mut steps: Vec<Step>, has_beginning: bool) -> Vec<Step> {
-    if steps.len() > MOST.1 {
-        let first = if has_beginning {
-            steps
-                .iter()
-                .take(MOST.1 - 2)
-                .position(|step| step.is_election)
-                .map_or(1, |at| at + 1)
-        } else {
-            0
-        };
-        let middle = first..steps.len() - (MOST.1 - 1 - first);
-        let more = Step::meanwhile(
-            steps[first].at,
-            format!("({} more faults and elections)", middle.len()),
-        );
-        steps.splice(middle, [more]);
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_election_after_a_write_is_never_folded() {
+        for election in 0..200 {
+            let steps = (0..200).map(|at| Step {
+                is_election: at >= election && at % 7 == election % 7,
+                ..Step::meanwhile(at, String::new())
+            });
+            let shown = thinned(steps.collect(), true);
+            let first = shown.iter().find(|step| step.is_election).unwrap();
+            assert_eq!((first.at, shown.last().unwrap().at), (election, 199));
+            assert!(shown.len() <= MOST.1 + 1);
+        }
     }
-    steps
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use checkers::calls::Calls;
 
 use super::CANDIDATES;
-use super::operations::Shape;
+use super::shape::Shape;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::RunVerdict;
 use crate::store::{self, StoreError};

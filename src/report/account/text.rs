@@ -32,7 +32,7 @@ impl Account {
     pub(crate) fn text(&self, run: &Recorded, log_lines: usize, width: usize) -> String {
         // The remedy needs the first screen more.
         let log_lines =
-            if self.has_cause && !crate::report::remedy::prevention(&run.verdict).is_empty() {
+            if self.is_decided && !crate::report::remedy::prevention(&run.verdict).is_empty() {
                 0
             } else {
                 log_lines

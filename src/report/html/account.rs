@@ -49,7 +49,7 @@ pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
         .map(|words| ("in the logs", words))
         .into_iter()
         .chain(varied(run).map(|options| ("options", options)))
-        .chain(next_steps(&run.verdict))
+        .chain(next_steps(&run.verdict, Some(account)))
         .chain(
             crate::report::causes::later(&run.directory)
                 .into_iter()

@@ -17,7 +17,7 @@ pub(super) fn points_table(runs: &[RunVerdict]) -> Option<Markup> {
         }));
         let results = hits.iter().map(|(run, exposure)| {
             let suspect = exposure
-                .crash
+                .blamed()
                 .as_ref()
                 .and_then(|crash| Some(crash.during.name(&crash.at.as_ref()?.point, 1)));
             match run.word().passes() && !run.has_symptoms() {

@@ -6,12 +6,21 @@ use super::pages::{path, situations_table};
 use super::{REPORT, account, foot, head};
 use crate::report::campaign::directory_of;
 use crate::report::describe;
-use crate::report::set::Set;
+use crate::report::set::{Found, Set};
 use crate::report::verdict::RunVerdict;
 use crate::report::words::capital;
 
 fn link(run: &RunVerdict) -> String {
     format!("{}/{REPORT}", path(&directory_of(&run.name, run.seed)))
+}
+
+/// Marks a finding that fails nothing, since the same anomaly may fail other trials.
+fn standing(found: &Found) -> &'static str {
+    if found.word.passes() {
+        " (observed)"
+    } else {
+        ""
+    }
 }
 
 pub(crate) fn page(set: &Set<'_>) -> String {
@@ -21,7 +30,11 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     for (number, found) in set.found.iter().enumerate() {
         page.add(
             r##"<li><a href="#found{}"><span>{}</span><b>{}</b></a></li>"##,
-            &[&number, &capital(&found.name), &found.trials.len()],
+            &[
+                &number,
+                &(capital(&found.name) + standing(found)),
+                &found.trials.len(),
+            ],
         );
     }
     page.add(
@@ -48,11 +61,12 @@ pub(crate) fn page(set: &Set<'_>) -> String {
             );
         }
         page.add(
-            r#"<section class="found" id="found{}"><h2><a href="{}">{}</a>: {}</h2>{}</section>"#,
+            r#"<section class="found" id="found{}"><h2><a href="{}">{}</a>{}: {}</h2>{}</section>"#,
             &[
                 &number,
                 &proof,
                 &found.example(),
+                &standing(found),
                 &describe::result(verdict),
                 &found
                     .account

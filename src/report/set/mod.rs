@@ -391,10 +391,14 @@ impl<'a> Set<'a> {
             .filter(|_| self.code == 0)
             .map(|all| crashes::of_a_pass(&all));
         let (mut all, mut said) = (Vec::new(), Vec::new());
+        let told = self.found.first().and_then(|found| found.trials.first());
         for row in self
             .rows
             .iter()
-            .filter(|row| self.code != 1 || row.word == Word::Violated)
+            // A violation stands without those of the other trials, whose pages have them.
+            .filter(|row| {
+                self.code != 1 || told.map_or(row.word == Word::Violated, |told| row.name == *told)
+            })
         {
             let remarks = conditions::remarks(row.run).join(" ");
             if !remarks.is_empty()
@@ -456,7 +460,11 @@ impl<'a> Set<'a> {
         let mut rows = Vec::from_iter(self.rows.iter().filter(|row| row.finding.is_some()));
         rows.sort_by_key(|row| Some(&row.name) != told);
         let (mut groups, mut at) = (Vec::<(&'static str, Vec<String>)>::new(), 0);
-        for (label, step) in rows.iter().flat_map(|row| describe::next_steps(row.run)) {
+        let account = self.found.first().and_then(|found| found.account.as_ref());
+        for (label, step) in rows
+            .iter()
+            .flat_map(|row| describe::next_steps(row.run, account))
+        {
             // A line without a label continues the one before.
             if !label.is_empty() || groups.is_empty() {
                 at = groups

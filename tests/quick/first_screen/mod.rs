@@ -36,3 +36,47 @@ fn the_first_screen_names_the_anomaly_the_node_and_the_fault() {
         insta::assert_snapshot!(bug, screen);
     }
 }
+
+/// The reference nodes' bugs are known, so they show whether a cause is right.
+#[test]
+fn the_cause_and_the_prevention_fit_the_planted_bug() {
+    let place = Place::new("causes");
+    #[rustfmt::skip]
+    let bugs = [
+        ("ack-before-fsync", "it was not durable there", "Make each write durable"),
+        ("ack-before-replicate", "was promoted without it", "only when a quorum has it"),
+        ("dropped-hint", "replication dropped it", "merge both sides"),
+        ("lease-read-after-expiry", "took itself for the leader", "that it still leads"),
+        ("lww-wall-clock-backwards", "the clock of all nodes was moved", "a logical clock"),
+        ("no-epoch-check", "both took themselves for the leader", "Fence the old primary"),
+        ("promote-stale-follower", "was promoted without it", "promote only a replica that has all"),
+        ("read-uncommitted-tail", "served it as the leader", "Serve only writes that a quorum has"),
+        ("retry-applies-twice", "a retry may have applied", "Give each request an id"),
+        // These have no cause that a history could show.
+        ("lost-tombstone", "returned 18 in its final read", ""),
+        ("stale-cas", "No fault was injected", ""),
+        ("vote-twice", "4.1 s n3 said that it leads", ""),
+    ];
+    let screen = |trial: &str, name: &str| {
+        output(0, place.command("sim --seeds 1..3 --keep kept").arg(trial));
+        let text = place.run(0, &format!("show kept/{name}"));
+        Vec::from_iter(text.lines().take(24).flat_map(str::split_whitespace)).join(" ")
+    };
+    for (bug, cause, prevention) in bugs {
+        let trial = format!("{}/trials/bugs/{bug}.toml", env!("CARGO_MANIFEST_DIR"));
+        let text = screen(&trial, bug);
+        has(&text, &[cause, prevention]);
+        assert_eq!(
+            text.contains("prevention"),
+            !prevention.is_empty(),
+            "{text}"
+        );
+    }
+    has(
+        &screen("async-leader-killed", "async-leader-killed"),
+        &[
+            "The leader n1 was killed",
+            "was promoted without that write",
+        ],
+    );
+}

@@ -1,0 +1,244 @@
+//! The causes of a lost write.
+
+use checkers::history::Nanos;
+
+use super::super::faults::{JUST_AFTER, began, ended};
+use super::{Act, Cause, Group, Kind, absence, hits, separates, takes_away};
+use crate::report::html::leaders::Lead;
+use crate::report::html::windows::Window;
+use crate::report::words::micros;
+
+impl<'a> Group<'a> {
+    /// `miss` is the first read without the write.
+    pub(in super::super) fn loss(&self, write: Act<'a>, miss: Act<'a>) -> Option<Cause> {
+        let source = self.taker(write)?;
+        self.promotion(source, write, miss.ended)
+            .or_else(|| self.forgetting(source, write, miss))
+            .or_else(|| self.failover(source, write, miss.ended))
+            .or_else(|| self.leader_restart(source, write, miss.ended))
+            .or_else(|| self.overruling(source, write, miss))
+    }
+
+    /// The first new leader, if a fault had kept it from the write, or if it led already.
+    fn promotion(&self, old: &str, write: Act<'_>, missed: Nanos) -> Option<Cause> {
+        let own = self.lead_of(old, write.ended)?;
+        let next = *self.successors(own, write.ended, missed).first()?;
+        let apart = self.windows.iter().find(|window| {
+            window.covers(write.ended)
+                && match [old, &next.node].map(|node| hits(window, node)) {
+                    [true, false] => window.fault == "partition",
+                    [false, true] => takes_away(window),
+                    _ => false,
+                }
+        });
+        let Some(apart) = apart else {
+            // Both said that they lead, so the old one did not just forward it.
+            let is_split = next.from <= write.began
+                && own.to + JUST_AFTER >= write.ended
+                && own.to > next.from + JUST_AFTER;
+            let mut deposing = self.windows.iter().copied();
+            let deposing = deposing.find(|window| hits(window, old) && window.covers(next.from));
+            return is_split.then(|| {
+                let sentence = format!(
+                    "{} had been promoted, but {old} was not fenced and still took writes.",
+                    next.node
+                );
+                Cause::new(Kind::SplitBrain, sentence)
+                    .shown_by(self.steps(deposing.as_slice(), next))
+            });
+        };
+        // The old leader must have had no time to send it.
+        let deposing = self.windows.iter().rfind(|window| {
+            hits(window, old)
+                && began(window) <= next.from.min(ended(apart).saturating_add(JUST_AFTER))
+                && ended(window) >= write.ended
+        })?;
+        let sentence = format!(
+            "The replica {} was {} during that write, and was promoted without it.",
+            next.node,
+            absence(apart, old)
+        );
+        Some(self.elected(sentence, vec![apart, deposing], write, next))
+    }
+
+    /// The leader failed after the write, and its only successor had been running all the time.
+    fn failover(&self, old: &str, write: Act<'_>, missed: Nanos) -> Option<Cause> {
+        let own = self.lead_of(old, write.ended)?;
+        let [next] = self.successors(own, write.ended, missed)[..] else {
+            return None;
+        };
+        let deposing = self.windows.iter().rfind(|window| {
+            hits(window, old) && takes_away(window) && window.meets(write.began, next.from)
+        })?;
+        let has_run = self
+            .restarts(Some(&next.node), write.began, missed)
+            .is_empty();
+        (has_run && next.from > write.ended && began(deposing) <= missed).then(|| {
+            let when = match began(deposing).saturating_sub(write.ended) / 1000 {
+                0 => "at that moment".to_owned(),
+                us => format!("{} later", micros(us.try_into().unwrap_or(i64::MAX))),
+            };
+            let sentence = format!(
+                "The leader {} {when}, and the replica {} was promoted without that write.",
+                self.told(&Window {
+                    nodes: vec![old.to_owned()],
+                    ..(*deposing).clone()
+                }),
+                next.node
+            );
+            self.elected(sentence, vec![deposing], write, next)
+        })
+    }
+
+    /// A node that was back for the election may have forgotten the write, and so have voted for a replica without it.
+    fn elected(
+        &self,
+        sentence: String,
+        mut faults: Vec<&'a Window>,
+        write: Act<'_>,
+        next: &Lead,
+    ) -> Cause {
+        let mut restarts = self.restarts(None, write.ended, next.from);
+        restarts.retain(|window| began(window) >= write.began && ended(window) <= next.from);
+        let (kind, sentences) = match restarts.last() {
+            Some(last) => (
+                Kind::Election,
+                format!(
+                    "{sentence} Before that election {} and came back.",
+                    self.told(last)
+                ),
+            ),
+            None => (Kind::Promotion, sentence),
+        };
+        faults.extend(restarts.last());
+        faults.sort_by_key(|window| window.from_ms);
+        Cause::new(kind, sentences).shown_by(self.steps(&faults, next))
+    }
+
+    /// Only the leader restarted, and no other node took over.
+    fn leader_restart(&self, leader: &str, write: Act<'_>, missed: Nanos) -> Option<Cause> {
+        let own = self.lead_of(leader, write.ended)?;
+        let [only] = self.restarts(None, write.ended, missed)[..] else {
+            return None;
+        };
+        let leads_again = self.leads.iter().any(|lead| {
+            lead.node == leader && lead.to >= ended(only) && lead.from <= missed + JUST_AFTER
+        });
+        (only.nodes == [leader]
+            && ended(only) <= missed + JUST_AFTER
+            && leads_again
+            && self.successors(own, write.ended, missed).is_empty())
+        .then(|| {
+            let sentence = format!(
+                "The leader {} in between, and led again without that write.",
+                self.told(only)
+            );
+            Cause::new(Kind::LeaderRestart, sentence)
+        })
+    }
+
+    /// No node restarted or took over, so the replicas preferred something else.
+    fn overruling(&self, source: &str, write: Act<'_>, miss: Act<'_>) -> Option<Cause> {
+        let missed = miss.ended;
+        let has_election = self
+            .leads
+            .iter()
+            .any(|lead| (write.began..=missed + JUST_AFTER).contains(&lead.from));
+        if has_election || !self.restarts(None, write.began, missed).is_empty() {
+            return None;
+        }
+        if let Some(clock) = self.moved_clock(write.ended) {
+            let sentence = format!(
+                "Before that write {}, and no node restarted or took over after it.",
+                self.told(clock)
+            );
+            return Some(Cause::new(Kind::Clock, sentence));
+        }
+        let others = Vec::from_iter(self.nodes.iter().copied().filter(|node| {
+            self.windows.iter().any(|window| {
+                window.fault == "partition"
+                    && window.covers(write.ended)
+                    && separates(window, source, node)
+            })
+        }));
+        // Its own side must have kept it until the partition ended.
+        let is_kept = miss.node.is_some_and(|node| others.contains(&node))
+            || others
+                .iter()
+                .all(|node| !self.is_apart(source, node, missed));
+        (self.leads.is_empty() && !others.is_empty() && is_kept).then(|| {
+            let sentence = format!(
+                "{source} was cut off from {} during that write. No node restarted, so replication dropped it.",
+                match others.len() + 1 == self.nodes.len() && others.len() > 1 { true => "the others".to_owned(), false => others.join(" and ") }
+            );
+            Cause::new(Kind::Merge, sentence)
+        })
+    }
+
+    fn forgetting(&self, source: &str, write: Act<'_>, miss: Act<'a>) -> Option<Cause> {
+        let reader = miss
+            .node
+            .filter(|node| self.nodes.contains(node))
+            .or(self.taker(miss));
+        let (holders, crashes) = reader
+            .and_then(|reader| self.holders(source, write, reader, miss.ended))
+            // The read may come long after a quorum has formed through the restarted node.
+            .or_else(|| {
+                let (node, back) = self.only_return(write.ended, miss.ended)?;
+                self.holders(source, write, node, back)
+            })?;
+        let only = (holders.len() < self.nodes.len())
+            .then(|| format!("Only {} could get it at first. ", holders.join(" and ")));
+        let away = Vec::from_iter(
+            holders
+                .into_iter()
+                .filter(|holder| !crashes.iter().any(|crash| hits(crash, holder))),
+        );
+        let away =
+            (!away.is_empty()).then(|| format!(" and could not reach {}", away.join(" or ")));
+        let sentences = format!(
+            "{}In between {}{}: it was not durable there, or the recovery dropped it.",
+            only.unwrap_or_default(),
+            Vec::from_iter(crashes.into_iter().map(|crash| self.told(crash))).join(" and "),
+            away.unwrap_or_default()
+        );
+        Some(Cause::new(Kind::Restart, sentences))
+    }
+
+    /// The nodes that could get a write from `source`, and their restarts until `reader` missed it. None if one that kept running could
+    /// still be heard then.
+    fn holders(
+        &self,
+        source: &str,
+        write: Act<'_>,
+        reader: &str,
+        missed: Nanos,
+    ) -> Option<(Vec<&'a str>, Vec<&'a Window>)> {
+        let holders = Vec::from_iter(self.nodes.iter().copied().filter(|node| {
+            !self.is_apart(source, node, write.began) || !self.is_apart(source, node, write.ended)
+        }));
+        let mut crashes = Vec::new();
+        for holder in holders
+            .iter()
+            .filter(|node| !self.is_apart(reader, node, missed))
+        {
+            let [only] = self.restarts(Some(holder), write.ended, missed)[..] else {
+                return None;
+            };
+            crashes.extend((!crashes.contains(&only)).then_some(only));
+        }
+        (1..=2)
+            .contains(&crashes.len())
+            .then_some((holders, crashes))
+    }
+
+    /// The node that restarted in that time, and when it was back. None unless there was just one restart.
+    fn only_return(&self, from: Nanos, to: Nanos) -> Option<(&'a str, Nanos)> {
+        match self.restarts(None, from, to)[..] {
+            [only] if only.nodes.len() == 1 && ended(only) < to => {
+                Some((&only.nodes[0], ended(only)))
+            }
+            _ => None,
+        }
+    }
+}

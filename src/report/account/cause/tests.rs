@@ -1,0 +1,225 @@
+use super::*;
+
+/// A kind, its nodes, and its time in seconds.
+type Fault<'a> = (&'a str, &'a str, u64, u64);
+/// A node, and when it led.
+type Led<'a> = (&'a str, u64, u64);
+
+/// It ends after that many seconds. `?` is a proxy, and `a?` a node that forwards.
+fn act(node: &str, second: u64) -> Act<'_> {
+    Act {
+        node: Some(node.trim_end_matches('?')).filter(|node| !node.is_empty()),
+        is_forwarded: node.ends_with('?'),
+        is_write: true,
+        has_value: true,
+        began: (second - 1) * JUST_AFTER,
+        ended: second * JUST_AFTER,
+    }
+}
+
+fn traced(
+    faults: &[Fault<'_>],
+    leaders: &[Led<'_>],
+    trace: impl for<'a> Fn(&Group<'a>) -> Option<Cause>,
+) -> Option<(Kind, String)> {
+    let windows = Vec::from_iter(faults.iter().map(|(fault, nodes, from, to)| Window {
+        fault: (*fault).to_owned(),
+        nodes: nodes.split(' ').map(str::to_owned).collect(),
+        detail: String::new(),
+        from_ms: from * 1000,
+        to_ms: Some(to * 1000),
+        is_instant: false,
+    }));
+    let leads = Vec::from_iter(leaders.iter().map(|(node, from, to)| Lead {
+        node: (*node).to_owned(),
+        from: from * JUST_AFTER,
+        to: to * JUST_AFTER,
+    }));
+    let group = Group {
+        nodes: vec!["a", "b", "c"],
+        windows: windows.iter().collect(),
+        leads: leads.iter().collect(),
+    };
+    trace(&group).map(|cause| (cause.kind, cause.sentences))
+}
+
+/// `writer` acknowledged it at 2 s, and c missed it at 9 s.
+fn loss(writer: &'static str, faults: &[Fault<'_>], leaders: &[Led<'_>]) -> Option<(Kind, String)> {
+    traced(faults, leaders, |group| {
+        group.loss(act(writer, 2), act("c", 9))
+    })
+}
+
+/// a acknowledged it at 5 s, and `reader` missed it at 9 s.
+fn stale(reader: &'static str, faults: &[Fault<'_>], leaders: &[Led<'_>]) -> Option<Kind> {
+    let cause = traced(faults, leaders, |group| {
+        group.staleness(act("a", 5), act(reader, 9))
+    });
+    cause.map(|(kind, _)| kind)
+}
+
+#[test]
+fn a_restart_is_blamed_only_if_no_other_copy_was_in_reach() {
+    let blamed = |faults: &[Fault<'_>]| loss("a", faults, &[]).map(|(_, sentences)| sentences);
+    let (minority, kill, moved) = (
+        ("partition", "c", 1, 4),
+        ("kill", "b", 3, 5),
+        ("partition", "a", 3, 10),
+    );
+    assert!(
+        blamed(&[("kill", "a b c", 3, 4)])
+            .unwrap()
+            .starts_with("In between all nodes were killed:")
+    );
+    let through_b =
+        "Only a and b could get it at first. In between b was killed and could not reach a:";
+    assert!(
+        blamed(&[minority, kill, moved])
+            .unwrap()
+            .starts_with(through_b)
+    );
+    // The read came after a was back, but a quorum had formed without it.
+    let brief = ("partition", "a", 3, 6);
+    assert!(
+        blamed(&[minority, kill, brief])
+            .unwrap()
+            .starts_with(through_b)
+    );
+    assert_eq!(blamed(&[minority, kill]), None);
+    assert_eq!(blamed(&[kill, moved]), None);
+    // It may have got the write before that partition.
+    assert_eq!(blamed(&[("partition", "c", 2, 4), kill, moved]), None);
+    assert_eq!(blamed(&[minority, kill, moved, ("stop", "b", 6, 7)]), None);
+}
+
+#[test]
+fn a_failover_is_blamed_only_if_one_successor_ran_all_the_time() {
+    let (kill, leaders) = (("kill", "a", 3, 20), [("a", 0, 3), ("b", 5, 20)]);
+    let sentence =
+        "The leader a was killed 1.00 s later, and the replica b was promoted without that write.";
+    for writer in ["a", "c?", "?"] {
+        assert_eq!(
+            loss(writer, &[kill], &leaders),
+            Some((Kind::Promotion, sentence.to_owned()))
+        );
+    }
+    assert_eq!(loss("a", &[kill, ("kill", "b", 3, 4)], &leaders), None);
+    assert_eq!(
+        loss("a", &[kill], &[("a", 0, 3), ("b", 5, 6), ("c", 7, 20)]),
+        None
+    );
+    assert_eq!(loss("a", &[], &leaders), None);
+    let returns = [("a", 0, 3), ("b", 5, 20), ("a", 10, 10)];
+    assert_eq!(
+        loss("a", &[("kill", "a", 3, 10)], &returns).unwrap().1,
+        sentence
+    );
+    // A proxy may have sent it to either.
+    assert_eq!(
+        loss(
+            "?",
+            &[("partition", "a", 1, 7)],
+            &[("a", 0, 7), ("b", 3, 20)]
+        ),
+        None
+    );
+    // That election came after the read.
+    assert_eq!(loss("a", &[kill], &[("a", 0, 3), ("b", 12, 20)]), None);
+}
+
+#[test]
+fn each_way_to_lose_a_write_has_its_kind() {
+    let kind = |faults: &[Fault<'_>], leaders: &[Led<'_>]| {
+        loss("a", faults, leaders).map(|(kind, _)| kind)
+    };
+    let (cut, clock) = (("partition", "a", 1, 7), ("clock", "b", 0, 1));
+    assert_eq!(
+        kind(&[cut], &[("a", 0, 7), ("b", 4, 20)]),
+        Some(Kind::Promotion)
+    );
+    assert_eq!(
+        kind(&[], &[("a", 0, 7), ("b", 1, 20)]),
+        Some(Kind::SplitBrain)
+    );
+    assert_eq!(
+        kind(&[("kill", "a", 3, 4)], &[("a", 0, 3), ("a", 4, 20)]),
+        Some(Kind::LeaderRestart)
+    );
+    assert_eq!(kind(&[("kill", "b", 3, 4)], &[("a", 0, 20)]), None);
+    let (absent, moved, leaders) = (
+        ("partition", "c", 1, 3),
+        ("partition", "a", 3, 10),
+        [("a", 0, 10), ("c", 6, 20)],
+    );
+    assert_eq!(kind(&[absent, moved], &leaders), Some(Kind::Promotion));
+    assert_eq!(
+        kind(&[absent, moved, ("kill", "b", 3, 5)], &leaders),
+        Some(Kind::Election)
+    );
+    assert_eq!(kind(&[cut], &[]), Some(Kind::Merge));
+    assert_eq!(kind(&[clock], &[]), Some(Kind::Clock));
+    assert_eq!(kind(&[clock, ("kill", "b", 3, 4)], &[]), None);
+    assert_eq!(kind(&[("clock", "b", 5, 6)], &[]), None);
+    assert_eq!(kind(&[], &[]), None);
+}
+
+#[test]
+fn each_way_to_miss_a_write_has_its_kind() {
+    let (cut, one, two) = (
+        ("partition", "b", 2, 10),
+        [("a", 0, 20)],
+        [("b", 0, 10), ("a", 4, 20)],
+    );
+    assert_eq!(stale("b", &[cut], &two), Some(Kind::DeposedLeader));
+    assert_eq!(stale("b?", &[cut], &two), Some(Kind::DeposedLeader));
+    assert_eq!(
+        stale("b", &[cut, ("clock", "b", 2, 10)], &two),
+        Some(Kind::Lease)
+    );
+    assert_eq!(
+        stale("b", &[("pause", "b", 2, 8)], &[("b", 0, 2), ("a", 4, 20)]),
+        Some(Kind::DeposedLeader)
+    );
+    assert_eq!(stale("b", &[cut], &one), Some(Kind::Lag));
+    assert_eq!(stale("b", &[], &one), Some(Kind::Lag));
+    assert_eq!(
+        stale("b", &[("kill", "b", 6, 7)], &one),
+        Some(Kind::Recovery)
+    );
+    assert_eq!(
+        stale("b", &[("kill", "a", 6, 20)], &[("a", 0, 6), ("b", 8, 20)]),
+        Some(Kind::NewLeader)
+    );
+    assert_eq!(
+        stale("b", &[], &[("a", 0, 20), ("b", 6, 20)]),
+        Some(Kind::SplitBrain)
+    );
+    assert_eq!(
+        stale("a", &[("reset", "b", 2, 10)], &one),
+        Some(Kind::Retry)
+    );
+    let clock = ("clock", "b", 1, 2);
+    assert_eq!(stale("b", &[clock], &[]), Some(Kind::Clock));
+    assert_eq!(stale("b", &[clock], &one), None);
+    // The leader answered these.
+    assert_eq!(stale("b?", &[("partition", "b", 2, 7)], &one), None);
+    assert_eq!(stale("b?", &[], &one), None);
+    assert_eq!(stale("a", &[], &one), None);
+    assert_eq!(stale("b", &[("loss", "b", 2, 10)], &one), None);
+    assert_eq!(
+        stale("b", &[("kill", "b", 6, 7), ("stop", "b", 7, 8)], &one),
+        None
+    );
+}
+
+#[test]
+fn a_dirty_read_needs_a_successor() {
+    let kind = |leaders: &[Led<'_>]| {
+        traced(&[], leaders, |group| {
+            group.undoing(act("a", 2), act("b", 9))
+        })
+        .map(|(kind, _)| kind)
+    };
+    assert_eq!(kind(&[("a", 0, 3), ("b", 5, 20)]), Some(Kind::Uncommitted));
+    assert_eq!(kind(&[("a", 0, 20)]), None);
+}
