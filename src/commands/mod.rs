@@ -46,13 +46,16 @@ use std::path::{Path, PathBuf};
 use clap::ValueEnum;
 
 use crate::judge::Refusal;
+use crate::report::account::Account;
 use crate::report::campaign::{self, AnyVerdict, CampaignVerdict};
 use crate::report::catalogue;
 use crate::report::escape::is_hidden;
 use crate::report::html::REPORT;
+use crate::report::recorded::Recorded;
 use crate::report::set::Set;
 use crate::report::table::{Charset, plain, render_within};
 use crate::report::terminal;
+use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::run::live::HeldLog;
 use crate::store::{HISTORY, PLAN, VERDICT};
@@ -283,6 +286,32 @@ pub(crate) fn campaign_end(
     terminal::campaign_end(&verdict.runs, missing, exit_code)
         + &terminal::fold(&verdict.checklist.text(), console.width)
         + &end
+}
+
+/// The story of a run's leading finding, and what to change.
+fn story(run: &Path, console: &Console) -> Option<String> {
+    let run = Recorded::read(run);
+    let account = Account::lead(&run)?;
+    let steps = crate::report::describe::next_steps(&run.verdict, Some(&account));
+    let steps = String::from_iter(steps.iter().map(|(what, step)| terminal::line(what, step)));
+    let text = format!(
+        "{}\n{}",
+        account.text(&run, 0, console.width),
+        terminal::fold(&steps, console.width)
+    );
+    Some(plain(&text, console.charset))
+}
+
+/// That of the first run that fails a campaign, since its table gives no cause.
+fn first_violation(runs: &[RunVerdict], directory: &Path, console: &Console) -> Option<String> {
+    let run = runs.iter().find(|run| run.word() == Word::Violated)?;
+    let name = campaign::directory_of(&run.name, run.seed);
+    let text = story(&directory.join(&name), console)?;
+    Some(format!(
+        "{}:\n{}\n\n",
+        crate::report::escape::one_line(&name),
+        text.trim_end()
+    ))
 }
 
 /// The result of standard trials. `end` follows the answer.

@@ -19,9 +19,7 @@ use crate::report::set::Set;
 use crate::report::table::{Charset, plain};
 use crate::report::terminal::{self, Summary};
 use crate::report::timeline;
-use crate::report::verdict::Finding;
 use crate::suggest;
-use crate::trial::claim::Claim;
 
 /// Flags of `schism show`.
 #[derive(Debug, Args)]
@@ -133,19 +131,14 @@ fn table(directory: &Path, runs: &[PathBuf], console: &Console) -> String {
     };
     let end = campaign_end(&merged, merged.exit_code, directory, console);
     let loss = worst.1.and_then(|run| lost_write(run, directory, console));
+    let loss = loss.or_else(|| super::first_violation(&merged.runs, directory, console));
     let loss = loss.unwrap_or_default();
     format!("{table}\n\n{loss}{unread}{}", end.trim_end())
 }
 
 /// One lost write of the run that lost the most, and the command that lists all of its campaign.
 fn lost_write(run: &Path, campaign: &Path, console: &Console) -> Option<String> {
-    let recorded = Recorded::read(run);
-    let verdict = &recorded.verdict;
-    let is_loss = |finding: &&Finding| finding.claim == Claim::NO_LOST_WRITES.as_str();
-    let finding = verdict.findings.iter().find(is_loss)?;
-    let bars = timeline::recorded_bars(&recorded, finding);
-    let text = terminal::describe(verdict, finding, &bars, console.width, console.charset);
-    let text = terminal::fold(&text, console.width);
+    let text = super::story(run, console)?;
     Some(format!(
         "{} lost the most writes. One of them:\n\n{text}  all of them  {} ledger {} --fate lost\n\n",
         one_line(&run.file_name()?.to_string_lossy()),

@@ -143,7 +143,7 @@ fn the_first_commands_after_a_campaign_work() {
     let text = place.run(0, "show latest");
     has(
         &text,
-        &["lost the most writes", "no-lost-writes is violated"],
+        &["lost the most writes", "Lost write (F", "prevention"],
     );
     let (_, ledger) = text
         .split_once(&format!("all of them  {program} "))

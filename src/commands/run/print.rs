@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::campaign::Job;
-use crate::commands::{Console, Format, campaign_end, json, set_end, set_summary};
+use crate::commands::{Console, Format, campaign_end, first_violation, json, set_end, set_summary};
 use crate::report::account::Account;
 use crate::report::campaign::CampaignVerdict;
 use crate::report::describe::headline;
@@ -80,7 +80,8 @@ pub(super) fn print_verdict(
                 };
                 plain(
                     format!(
-                        "{table}\n\n{}{reruns}",
+                        "{table}\n\n{}{}{reruns}",
+                        first_violation(runs, directory, console).unwrap_or_default(),
                         campaign_end(verdict, code, directory, console)
                     )
                     .trim_end(),
