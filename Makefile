@@ -162,11 +162,12 @@ qemu:
 	scripts/qemu
 
 # The public Rust items of the last release are still there. Without `--release-type`, a step from 0.1 to 0.2
-# would excuse every break.
+# would excuse every break. The tool optimizes its dependencies even with `--debug`, which takes far longer than the check.
 RELEASE = acb2aaa
 compat: setup
 	test -x $(SCHISM_TOOLS)/bin/cargo-semver-checks || \
-		cargo install --locked --debug --root $(SCHISM_TOOLS) cargo-semver-checks@0.51.0
+		cargo install --locked --debug --root $(SCHISM_TOOLS) cargo-semver-checks@0.51.0 \
+		--config 'profile.dev.package."*".opt-level=0' --config profile.dev.debug=false
 	$(SCHISM_TOOLS)/bin/cargo-semver-checks semver-checks --baseline-rev $(RELEASE) --release-type minor \
 		--default-features -p schism -p checkers -p workloads -p fixtures
 
