@@ -158,7 +158,11 @@ impl<'r> Faults<'r> {
                 Some(Cause::new(Kind::Refusal, String::new()))
             }
             _ if !self.is_run && self.windows.is_empty() => None,
-            Shape::Lost { write, miss, .. } => self.group(write)?.loss(write.act(), miss.act()),
+            Shape::Lost { write, miss, .. } => {
+                let found = shape.found(self.calls);
+                let found = Vec::from_iter(found.iter().map(Operation::act));
+                self.group(write)?.loss(write.act(), miss.act(), &found)
+            }
             Shape::Stale { newer, read } => self.group(newer)?.staleness(newer.act(), read.act()),
             Shape::Uncommitted { read, later, .. } => {
                 self.group(read)?.undoing(read.act(), later.as_ref()?.act())

@@ -115,6 +115,26 @@ impl Shape {
         }
     }
 
+    /// Of the last reads before a lost write was missed, those that returned it.
+    pub(super) fn found(&self, calls: &Calls) -> Vec<Operation> {
+        let Self::Lost { write, miss, .. } = self else {
+            return Vec::new();
+        };
+        let reads = (write.call + 1..miss.call).rev().filter(|call| {
+            calls.key[*call as usize] == calls.key[write.call as usize]
+                && matches!(calls.name(*call), "read" | "read-set")
+                && calls.outcome[*call as usize] == Kind::Ok
+        });
+        let reads = reads
+            .take(IN_A_ROW)
+            .map(|call| Operation::of(calls, call, false));
+        // An absent key does not tell which delete left it so.
+        Vec::from_iter(reads.filter(|read| match (&read.value, self.element()) {
+            (Value::List(all), Some(element)) => all.contains(element),
+            (value, _) => *value == write.value && *value != Value::Nil,
+        }))
+    }
+
     pub(super) fn rank(&self) -> u8 {
         match self {
             Self::Lost { .. } => 0,
@@ -604,6 +624,10 @@ mod tests {
         assert_eq!(
             Vec::from_iter(shape.shown().iter().map(|op| op.index)),
             [0, 8, 48]
+        );
+        assert_eq!(
+            Vec::from_iter(shape.found(&calls).iter().map(|op| op.index)),
+            [6, 4]
         );
     }
 

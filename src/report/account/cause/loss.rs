@@ -9,14 +9,33 @@ use crate::report::html::windows::Window;
 use crate::report::words::micros;
 
 impl<'a> Group<'a> {
-    /// `miss` is the first read without the write.
-    pub(in super::super) fn loss(&self, write: Act<'a>, miss: Act<'a>) -> Option<Cause> {
+    /// `miss` is the first read without the write, and `found` the last ones with it.
+    pub(in super::super) fn loss(
+        &self,
+        write: Act<'a>,
+        miss: Act<'a>,
+        found: &[Act<'a>],
+    ) -> Option<Cause> {
         let source = self.taker(write)?;
-        self.promotion(source, write, miss.ended)
-            .or_else(|| self.forgetting(source, write, miss))
-            .or_else(|| self.failover(source, write, miss.ended))
-            .or_else(|| self.leader_restart(source, write, miss.ended))
-            .or_else(|| self.overruling(source, write, miss))
+        // What the write outlasted did not lose it. Only a partitioned source proves nothing by serving it.
+        let outlasted = |at: Nanos| {
+            found.iter().any(|read| {
+                let is_split = self.windows.iter().any(|window| {
+                    window.fault == "partition" && window.meets(read.began, read.ended)
+                });
+                read.began > at && !(is_split && (read.node.is_none() || read.node == write.node))
+            })
+        };
+        [
+            self.promotion(source, write, miss.ended),
+            self.forgetting(source, write, miss),
+            self.failover(source, write, miss.ended),
+            self.leader_restart(source, write, miss.ended),
+            self.overruling(source, write, miss),
+        ]
+        .into_iter()
+        .flatten()
+        .find(|cause| !cause.lost_by.is_some_and(outlasted))
     }
 
     /// The first new leader, if a fault had kept it from the write, or if it led already.
@@ -112,7 +131,9 @@ impl<'a> Group<'a> {
         };
         faults.extend(restarts.last());
         faults.sort_by_key(|window| window.from_ms);
-        Cause::new(kind, sentences).shown_by(self.steps(&faults, next))
+        Cause::new(kind, sentences)
+            .shown_by(self.steps(&faults, next))
+            .at(next.from)
     }
 
     /// Only the leader restarted, and no other node took over.
@@ -133,7 +154,7 @@ impl<'a> Group<'a> {
                 "The leader {} in between, and led again without that write.",
                 self.told(only)
             );
-            Cause::new(Kind::LeaderRestart, sentence)
+            Cause::new(Kind::LeaderRestart, sentence).at(ended(only))
         })
     }
 
@@ -149,7 +170,7 @@ impl<'a> Group<'a> {
         }
         if let Some(clock) = self.moved_clock(write.ended) {
             let sentence = format!(
-                "Before that write {}, and no node restarted or took over after it.",
+                "Before that write {}, and no node restarted after it.",
                 self.told(clock)
             );
             return Some(Cause::new(Kind::Clock, sentence));
@@ -167,9 +188,12 @@ impl<'a> Group<'a> {
                 .iter()
                 .all(|node| !self.is_apart(source, node, missed));
         (self.leads.is_empty() && !others.is_empty() && is_kept).then(|| {
+            let names = match others.len() {
+                count @ 2.. if count + 1 == self.nodes.len() => "the others".to_owned(),
+                _ => others.join(" and "),
+            };
             let sentence = format!(
-                "{source} was cut off from {} during that write. No node restarted, so replication dropped it.",
-                match others.len() + 1 == self.nodes.len() && others.len() > 1 { true => "the others".to_owned(), false => others.join(" and ") }
+                "{source} was cut off from {names} during that write. No node restarted, so replication dropped it."
             );
             Cause::new(Kind::Merge, sentence)
         })
@@ -187,6 +211,7 @@ impl<'a> Group<'a> {
                 let (node, back) = self.only_return(write.ended, miss.ended)?;
                 self.holders(source, write, node, back)
             })?;
+        let back = crashes.iter().map(|crash| ended(crash)).max()?;
         let only = (holders.len() < self.nodes.len())
             .then(|| format!("Only {} could get it at first. ", holders.join(" and ")));
         let away = Vec::from_iter(
@@ -202,7 +227,7 @@ impl<'a> Group<'a> {
             Vec::from_iter(crashes.into_iter().map(|crash| self.told(crash))).join(" and "),
             away.unwrap_or_default()
         );
-        Some(Cause::new(Kind::Restart, sentences))
+        Some(Cause::new(Kind::Restart, sentences).at(back))
     }
 
     /// The nodes that could get a write from `source`, and their restarts until `reader` missed it. None if one that kept running could

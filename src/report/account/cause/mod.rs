@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use checkers::history::Nanos;
 
 use super::Step;
-use super::faults::{JUST_AFTER, began, restarts, words};
+use super::faults::{JUST_AFTER, began, ended, restarts, words};
 use crate::databases::Event;
 use crate::report::html::leaders::Lead;
 use crate::report::html::windows::Window;
@@ -88,7 +88,7 @@ impl Kind {
                 "Measure leases on a monotonic clock, or have the leader confirm each read with a quorum."
             }
             Self::Lag => {
-                "Read at the leader, or at a quorum that overlaps those of all earlier writes and reads."
+                "Read at a leader that a quorum confirms, or at a quorum that overlaps those of all earlier writes and reads."
             }
             Self::Recovery => {
                 "Check that recovery keeps each acknowledged write, and that a restarted node catches up before it serves."
@@ -110,6 +110,8 @@ pub(super) struct Cause {
     pub sentences: String,
     /// The faults and the election that show it. None if all of that time may matter.
     pub steps: Option<Vec<Step>>,
+    /// When an election or a restart had lost the write.
+    lost_by: Option<Nanos>,
 }
 
 impl Cause {
@@ -118,6 +120,14 @@ impl Cause {
             kind,
             sentences,
             steps: None,
+            lost_by: None,
+        }
+    }
+
+    fn at(self, at: Nanos) -> Self {
+        Self {
+            lost_by: Some(at),
+            ..self
         }
     }
 
@@ -204,10 +214,21 @@ impl<'a> Group<'a> {
             .any(|window| window.covers(at) && separates(window, source, node))
     }
 
-    /// The last fault of a clock until then. A timestamp from the future outlasts it.
-    fn moved_clock(&self, until: Nanos) -> Option<&'a Window> {
-        let mut windows = self.windows.iter().copied();
-        windows.rfind(|window| window.fault == "clock" && began(window) <= until)
+    /// A fault of a clock that was in force then. Without a leader its timestamps may outlast it, so it also counts as the last fault.
+    fn moved_clock(&self, at: Nanos) -> Option<&'a Window> {
+        let earlier = || {
+            self.windows
+                .iter()
+                .copied()
+                .filter(|window| began(window) <= at)
+        };
+        earlier()
+            .rfind(|window| window.fault == "clock")
+            .filter(|clock| {
+                clock.covers(at)
+                    || self.leads.is_empty()
+                        && earlier().all(|window| began(window) <= ended(clock))
+            })
     }
 
     /// The restarts in that time, of one node or of any.

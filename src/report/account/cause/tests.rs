@@ -46,7 +46,7 @@ fn traced(
 /// `writer` acknowledged it at 2 s, and c missed it at 9 s.
 fn loss(writer: &'static str, faults: &[Fault<'_>], leaders: &[Led<'_>]) -> Option<(Kind, String)> {
     traced(faults, leaders, |group| {
-        group.loss(act(writer, 2), act("c", 9))
+        group.loss(act(writer, 2), act("c", 9), &[])
     })
 }
 
@@ -128,6 +128,22 @@ fn a_failover_is_blamed_only_if_one_successor_ran_all_the_time() {
 }
 
 #[test]
+fn what_a_write_outlasted_is_not_its_cause() {
+    let is_blamed = |fault: Fault<'_>, leaders: &[Led<'_>], reader: &'static str, second| {
+        traced(&[fault], leaders, |group| {
+            group.loss(act("a", 2), act("c", 9), &[act(reader, second)])
+        })
+        .is_some()
+    };
+    let (cut, leaders) = (("partition", "a", 1, 20), [("a", 0, 20), ("b", 5, 20)]);
+    assert!(is_blamed(cut, &leaders, "a", 8));
+    assert!(!is_blamed(cut, &leaders, "b", 8));
+    let all = ("kill", "a b c", 3, 5);
+    assert!(is_blamed(all, &[], "a", 3));
+    assert!(!is_blamed(all, &[], "a", 8));
+}
+
+#[test]
 fn each_way_to_lose_a_write_has_its_kind() {
     let kind = |faults: &[Fault<'_>], leaders: &[Led<'_>]| {
         loss("a", faults, leaders).map(|(kind, _)| kind)
@@ -160,6 +176,11 @@ fn each_way_to_lose_a_write_has_its_kind() {
     assert_eq!(kind(&[clock], &[]), Some(Kind::Clock));
     assert_eq!(kind(&[clock, ("kill", "b", 3, 4)], &[]), None);
     assert_eq!(kind(&[("clock", "b", 5, 6)], &[]), None);
+    assert_eq!(kind(&[clock], &[("a", 0, 20)]), None);
+    assert_eq!(
+        kind(&[("clock", "b", 0, 0), ("pause", "c", 1, 1)], &[]),
+        None
+    );
     assert_eq!(kind(&[], &[]), None);
 }
 
