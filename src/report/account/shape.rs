@@ -12,7 +12,7 @@ use crate::report::verdict::Finding;
 use crate::systems::clients::ANY_NODE;
 use crate::systems::notebook::Response;
 
-/// An element is gone when so many reads of its set lack it.
+/// An element is gone when this many consecutive reads of its set lack it.
 const IN_A_ROW: usize = 8;
 
 pub(super) enum Shape {
