@@ -47,41 +47,43 @@ pub(crate) struct Line {
     pub is_telling: bool,
 }
 
-impl Line {
-    /// Its text after a leading date and time; of a JSON record, from the message on.
-    fn message(&self) -> &str {
-        if self.text.starts_with('{')
-            && let Some((_, message)) = ["\"msg\":", "\"message\":"]
-                .iter()
-                .find_map(|field| self.text.split_once(field))
-        {
-            return message.trim_start();
-        }
-        let stamp = time_at(&self.text)
-            .filter(|at| self.text[..*at].matches(char::is_alphabetic).count() <= 4);
-        stamp
-            .and_then(|at| self.text[at..].split_once([' ', '\t', '|']))
-            .map_or(&self.text, |(_, message)| message)
+/// A line after a leading date and time; of a JSON record, from the message on.
+fn message(line: &str) -> &str {
+    if line.starts_with('{')
+        && let Some((_, message)) = ["\"msg\":", "\"message\":"]
+            .iter()
+            .find_map(|field| line.split_once(field))
+    {
+        return message.trim_start();
     }
+    let stamp = time_at(line).filter(|at| line[..*at].matches(char::is_alphabetic).count() <= 4);
+    stamp
+        .and_then(|at| line[at..].split_once([' ', '\t', '|']))
+        .map_or(line, |(_, message)| message)
+}
 
-    /// Its message without the zone, date, thread, logger and UUID that come first, and would fill a terminal's line. A level stays.
+/// The message without the zone, date, thread, logger and UUID that come first, and would fill a terminal's line. A level stays.
+fn gist(line: &str) -> String {
+    static FIELD: LazyLock<Regex> = LazyLock::new(|| {
+        let level = r"\[?(?i:trace|debug|info|notice|warn|warning|error|fatal|inf|wrn|err|ftl)\]?";
+        let source = r"UTC|-|\[(?:[^\[\]]|\[[^\[\]]*\])*\]|(?:[a-z]\w*\.){2,}[A-Z][\w$]*";
+        let header = r"\||\d+/\d+/\d+|\w+: [0-9a-f]{8}(?:-[0-9a-f]+){4}";
+        Regex::new(&format!(
+            r"^\s*(?:({level})[\s|]|(?:{source}|{header})\s|[\w()]+\|)\s*"
+        ))
+        .expect("the pattern is valid")
+    });
+    let (mut rest, mut gist) = (message(line), String::new());
+    while let Some(field) = FIELD.captures(rest) {
+        gist.extend(field.get(1).map(|level| format!("{} ", level.as_str())));
+        rest = &rest[field[0].len()..];
+    }
+    gist + &rest.replace('\t', " ")
+}
+
+impl Line {
     pub(crate) fn gist(&self) -> String {
-        static FIELD: LazyLock<Regex> = LazyLock::new(|| {
-            let level =
-                r"\[?(?i:trace|debug|info|notice|warn|warning|error|fatal|inf|wrn|err|ftl)\]?";
-            let source = r"UTC|-|\[(?:[^\[\]]|\[[^\[\]]*\])*\]|(?:[a-z]\w*\.){2,}[A-Z][\w$]*";
-            let header = r"\||\d+/\d+/\d+|\w+: [0-9a-f]{8}(?:-[0-9a-f]+){4}";
-            Regex::new(&format!(
-                r"^\s*(?:({level})[\s|]|(?:{source}|{header})\s|[\w()]+\|)\s*"
-            ))
-            .expect("the pattern is valid")
-        });
-        let (mut rest, mut gist) = (self.message(), String::new());
-        while let Some(field) = FIELD.captures(rest) {
-            gist.extend(field.get(1).map(|level| format!("{} ", level.as_str())));
-            rest = &rest[field[0].len()..];
-        }
-        gist + &rest.replace('\t', " ")
+        gist(&self.text)
     }
 
     pub(crate) fn time(&self) -> String {
@@ -278,6 +280,15 @@ fn has_word(line: &str, word: &str) -> bool {
     })
 }
 
+/// Without its key, a short number is more often a term or a node, one after a colon a port or a line, and one in the header a pid.
+fn has_value(line: &str, value: &str, has_key: bool) -> bool {
+    has_word(line, value)
+        && (has_key
+            || value.len() > 2
+                && !line.contains(&format!(":{value}"))
+                && has_word(&gist(line), value))
+}
+
 /// What lines of one kind share.
 fn form(line: &str) -> String {
     line.split(|c: char| !c.is_alphanumeric())
@@ -329,11 +340,8 @@ impl Account {
                         Ok(_) => has_word(text, &format!("{}{key}", times.prefix)),
                         Err(_) => has_word(text, key),
                     });
-                // A short number alone is more often a term or a node, and one after a colon a port or a line.
-                let has_value = self.values.iter().any(|value| {
-                    (has_key || value.len() > 2 && !text.contains(&format!(":{value}")))
-                        && has_word(text, value)
-                });
+                let mut values = self.values.iter();
+                let has_value = values.any(|value| has_value(text, value, has_key));
                 let distance = last.and_then(|at| {
                     moments
                         .iter()
@@ -427,7 +435,7 @@ mod tests {
             ),
             (r#"{"level": "info", "message": "elec"#, r#""elec"#),
         ] {
-            assert_eq!(line(text).message(), message);
+            assert_eq!(super::message(text), message);
         }
     }
 
@@ -495,6 +503,20 @@ mod tests {
     fn a_level_outranks_the_words_of_its_message() {
         let lines = ["INFO if this fails", "WARN no info", "write failed", "ok"];
         assert_eq!(lines.map(is_warning), [false, true, true, false]);
+    }
+
+    #[test]
+    fn a_pid_in_the_header_is_no_value() {
+        let lines = [
+            "2026-01-01 12:00:01.250 UTC [618] LOG:  started",
+            "618:M 01 Jan 2026 12:00:01.250 * Ready",
+            "[618] 2026/01/01 12:00:01.2 [WRN] orphaned",
+            "2026-01-01 12:00:01.250 UTC [7] LOG:  dropped 618",
+        ];
+        assert_eq!(
+            lines.map(|line| has_value(line, "618", false)),
+            [false, false, false, true]
+        );
     }
 
     #[test]
