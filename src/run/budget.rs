@@ -251,7 +251,7 @@ impl Budget {
     pub(crate) fn total<'p>(
         &self,
         plans: impl Iterator<Item = &'p Scenario>,
-        labs: usize,
+        labs: f64,
     ) -> Duration {
         let (each, cpu): (Vec<_>, Vec<_>) = plans
             .map(|plan| (self.estimate(plan, self.time), self.cpu_time(plan)))
@@ -259,7 +259,7 @@ impl Budget {
         let serial = each.iter().sum::<Duration>();
         let cores = (checkers::cores() as u64 * TARGET_PERCENT) as f64 / 100.0;
         let by_cpu = cpu.iter().sum::<Duration>().div_f64(cores).min(serial);
-        let even = serial / u32::try_from(labs).unwrap_or(1);
+        let even = serial.div_f64(labs);
         each.into_iter().fold(even.max(by_cpu), Duration::max)
     }
 }
@@ -324,11 +324,11 @@ mod tests {
     #[test]
     fn more_labs_save_no_time_if_the_cores_are_busy() {
         let (trials, mut budget) = (trials(), budget(1, 2000, None));
-        let serial = budget.total(trials.iter(), 1);
-        assert!(budget.total(trials.iter(), 4) < serial / 2);
+        let serial = budget.total(trials.iter(), 1.0);
+        assert!(budget.total(trials.iter(), 4.0) < serial / 2);
         let pace = budget.paces.get_mut("etcd").unwrap();
         pace.load.as_mut().unwrap().cpu = Duration::from_secs(10);
-        assert_eq!(budget.total(trials.iter(), 4), serial);
+        assert_eq!(budget.total(trials.iter(), 4.0), serial);
     }
 
     #[test]

@@ -119,7 +119,8 @@ impl Campaign<'_> {
             self.plans.len() - planner.omitted.len(),
         );
         if !planner.omitted.is_empty() {
-            self.omit(&planner.omitted, runner.width(&self.plans[0]))?;
+            let labs = planner.mean_labs(runner.now(), runner.width(&self.plans[0]));
+            self.omit(&planner.omitted, labs.max(1.0))?;
         }
         let cause = match runner.halt() {
             Some(Halt::Unsafe) => ", since the attached system may not have recovered",
@@ -140,7 +141,7 @@ impl Campaign<'_> {
     }
 
     /// Takes the plans at these positions off the list of runs, so that they are named and not missed.
-    fn omit(&self, omitted: &[usize], labs: usize) -> Result<(), RunnerError> {
+    fn omit(&self, omitted: &[usize], labs: f64) -> Result<(), RunnerError> {
         let old = RunList::read(self.directory)
             .map_err(RunnerError::Other)?
             .unwrap_or_default();

@@ -135,7 +135,7 @@ impl<'a> Planner<'a> {
         if self
             .campaign
             .budget
-            .total(closing.iter().map(|at| &self.plans[*at]), 1)
+            .total(closing.iter().map(|at| &self.plans[*at]), 1.0)
             <= time
         {
             self.open = [closing, others].concat().into();
@@ -406,6 +406,13 @@ impl<'a> Planner<'a> {
         Ok(Sequel::Ended)
     }
 
+    /// The number of labs swings with the load. Its mean tells more than `current`, once the first runs have ended.
+    pub(super) fn mean_labs(&self, now: Duration, current: usize) -> f64 {
+        let running = self.begun.values().map(|one| now.saturating_sub(one.since));
+        let used = self.times[1] + running.sum();
+        (used + PRIOR.mul_f64(current as f64)).div_duration_f64(now + PRIOR)
+    }
+
     pub(super) fn progress(&self, done: &Done, now: Duration, labs: usize) -> Progress {
         let budget = self.campaign.budget;
         let open = self
@@ -417,14 +424,7 @@ impl<'a> Planner<'a> {
             .values()
             .map(|one| (one.since + self.corrected(one.estimate)).saturating_sub(now));
         let all = Vec::from_iter(open.chain(running));
-        // The number of labs swings with the load. Its mean tells more, once the first runs have ended.
-        let used = self.times[1]
-            + self
-                .begun
-                .values()
-                .map(|one| now.saturating_sub(one.since))
-                .sum();
-        let labs = (used + PRIOR.mul_f64(labs as f64)).div_duration_f64(now + PRIOR);
+        let labs = self.mean_labs(now, labs);
         let needed = all
             .iter()
             .copied()

@@ -169,7 +169,7 @@ fn run_campaign(
     let (mut done, all) = (0, campaign.plans.len());
     let labs = runner.limit_labs(job.budget.most_labs(checkers::cores()));
     if all > 1 && common.format == Format::Human && !job.budget.paces.is_empty() {
-        let needed = job.budget.total(campaign.plans.iter(), labs);
+        let needed = job.budget.total(campaign.plans.iter(), labs as f64);
         console.warn(&format!(
             "{all} trials take about {}{}",
             about(needed),
