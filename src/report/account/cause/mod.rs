@@ -193,12 +193,7 @@ impl<'a> Group<'a> {
         if asked.is_some() && !act.is_forwarded {
             return asked;
         }
-        // A new leader serves before a poll sees it, and an old one after the last poll that did.
-        let near = self.leads.iter().filter(|lead| {
-            (lead.from.saturating_sub(2 * JUST_AFTER)..=lead.to + POLL).contains(&act.ended)
-                && asked.is_none_or(|node| !self.is_apart(&lead.node, node, act.ended))
-        });
-        let near = BTreeSet::from_iter(near.map(|lead| &*lead.node));
+        let near = self.leaders_behind(act);
         let is_sound = |node: &&str| {
             let mut own = self.windows.iter().filter(|window| hits(window, node));
             near.contains(node) && !own.any(|window| takes_away(window) && window.covers(act.ended))
@@ -206,6 +201,16 @@ impl<'a> Group<'a> {
         let only = near.first().copied().filter(|_| near.len() == 1);
         only.or(self.leader_at(act.ended).filter(is_sound))
             .or(asked)
+    }
+
+    /// The leaders that an operation could reach. A new one serves before a poll sees it, and an old one after the last poll that did.
+    fn leaders_behind(&self, act: Act<'a>) -> BTreeSet<&'a str> {
+        let asked = act.node.filter(|node| self.nodes.contains(node));
+        let near = self.leads.iter().filter(|lead| {
+            (lead.from.saturating_sub(2 * JUST_AFTER)..=lead.to + POLL).contains(&act.ended)
+                && asked.is_none_or(|node| !self.is_apart(&lead.node, node, act.ended))
+        });
+        near.map(|lead| &*lead.node).collect()
     }
 
     fn is_apart(&self, source: &str, node: &str, at: Nanos) -> bool {

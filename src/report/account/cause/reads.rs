@@ -7,8 +7,10 @@ use crate::report::html::windows::Window;
 impl<'a> Group<'a> {
     /// `read` missed what `newer` had written or returned.
     pub(in super::super) fn staleness(&self, newer: Act<'a>, read: Act<'a>) -> Option<Cause> {
-        let source = self.taker(newer)?;
         let asked = read.node.filter(|node| self.nodes.contains(node));
+        let source = self
+            .taker(newer)
+            .or_else(|| self.rival(asked?, newer, read))?;
         let apart = |reader: &str| {
             let mut windows = self.windows.iter().copied();
             windows.find(|window| window.covers(newer.ended) && separates(window, source, reader))
@@ -86,6 +88,14 @@ impl<'a> Group<'a> {
             _ => return None,
         };
         Some(Cause::new(kind, sentence))
+    }
+
+    /// Of two leaders that could have taken `newer`, the other one: a reader that kept running would have its own write.
+    fn rival(&self, reader: &str, newer: Act<'a>, read: Act<'_>) -> Option<&'a str> {
+        let mut leaders = self.leaders_behind(newer);
+        let restarts = self.restarts(Some(reader), newer.began, read.ended);
+        (leaders.remove(reader) && leaders.len() == 1 && restarts.is_empty())
+            .then(|| leaders.pop_first())?
     }
 
     fn led_together(&self, one: &str, other: &str, newer: Act<'_>, read: Act<'_>) -> bool {

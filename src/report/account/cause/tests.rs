@@ -234,6 +234,20 @@ fn each_way_to_miss_a_write_has_its_kind() {
 }
 
 #[test]
+fn of_two_leaders_behind_a_proxy_the_reader_did_not_take_the_write() {
+    let kind = |faults: &[Fault<'_>], reader: &'static str| {
+        traced(faults, &[("b", 0, 10), ("a", 6, 20)], |group| {
+            group.staleness(act("?", 5), act(reader, 9))
+        })
+        .map(|(kind, _)| kind)
+    };
+    let cut = ("partition", "b", 2, 10);
+    assert_eq!(kind(&[cut], "b"), Some(Kind::DeposedLeader));
+    assert_eq!(kind(&[cut, ("kill", "b", 6, 7)], "b"), None);
+    assert_eq!([kind(&[cut], "c"), kind(&[cut], "?")], [None, None]);
+}
+
+#[test]
 fn a_dirty_read_needs_a_successor() {
     let kind = |leaders: &[Led<'_>]| {
         traced(&[], leaders, |group| {
