@@ -226,7 +226,7 @@ fn leading<'v>(verdict: &'v RunVerdict, calls: &Calls, faults: &Faults<'_>) -> O
 }
 
 /// Whether the cause of a run's leading finding clears a crash of this node.
-pub(super) fn clears(verdict: &RunVerdict, calls: &Calls, node: &str) -> bool {
+pub(crate) fn clears(verdict: &RunVerdict, calls: &Calls, node: &str) -> bool {
     let faults = Faults::new(verdict, calls, true);
     leading(verdict, calls, &faults)
         .is_some_and(|finding| faults.clears(&Shape::of(calls, finding), node))
