@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use checkers::Verdict;
 
+use super::fold;
 use crate::report::escape::one_line;
 use crate::report::metric::Metric;
 use crate::report::table::{Charset, plain, render_within, thousands};
@@ -72,17 +73,24 @@ pub(crate) fn campaign(verdicts: &[RunVerdict], width: usize, charset: Charset) 
             table = render_within(&head, &rows, width, charset);
         }
     }
-    for verdict in verdicts {
-        let of = format!("{}, seed {}", verdict.name, verdict.seed);
-        if let Some(unmet) = unmet(verdict) {
-            table += &format!("\n  ✗ {}", one_line(&format!("{of}: {unmet}")));
-        }
-        if verdict.claims.is_empty() || verdict.why.is_some() {
-            let why = verdict.why.as_deref().unwrap_or("nothing succeeded");
-            table += &format!("\n  {}", one_line(&format!("{of}: {why}")));
-        }
-    }
-    plain(&table, charset)
+    let notes = String::from_iter(verdicts.iter().map(notes));
+    let text = format!("{table}\n{}", fold(&notes, width));
+    plain(text.strip_suffix('\n').unwrap_or(&text), charset)
+}
+
+/// What is not as expected in a run, and why it is not valid or partial.
+fn notes(verdict: &RunVerdict) -> String {
+    let why = verdict.why.as_deref();
+    let why = why.or(verdict.claims.is_empty().then_some("nothing succeeded"));
+    let notes = match verdict.word().passes() {
+        true => observed(verdict).map(|claims| ("! ", claims)),
+        false => unmet(verdict).map(|claims| ("✗ ", claims)),
+    };
+    let notes = notes.into_iter().chain(why.map(|why| ("", why.to_owned())));
+    String::from_iter(notes.map(|(sign, note)| {
+        let line = format!("{}, seed {}: {note}", verdict.name, verdict.seed);
+        format!("  {sign}{}\n", one_line(&line))
+    }))
 }
 
 /// The text under the table of a campaign: how many runs came out as expected, the exit code, and
@@ -207,6 +215,14 @@ fn latency(verdict: &RunVerdict) -> String {
 fn writable(verdict: &RunVerdict) -> String {
     let share = verdict.metric(Metric::WritablePermille);
     share.map_or_else(|| NOTHING.into(), |share| format!("{} %", share / 10))
+}
+
+/// The claims that a run violates although it passes, as under an undeclared fault.
+fn observed(verdict: &RunVerdict) -> Option<String> {
+    let claims = verdict.claims.iter();
+    let violated = claims.filter(|claim| !claim.as_expected && claim.verdict == Verdict::Violated);
+    let names = Vec::from_iter(violated.map(|claim| claim.claim.as_str()));
+    (!names.is_empty()).then(|| format!("observed, which fails nothing: {}", names.join(", ")))
 }
 
 /// The claims that are not as the trial expects.

@@ -3,11 +3,37 @@
 use crate::support::place::Place;
 use crate::support::program::{has, output};
 
-#[test]
-fn the_first_screen_names_the_anomaly_the_node_and_the_fault() {
+fn stored_runs() -> Place {
     let place = Place::new("first-screen");
     let archive = flate2::read::GzDecoder::new(&include_bytes!("runs.tar.gz")[..]);
-    tar::Archive::new(archive).unpack(&place.0).unwrap();
+    let unpacked = tar::Archive::new(archive).unpack(&place.0);
+    unpacked.expect("the archive is whole");
+    place
+}
+
+#[test]
+fn a_campaign_of_two_systems_tells_the_violation_and_blames_no_passing_run() {
+    let place = stored_runs();
+    place.run(1, "merge early-read log-error");
+    let text = output(0, place.command("show latest").env("COLUMNS", "80"));
+    let (table, _) = text.split_once("  page  ").unwrap();
+    assert!(
+        table.lines().all(|line| line.chars().count() <= 80),
+        "{text}"
+    );
+    has(
+        &Vec::from_iter(table.split_whitespace()).join(" "),
+        &[
+            "✗ walstore-crash-points, seed 1: linearizable should hold",
+            "! walstore-leaderless-io-errors, seed 1: observed, which fails nothing: linearizable",
+            "walstore-crash-points-s1: Stale read (F1)",
+        ],
+    );
+}
+
+#[test]
+fn the_first_screen_names_the_anomaly_the_node_and_the_fault() {
+    let place = stored_runs();
     #[rustfmt::skip]
     let bugs = [
         ("background-repair", "Non-monotonic read", "after n2 had returned", "were delayed"),
