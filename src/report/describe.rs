@@ -159,9 +159,12 @@ pub(super) fn result(verdict: &RunVerdict) -> String {
         return format!("Not tested: {why}.");
     }
     let status = match (verdict.word(), verdict.status) {
+        (Word::Unexpected, _) => {
+            return verdict.decision().causes() + ".";
+        }
         (Word::Violated, _) => return "An earlier attempt failed.".into(),
         (Word::Undecided, Status::Held) => Status::Undecided,
-        (Word::Held, _) | (Word::Unexpected, Status::Violated) => Status::Held,
+        (Word::Held, _) => Status::Held,
         (_, Status::Violated) if verdict.refutes() => Status::Undecided,
         (_, status) => status,
     };
@@ -280,7 +283,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
         let who = if is_named {
             String::new()
         } else {
-            format!("{}: ", capital(&system(verdict)))
+            format!("{}: ", subject(verdict))
         };
         return [
             vec![who + &result(verdict), caveats(verdict).trim().to_owned()],
@@ -288,7 +291,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
         ]
         .concat();
     }
-    let (subject, circumstance) = (capital(&system(verdict)), circumstance(verdict));
+    let (subject, circumstance) = (subject(verdict), circumstance(verdict));
     let reads = thousands(verdict.total(Metric::ReadsJudged));
     let worst = micros(verdict.total(Metric::BehindMaxUs));
     let mut sentences = Vec::new();
@@ -415,6 +418,15 @@ pub(crate) fn system(verdict: &RunVerdict) -> String {
         (Some(old), Some(new)) if old != new => format!("{name} {old} to {new}"),
         (Some(version), _) => format!("{name} {version}"),
         (None, _) => name,
+    }
+}
+
+/// The system at the start of a sentence. A shipped name keeps its spelling, such as etcd.
+pub(crate) fn subject(verdict: &RunVerdict) -> String {
+    let (name, text) = (&verdict.environment.system, system(verdict));
+    match databases::find(name) {
+        Some(_) if text.starts_with(name) => text,
+        _ => capital(&text),
     }
 }
 
@@ -584,6 +596,20 @@ mod tests {
         assert_eq!(
             super::harms(&verdict, verdict.claims.iter().collect()).unwrap(),
             "a watch skipped an event, and a read returned a write that had failed"
+        );
+    }
+
+    #[test]
+    fn a_headline_names_the_anomaly_that_did_not_show() {
+        let claim = serde_json::json!({"claim": "no-stale-reads", "verdict": "held", "expected": "violated"});
+        let verdict = RunVerdict {
+            status: super::Status::Held,
+            claims: vec![serde_json::from_value(claim).unwrap()],
+            ..RunVerdict::default()
+        };
+        assert_eq!(
+            super::result(&verdict),
+            "no-stale-reads held, and the trial expects a violation."
         );
     }
 

@@ -55,7 +55,7 @@ pub(crate) fn headline(verdict: &RunVerdict) -> Option<String> {
         None if verdict.environment.system.is_empty() => {
             format!("{} violates {}", capital(&title), spaced(&finding.claim))
         }
-        None => format!("{}: {title}", capital(&system)),
+        None => format!("{}: {title}", describe::subject(verdict)),
     })
 }
 

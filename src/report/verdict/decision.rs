@@ -79,12 +79,17 @@ impl<'v> Decision<'v> {
         (self.tests.iter()).filter(|test| test.found == Found::Symptom)
     }
 
-    /// The exit code and what caused it, in a sentence.
-    pub(crate) fn sentence(&self) -> String {
+    /// The first reasons for its word.
+    pub(crate) fn causes(&self) -> String {
         let causes = (self.tests.iter())
             .filter(|test| test.word == self.word && test.found != Found::Nothing);
         let causes: Vec<&str> = causes.map(|test| test.why.as_str()).take(3).collect();
-        match (self.code(), causes.join("; ")) {
+        causes.join("; ")
+    }
+
+    /// The exit code and what caused it, in a sentence.
+    pub(crate) fn sentence(&self) -> String {
+        match (self.code(), self.causes()) {
             (0, causes) if causes.is_empty() => "Passed, exit 0.".to_owned(),
             (0, causes) => format!("Passed, exit 0, although {causes}."),
             (code, causes) => format!("Failed, exit {code}: {causes}."),
