@@ -3,7 +3,7 @@
 #   include: docs/ci/gitlab.yml
 #   consistency:
 #     extends: .schism
-#     variables: { SCHISM_SOURCE: GIT_URL, SCHISM_TRIALS: trials/*.toml }
+#     variables: { SCHISM_SOURCE: GIT_URL, SCHISM_TRIALS: system.toml }
 #   search:
 #     extends: [consistency, .schism-nightly]
 .schism:

@@ -1,4 +1,5 @@
 # Copy it to .github/workflows, and set the repository variable SCHISM_SOURCE to schism's git URL.
+# `trials` names your system file, or a shipped database such as etcd.
 name: consistency
 on:
   push:
@@ -13,7 +14,7 @@ jobs:
         uses: ./.github/actions/schism
         with:
           source: ${{ vars.SCHISM_SOURCE }}
-          trials: semi-sync-leader-cut-off
+          trials: system.toml
       - if: always()
         env:
           RESULT: >-
@@ -28,6 +29,6 @@ jobs:
       - uses: ./.github/actions/schism
         with:
           source: ${{ vars.SCHISM_SOURCE }}
-          trials: semi-sync
+          trials: system.toml
           time: 2h
           continues: true
