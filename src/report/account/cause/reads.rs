@@ -90,12 +90,13 @@ impl<'a> Group<'a> {
         Some(Cause::new(kind, sentence))
     }
 
-    /// Of two leaders that could have taken `newer`, the other one: a reader that kept running would have its own write.
+    /// Of two leaders that could have taken `newer`, the other one. A reader has its own write until it restarts or rejoins.
     fn rival(&self, reader: &str, newer: Act<'a>, read: Act<'_>) -> Option<&'a str> {
         let mut leaders = self.leaders_behind(newer);
         let restarts = self.restarts(Some(reader), newer.began, read.ended);
         (leaders.remove(reader) && leaders.len() == 1 && restarts.is_empty())
             .then(|| leaders.pop_first())?
+            .filter(|other| self.is_apart(other, reader, read.ended))
     }
 
     fn led_together(&self, one: &str, other: &str, newer: Act<'_>, read: Act<'_>) -> bool {

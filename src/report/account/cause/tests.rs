@@ -244,6 +244,8 @@ fn of_two_leaders_behind_a_proxy_the_reader_did_not_take_the_write() {
     let cut = ("partition", "b", 2, 10);
     assert_eq!(kind(&[cut], "b"), Some(Kind::DeposedLeader));
     assert_eq!(kind(&[cut, ("kill", "b", 6, 7)], "b"), None);
+    // It may have taken the write, and rolled it back when it rejoined.
+    assert_eq!(kind(&[("partition", "b", 2, 7)], "b"), None);
     assert_eq!([kind(&[cut], "c"), kind(&[cut], "?")], [None, None]);
 }
 
