@@ -34,6 +34,11 @@ def toml(path: Path) -> dict:
     return tomllib.loads(path.read_text())
 
 
+def system_of(bug: dict) -> Path | str:
+    """A shipped system, or a file in benches/bugs."""
+    return ROOT / "benches/bugs" / bug["system"] if bug["system"].endswith(".toml") else bug["system"]
+
+
 def schism(args: argparse.Namespace, *words: object) -> subprocess.CompletedProcess:
     command = [str(word) for word in (args.schism, *words)]
     return subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
