@@ -138,7 +138,7 @@ fn weigh(symptom: &Symptom, control: Option<&Control>) -> (Word, Option<String>)
             Word::Observed,
             format!("a control run without {fault} was clean; {counts}"),
         ),
-        Some(Control::Run(run)) if run.code() != 0 && !run.has_only_gaps() => {
+        Some(Control::Run(run)) if run.word() == Word::Violated => {
             (plain, format!("a control run without {fault} failed too"))
         }
         Some(Control::Run(_)) | None => (

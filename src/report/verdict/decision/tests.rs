@@ -116,6 +116,19 @@ fn a_further_symptom_never_improves_the_exit_code() {
 }
 
 #[test]
+fn only_a_violated_control_makes_an_undeclared_fault_count() {
+    let loss = Symptom {
+        excuse: Some(Excuse::Needs(POWER_LOSS)),
+        ..Symptom::default()
+    };
+    for_seeds(|seed, control, _| {
+        let is_violated = control.code() == 1;
+        let (word, _) = weigh(&loss, Some(&Control::Run(Box::new(control))));
+        assert_eq!(word == Word::Violated, is_violated, "{seed}");
+    });
+}
+
+#[test]
 fn a_later_attempt_closes_a_gap_and_never_removes_a_symptom() {
     for_seeds(|seed, first, rng| {
         let mut last = draw(rng, true);
