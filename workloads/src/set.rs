@@ -14,6 +14,8 @@
 //! **Detects**: acknowledged elements that are lost or that some nodes lack, elements from
 //! nowhere or twice, reads that no order of the adds explains, outages.
 
+use std::ops::Range;
+
 use checkers::history::{Op, Value};
 use checkers::{AllOf, Availability, Checker, Linearizable, Loss};
 use rand::RngExt;
@@ -40,6 +42,8 @@ pub fn workload(options: &Options) -> Workload {
 
 /// How many of a hundred adds bring back what was removed, if anything was.
 const AGAIN_PERCENT: u32 = 20;
+/// With such a share of reads a short run may have none, which leaves linearizability undecided.
+const RARE_PERCENT: Range<u32> = 1..10;
 
 /// What is known of a set from which elements are removed.
 #[derive(Debug, Default)]
@@ -55,6 +59,8 @@ struct Elements {
 pub(crate) struct Sets {
     sets: Rotation<Elements>,
     read_percent: u32,
+    /// Rare reads are half of the load until one has returned an element.
+    awaits_read: bool,
     remove_percent: u32,
 }
 
@@ -63,13 +69,19 @@ impl Sets {
         Self {
             sets: Rotation::new("s", options.active_sets, options.adds_per_set),
             read_percent: options.read_set_percent.min(100),
+            awaits_read: RARE_PERCENT.contains(&options.read_set_percent),
             remove_percent: remove_percent.min(100),
         }
     }
 
     pub(crate) fn invocation(&mut self, values: &mut Values, rng: &mut ChaCha8Rng) -> Invocation {
         let place = self.sets.pick(rng);
-        if percent(rng, self.read_percent) {
+        let reads = if self.awaits_read {
+            50
+        } else {
+            self.read_percent
+        };
+        if percent(rng, reads) {
             return on(&self.sets.read(place), "read-set", Value::Nil);
         }
         let removes = self.remove_percent > 0 && percent(rng, self.remove_percent);
@@ -87,8 +99,11 @@ impl Sets {
         on(&set.key, "add", Value::Int(values.fresh()))
     }
 
-    /// Remembers which elements can be removed, and which added again.
+    /// Remembers whether an element was read, which can be removed, and which added again.
     pub(crate) fn learn(&mut self, op: &Op) {
+        if op.f == "read-set" && op.value.as_list().is_some_and(|all| !all.is_empty()) {
+            self.awaits_read = false;
+        }
         if self.remove_percent == 0 {
             return;
         }

@@ -211,6 +211,26 @@ fn run(name: &str, options: &Options, store: &mut Store, seed: u64) -> (Vec<Op>,
     (ops, workload.checker.check(&history, &Budget::unlimited()))
 }
 
+#[test]
+fn a_short_run_reads_a_set_however_rare_its_reads_are() {
+    let reads = |read_set_percent, seed| {
+        let options = Options {
+            read_set_percent,
+            ..Options::default()
+        };
+        let (ops, _) = run("set", &options, &mut Store::default(), seed);
+        let has_elements = |op: &Op| op.value.as_list().is_some_and(|all| !all.is_empty());
+        let done = ops.iter().filter(|op| op.kind == Kind::Ok).enumerate();
+        let reads = done.filter(|(_, op)| op.f == "read-set" && has_elements(op));
+        Vec::from_iter(reads.map(|(at, _)| at))
+    };
+    for seed in 0..30 {
+        let rare = reads(1, seed);
+        assert!(rare[0] < 30 && rare.len() < 60, "seed {seed}: {rare:?}");
+    }
+    assert!(reads(0, 1).is_empty());
+}
+
 fn part<'a>(report: &'a Report, name: &str) -> &'a Report {
     report
         .parts
