@@ -25,6 +25,20 @@ fn trial(name: &str, more: &str) -> String {
 }
 
 #[test]
+fn a_summary_names_the_violation_that_did_not_show() {
+    let place = Place::new("unexpected");
+    let safe = LOSSY.replace("'async', ship-interval-ms = 100", "'sync'")
+        + "expect.no-lost-writes = 'violated'";
+    place.file("t.toml", &trial("safe", &safe));
+    place.run(1, "sim t.toml --seeds 1..1 --keep k");
+    let said = place.run(0, "show k/safe");
+    assert!(
+        said.contains("no-lost-writes held, and the trial expects a violation."),
+        "{said}"
+    );
+}
+
+#[test]
 fn all_outputs_of_ci_agree_under_every_flag() {
     let place = Place::new("agree");
     let blind = trial(
