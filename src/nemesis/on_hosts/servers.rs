@@ -181,7 +181,7 @@ impl Servers for OnHosts {
                 // It may need that peer to start. A peer that crashed fails the run anyway; a damaged one does not.
                 if self.witness.has_ended_harmed(part).await {
                     return Err(format!(
-                        "{} did not start while {name} was down after a disk fault, and may need it",
+                        "{} did not start while {name} was down, and may need it",
                         self.names[spot.node]
                     )
                     .into());
