@@ -43,6 +43,8 @@ pub(super) enum Sequel {
 #[derive(Clone, Copy)]
 pub(crate) struct Progress {
     pub elapsed: Duration,
+    /// How many runs it has, with the new seeds so far.
+    pub runs: usize,
     /// An estimate.
     pub left: Duration,
     /// The time of that run, with and without its set-up.
@@ -341,6 +343,28 @@ impl<'a> Planner<'a> {
             .extend((at < self.campaign.plans.len()).then_some(at));
     }
 
+    /// None if no repeat can close the gap of this run.
+    fn pace_of_repeat(&self, begun: Begun, Done { job, verdict, .. }: &Done) -> Option<Pace> {
+        let original = &self.plans[begun.at];
+        if has_started(verdict) {
+            return (begun.repeats < REPEATS && is_open(&job.plan, verdict))
+                .then(|| begun.pace.after(original, verdict, self.seen(original)))?;
+        }
+        // It started at the first contact, so one failure may be a race in its bootstrap.
+        let may_start = self.campaign.budget.measured(original).is_some()
+            && !original.is_attached()
+            && begun.repeats == 0
+            && verdict.outcome().attempts.is_empty()
+            && verdict.has_only_gaps();
+        may_start.then(|| {
+            tracing::warn!(
+                "the cluster of {} did not start, and gets a second attempt",
+                original.name
+            );
+            begun.pace
+        })
+    }
+
     pub(super) fn learn(
         &mut self,
         done: &Done,
@@ -356,7 +380,6 @@ impl<'a> Planner<'a> {
             && !self.verdicts.is_empty()
             && !verdict.has_symptoms()
             && verdict.word() != Word::Held
-            && verdict.outcome().attempts.is_empty()
         {
             self.omit(begun.at);
             store::remove(&job.directory)?;
@@ -365,9 +388,7 @@ impl<'a> Planner<'a> {
         let original = &self.plans[begun.at];
         if may_repeat
             && !is_late
-            && begun.repeats < REPEATS
-            && is_open(&job.plan, verdict)
-            && let Some(pace) = begun.pace.after(original, verdict, self.seen(original))
+            && let Some(pace) = self.pace_of_repeat(begun, done)
         {
             let plan = self.fitted(original, &pace, now);
             self.begun.insert(
@@ -388,7 +409,6 @@ impl<'a> Planner<'a> {
             self.times[0] + begun.estimate,
             self.times[1] + now.saturating_sub(begun.since),
         ];
-        let has_started = |run: &RunVerdict| run.status != Status::NotValid || run.operations() > 0;
         // The other trials of its set would fail to start in the same way.
         if !has_started(verdict) && self.begun.is_empty() && !self.of_set(original).any(has_started)
         {
@@ -435,11 +455,16 @@ impl<'a> Planner<'a> {
         };
         Progress {
             elapsed: now,
+            runs: self.verdicts.len() + self.begun.len() + self.open.len() + self.omitted.len(),
             left,
             took: done.took,
             tested: done.tested,
         }
     }
+}
+
+fn has_started(run: &RunVerdict) -> bool {
+    run.status != Status::NotValid || run.operations() > 0
 }
 
 /// Whether two standard trials are of the same set.
@@ -497,6 +522,7 @@ fn drawn(plan: &Scenario) -> Scenario {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::budget::Budget;
     use crate::trial::catalog::built_in;
     use crate::trial::scenario::Purpose;
 
@@ -522,6 +548,49 @@ mod tests {
             ["leases", "linearizable", "no-crash"].map(shortens),
             [false, true, true]
         );
+    }
+
+    #[test]
+    fn a_repeat_that_the_budget_ends_is_left_out_unless_an_attempt_had_a_symptom() {
+        let plans = Vec::from_iter(built_in("standard/leader/").into_iter().map(|one| one.plan));
+        let run = |status, loss: &str| {
+            let claims = serde_json::json!([{"claim": "no-lost-writes", "verdict": loss, "expected": "held"}]);
+            RunVerdict {
+                status,
+                claims: serde_json::from_value(claims).unwrap(),
+                ..RunVerdict::default()
+            }
+        };
+        let is_left_out = |first: RunVerdict| {
+            let (place, now) = (tempfile::tempdir().unwrap(), Duration::ZERO);
+            let campaign = Campaign {
+                plans: &plans,
+                directory: place.path(),
+                is_single: false,
+                is_shared: false,
+                reuses_cluster: false,
+                budget: &Budget::default(),
+            };
+            let mut planner = Planner::resumed(&campaign).unwrap();
+            let mut second = run(Status::Undecided, "undecided");
+            let figures = serde_json::json!({"outcome": {"attempts": [first]}});
+            second.figures = serde_json::from_value(figures).unwrap();
+            for verdict in [run(Status::Held, "held"), second] {
+                let mut job = planner.next(&Cluster::default(), now).unwrap().unwrap();
+                job.deadline = Some(now);
+                let done = Done {
+                    job,
+                    verdict,
+                    took: now,
+                    tested: now,
+                    slot: 0,
+                };
+                planner.learn(&done, now, true).unwrap();
+            }
+            planner.omitted.len() == 1
+        };
+        assert!(is_left_out(run(Status::Undecided, "undecided")));
+        assert!(!is_left_out(run(Status::Violated, "violated")));
     }
 
     #[test]

@@ -174,7 +174,7 @@ fn run_campaign(
             "{all} trials take about {}{}",
             about(needed),
             match job.budget.time {
-                Some(time) if time < needed => ", so --time may leave some out",
+                Some(time) if time < needed => " even if shortened, so --time may leave some out",
                 Some(_) if job.budget.stride.is_some() => "; the rest of --time goes to new seeds",
                 None if needed.as_secs() > 20 * 60 => "; --time 20m runs those that find most",
                 _ => "",
@@ -204,7 +204,7 @@ fn run_campaign(
                     (done >= 3 && progress.left.as_secs() >= 10)
                         .then(|| format!("   {} left", about(progress.left))),
                 );
-                let all = all.max(done);
+                let all = all.max(progress.runs);
                 let (name, seed) = (&verdict.name, verdict.seed);
                 if let Some(overview) = &overview {
                     let end = std::time::Instant::now()

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::profiled::{Profile, Profiled};
+use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::Recorder;
 use crate::run::runner::{Cluster, Done, Halt, Job, Labs, RunnerError, set_aside};
 use crate::trial::Scenario;
@@ -34,10 +35,13 @@ impl VirtualLabs {
             self.profile,
             job.deadline.map(|end| end.saturating_sub(self.now)),
         );
-        let verdict = super::verdict(
-            &job.plan,
-            super::record_on(&job.plan, &mut cluster, Recorder::new(None)),
-        );
+        let verdict = if self.profile.failed_starts > 0 {
+            self.profile.failed_starts -= 1;
+            RunVerdict::unjudged(&job.plan, Status::NotValid, None, Recovery::default())
+        } else {
+            let recorded = super::record_on(&job.plan, &mut cluster, Recorder::new(None));
+            super::verdict(&job.plan, recorded)
+        };
         let took = cluster.age();
         self.has_shown |= cluster.has_shown();
         self.running.push((

@@ -196,6 +196,30 @@ fn holds(profile: Profile) {
 }
 
 #[test]
+fn only_a_second_failed_start_ends_a_run() {
+    let codes = |failed_starts| {
+        let profile = Profile {
+            failed_starts,
+            ..plain()
+        };
+        let ran = run_some(profile, 1, None, 1, |trial| {
+            ["all-killed", "power-loss"].contains(&trial.short_name())
+        });
+        Vec::from_iter(ran.verdict.runs.iter().map(|run| run.exit_code))
+    };
+    assert_eq!(codes(1), [0, 0]);
+    assert_eq!(codes(2), [3]);
+}
+
+#[test]
+fn progress_counts_the_new_seeds_that_still_run() {
+    let is_taken = |trial: &Scenario| ["all-killed", "power-loss"].contains(&trial.short_name());
+    let ran = run_some(plain(), 1, Some(SECOND * 90), 2, is_taken);
+    let totals = Vec::from_iter(ran.progress.iter().map(|now| now.runs));
+    assert_eq!(totals[..3], [2, 3, 4], "{}", ran.story);
+}
+
+#[test]
 fn slow_starts() {
     holds(Profile {
         start: SECOND * 12,
