@@ -176,7 +176,10 @@ impl<'r> Faults<'r> {
         match (self.cause(shape).map(|cause| cause.kind), shape) {
             (Some(Kind::Promotion | Kind::SplitBrain | Kind::DeposedLeader), _) => true,
             // An earlier crash may have prepared the loss, but only on a node that restarted again.
-            (Some(Kind::Election | Kind::Restart), Shape::Lost { write, miss, .. }) => self
+            (
+                Some(Kind::Election | Kind::CatchUp | Kind::Restart),
+                Shape::Lost { write, miss, .. },
+            ) => self
                 .restarts_of(node, write.began, miss.ended)
                 .next()
                 .is_none(),
@@ -206,28 +209,32 @@ impl<'r> Faults<'r> {
             .collect()
     }
 
-    /// What a node's last restart in this time took from its disk, if that was a power loss of it alone.
-    pub(super) fn undone(&self, node: &str, from: Nanos, to: Nanos) -> Option<Step> {
-        let last = self
-            .restarts_of(node, from, to)
-            .last()
-            .filter(|window| window.fault == "power-loss" && window.nodes.len() == 1)?;
+    /// What a restart took from a disk, if that was a power loss of one node.
+    pub(super) fn undone(&self, restart: &Window) -> Option<Step> {
+        let ("power-loss", [node]) = (&*restart.fault, &restart.nodes[..]) else {
+            return None;
+        };
         let mut records = self.verdict.faults.iter();
         let proof = records
             .find(|record| {
-                record.fault == last.fault && record.number(AT_MS) == Some(last.from_ms)
+                record.fault == restart.fault && record.number(AT_MS) == Some(restart.from_ms)
             })?
             .record()
             .proof?;
         // The rest only proves that it was down.
         let (undone, _) = proof.rsplit_once(", and ")?;
         Some(Step::meanwhile(
-            began(last),
+            began(restart),
             format!("on the disk of {node}, {undone}"),
         ))
     }
 
-    fn restarts_of(&self, node: &str, from: Nanos, to: Nanos) -> impl Iterator<Item = &Window> {
+    pub(super) fn restarts_of(
+        &self,
+        node: &str,
+        from: Nanos,
+        to: Nanos,
+    ) -> impl Iterator<Item = &Window> {
         self.windows.iter().filter(move |window| {
             restarts(window) && window.meets(from, to) && window.nodes.iter().any(|one| one == node)
         })

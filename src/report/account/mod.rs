@@ -329,20 +329,21 @@ impl Account {
         let mut cause = faults.cause(&shape).or(retry);
         let decisive = cause.as_mut().and_then(|cause| cause.steps.take());
         let is_decided = decisive.is_some();
-        steps.extend(match decisive {
-            Some(steps) => steps,
-            None if has_chain => chain,
-            None => thinned(between, !shown.is_empty()),
-        });
         let accused = match &shape {
             Shape::Lost { miss: read, .. } | Shape::Stale { read, .. } => read.node.as_deref(),
             _ => crashed(finding),
         };
-        steps.extend(
-            accused
-                .filter(|_| !is_decided)
-                .and_then(|node| faults.undone(node, from, to)),
-        );
+        let restart = cause.as_ref().and_then(|cause| cause.restart.as_ref());
+        let restart = restart.or_else(|| {
+            let node = accused.filter(|_| !is_decided)?;
+            faults.restarts_of(node, from, to).last()
+        });
+        steps.extend(match decisive {
+            Some(steps) => steps,
+            None if has_chain => chain,
+            None => thinned(between, !shown.is_empty(), restart.map(faults::began)),
+        });
+        steps.extend(restart.and_then(|restart| faults.undone(restart)));
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding
             .argument
@@ -532,8 +533,8 @@ fn told(shape: &Shape, key: &str, faults: &Faults<'_>) -> Option<(&'static str, 
     })
 }
 
-/// The first fault after an operation and the next leader matter as much as the last steps before the proof.
-fn thinned(steps: Vec<Step>, has_beginning: bool) -> Vec<Step> {
+/// The first fault after an operation, the next leader and the `restart` that is suspected matter as much as the last steps before the proof.
+fn thinned(steps: Vec<Step>, has_beginning: bool, restart: Option<Nanos>) -> Vec<Step> {
     if steps.len() <= MOST.1 {
         return steps;
     }
@@ -546,6 +547,7 @@ fn thinned(steps: Vec<Step>, has_beginning: bool) -> Vec<Step> {
     for at in (0..steps.len()).rev() {
         kept.extend((kept.len() < MOST.1 - 1).then_some(at));
     }
+    kept.extend((0..steps.len()).filter(|at| Some(steps[*at].at) == restart));
     let all = Vec::from_iter(
         steps
             .into_iter()
@@ -574,10 +576,23 @@ mod tests {
                 is_election: at >= election && at % 7 == election % 7,
                 ..Step::meanwhile(at, String::new())
             });
-            let shown = thinned(steps.collect(), true);
+            let shown = thinned(steps.collect(), true, None);
             let first = shown.iter().find(|step| step.is_election).unwrap();
             assert_eq!((first.at, shown.last().unwrap().at), (election, 199));
             assert!(shown.len() <= MOST.1 + 1);
+        }
+    }
+
+    #[test]
+    fn the_suspected_restart_is_never_folded() {
+        for restart in 0..200 {
+            let steps = (0..200).map(|at| Step {
+                is_election: at % 7 == 3,
+                ..Step::meanwhile(at, at.to_string())
+            });
+            let shown = thinned(steps.collect(), true, Some(restart));
+            assert!(shown.iter().any(|step| step.text == restart.to_string()));
+            assert!(shown.len() <= MOST.1 + 3);
         }
     }
 }

@@ -8,6 +8,11 @@ use crate::report::html::leaders::Lead;
 use crate::report::html::windows::Window;
 use crate::report::words::micros;
 
+/// Whether a fault was in force for the whole write. One that began later may have let it through.
+fn spans(window: &Window, write: Act<'_>) -> bool {
+    window.covers(write.began) && window.covers(write.ended)
+}
+
 impl<'a> Group<'a> {
     /// `miss` is the first read without the write, and `found` the last ones with it.
     pub(in super::super) fn loss(
@@ -30,6 +35,7 @@ impl<'a> Group<'a> {
             self.promotion(source, write, miss.ended),
             self.forgetting(source, write, miss),
             self.failover(source, write, miss.ended),
+            self.catch_up(source, write, miss),
             self.leader_restart(source, write, miss.ended),
             self.overruling(source, write, miss),
         ]
@@ -43,7 +49,7 @@ impl<'a> Group<'a> {
         let own = self.lead_of(old, write.ended)?;
         let next = *self.successors(own, write.ended, missed).first()?;
         let apart = self.windows.iter().find(|window| {
-            window.covers(write.ended)
+            spans(window, write)
                 && match [old, &next.node].map(|node| hits(window, node)) {
                     [true, false] => window.fault == "partition",
                     [false, true] => takes_away(window),
@@ -119,21 +125,57 @@ impl<'a> Group<'a> {
     ) -> Cause {
         let mut restarts = self.restarts(None, write.ended, next.from);
         restarts.retain(|window| began(window) >= write.began && ended(window) <= next.from);
-        let (kind, sentences) = match restarts.last() {
+        let restart = restarts.last().copied();
+        let (kind, sentences) = match restart {
             Some(last) => (
                 Kind::Election,
                 format!(
-                    "{sentence} Before that election {} and came back.",
+                    "{sentence} Before that election {}: either that restart lost the write, or the election ignored it.",
                     self.told(last)
                 ),
             ),
             None => (Kind::Promotion, sentence),
         };
-        faults.extend(restarts.last());
+        faults.extend(restart);
         faults.sort_by_key(|window| window.from_ms);
         Cause::new(kind, sentences)
             .shown_by(self.steps(&faults, next))
+            .blaming(restart)
             .at(next.from)
+    }
+
+    /// Only one node restarted. It had missed the write and was back by then, and later it led.
+    fn catch_up(&self, source: &str, write: Act<'_>, miss: Act<'a>) -> Option<Cause> {
+        let mut restarts = self.restarts(None, write.ended, miss.ended);
+        let last = *restarts.last()?;
+        let [node] = &last.nodes[..] else {
+            return None;
+        };
+        let apart = self.windows.iter().copied().find(|window| {
+            spans(window, write) && hits(window, node) && separates(window, source, node)
+        })?;
+        restarts.retain(|window| *window != apart);
+        let back = ended(apart);
+        let could_catch_up = restarts.iter().any(|window| {
+            began(window) > back && !self.is_apart(source, node, back.midpoint(began(window)))
+        });
+        let next = self.leads.iter().copied().find(|lead| {
+            lead.node == *node
+                && lead.from >= began(last)
+                && (lead.from <= miss.ended + JUST_AFTER || self.taker(miss) == Some(node))
+        })?;
+        let is_alone = restarts.iter().all(|window| window.nodes == last.nodes);
+        (could_catch_up && is_alone).then(|| {
+            let sentences = format!(
+                "{node} was {} during that write. After its return {}, and later it led without the write: its catch-up was not durable, or had not finished.",
+                absence(apart, source),
+                self.told(last)
+            );
+            Cause::new(Kind::CatchUp, sentences)
+                .shown_by(self.steps(&[apart, last], next))
+                .blaming(Some(last))
+                .at(next.from)
+        })
     }
 
     /// Only the leader restarted, and no other node took over.
@@ -154,7 +196,9 @@ impl<'a> Group<'a> {
                 "The leader {} in between, and led again without that write.",
                 self.told(only)
             );
-            Cause::new(Kind::LeaderRestart, sentence).at(ended(only))
+            Cause::new(Kind::LeaderRestart, sentence)
+                .blaming(Some(only))
+                .at(ended(only))
         })
     }
 
@@ -221,13 +265,14 @@ impl<'a> Group<'a> {
         );
         let away =
             (!away.is_empty()).then(|| format!(" and could not reach {}", away.join(" or ")));
+        let last = crashes.iter().copied().max_by_key(|crash| crash.from_ms);
         let sentences = format!(
             "{}In between {}{}: it was not durable there, or the recovery dropped it.",
             only.unwrap_or_default(),
             Vec::from_iter(crashes.into_iter().map(|crash| self.told(crash))).join(" and "),
             away.unwrap_or_default()
         );
-        Some(Cause::new(Kind::Restart, sentences).at(back))
+        Some(Cause::new(Kind::Restart, sentences).blaming(last).at(back))
     }
 
     /// The nodes that could get a write from `source`, and their restarts until `reader` missed it. None if one that kept running could

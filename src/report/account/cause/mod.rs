@@ -25,6 +25,8 @@ pub(crate) enum Kind {
     Promotion,
     /// The same, after a node that could have it had restarted.
     Election,
+    /// A replica that had missed the write came back, restarted, and led without it.
+    CatchUp,
     SplitBrain,
     /// All that could have it restarted, or were out of reach.
     Restart,
@@ -54,7 +56,9 @@ impl Kind {
     /// Which of a database's own remedies come first.
     pub(crate) fn event(self) -> Option<Event> {
         match self {
-            Self::Promotion | Self::Election | Self::SplitBrain => Some(Event::Failover),
+            Self::Promotion | Self::Election | Self::CatchUp | Self::SplitBrain => {
+                Some(Event::Failover)
+            }
             Self::Restart | Self::LeaderRestart => Some(Event::Crash),
             _ => None,
         }
@@ -68,6 +72,9 @@ impl Kind {
             }
             Self::Election => {
                 "Check that a restarted node keeps each write that it has confirmed, and promote only a replica that has all acknowledged writes."
+            }
+            Self::CatchUp => {
+                "Check that a crash during or after a catch-up leaves no gap in a replica's data, and promote only a replica that has all acknowledged writes."
             }
             Self::SplitBrain => FENCE,
             Self::Restart => {
@@ -110,6 +117,8 @@ pub(super) struct Cause {
     pub sentences: String,
     /// The faults and the election that show it. None if all of that time may matter.
     pub steps: Option<Vec<Step>>,
+    /// The restart that may have lost the write.
+    pub restart: Option<Window>,
     /// When an election or a restart had lost the write.
     lost_by: Option<Nanos>,
 }
@@ -120,7 +129,15 @@ impl Cause {
             kind,
             sentences,
             steps: None,
+            restart: None,
             lost_by: None,
+        }
+    }
+
+    fn blaming(self, restart: Option<&Window>) -> Self {
+        Self {
+            restart: restart.cloned(),
+            ..self
         }
     }
 

@@ -145,9 +145,9 @@ impl<'a> Group<'a> {
         was: &str,
     ) -> Cause {
         let later = self.restarts(Some(reader), ended(apart), read.ended);
-        if later.iter().any(|window| began(window) > ended(apart)) {
+        if let Some(last) = later.last().filter(|window| began(window) > ended(apart)) {
             let sentence = format!("{was}, and still lacked it after its return and a restart.");
-            return Cause::new(Kind::Recovery, sentence);
+            return Cause::new(Kind::Recovery, sentence).blaming(Some(last));
         }
         // No poll reaches a paused leader.
         let has_resumed = apart.fault == "pause" && read.began <= ended(apart);

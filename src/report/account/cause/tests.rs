@@ -128,6 +128,63 @@ fn a_failover_is_blamed_only_if_one_successor_ran_all_the_time() {
 }
 
 #[test]
+fn a_fault_that_began_within_a_write_did_not_keep_it_from_a_replica() {
+    let (cut, leaders) = (("partition", "a", 2, 20), [("a", 0, 20), ("b", 5, 20)]);
+    assert_eq!(
+        loss("a", &[cut], &leaders).unwrap().1,
+        "The leader a was partitioned at that moment, and the replica b was promoted without that write."
+    );
+    // It may have had the write until it lost power.
+    assert_eq!(loss("a", &[cut, ("power-loss", "b", 3, 4)], &leaders), None);
+}
+
+#[test]
+fn a_catch_up_is_blamed_if_only_the_replica_that_had_missed_the_write_restarted() {
+    let (absent, crash, moved) = (
+        ("partition", "b", 1, 3),
+        ("power-loss", "b", 5, 6),
+        ("partition", "a", 6, 20),
+    );
+    let leaders = [("a", 0, 7), ("b", 8, 20)];
+    assert_eq!(
+        loss("a", &[absent, crash, moved], &leaders),
+        Some((
+            Kind::CatchUp,
+            "b was cut off from a during that write. After its return b lost power, and later it led without \
+             the write: its catch-up was not durable, or had not finished."
+                .to_owned()
+        ))
+    );
+    let is_blamed = |faults: &[Fault<'_>], leaders: &[Led<'_>]| {
+        loss("a", faults, leaders).is_some_and(|(kind, _)| kind == Kind::CatchUp)
+    };
+    assert!(is_blamed(&[("kill", "b", 1, 3), crash, moved], &leaders));
+    assert!(is_blamed(
+        &[absent, ("kill", "b", 4, 5), crash, moved],
+        &leaders
+    ));
+    assert!(!is_blamed(&[crash, moved], &leaders));
+    assert!(!is_blamed(&[("kill", "b", 1, 3), moved], &leaders));
+    assert!(!is_blamed(
+        &[("partition", "b", 1, 6), crash, moved],
+        &leaders
+    ));
+    // c may have forgotten it, and voted for b.
+    assert!(!is_blamed(
+        &[absent, ("kill", "c", 4, 5), crash, moved],
+        &leaders
+    ));
+    assert!(!is_blamed(
+        &[absent, crash, moved],
+        &[("a", 0, 7), ("c", 8, 20)]
+    ));
+    assert!(!is_blamed(
+        &[absent, crash, moved],
+        &[("a", 0, 7), ("b", 15, 20)]
+    ));
+}
+
+#[test]
 fn what_a_write_outlasted_is_not_its_cause() {
     let is_blamed = |fault: Fault<'_>, leaders: &[Led<'_>], reader: &'static str, second| {
         traced(&[fault], leaders, |group| {
