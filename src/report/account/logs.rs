@@ -86,6 +86,13 @@ impl Line {
         gist(&self.text)
     }
 
+    /// The first words of its message, without numbers.
+    fn opening(&self) -> Vec<String> {
+        let gist = self.gist();
+        let words = gist.split(|c: char| !c.is_alphanumeric()).map(form);
+        words.filter(|word| !word.is_empty()).take(3).collect()
+    }
+
     pub(crate) fn time(&self) -> String {
         self.at_ms
             .map_or("?".to_owned(), |ms| format!("{:.2} s", ms as f64 / 1e3))
@@ -280,13 +287,24 @@ fn has_word(line: &str, word: &str) -> bool {
     })
 }
 
+/// Whether a unit or a plural follows the number.
+fn is_quantity(line: &str, number: &str) -> bool {
+    static UNIT: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"^(?:%| (?:[a-z]{3,}s|[mun]?s|sec|[kKMG]?i?B)\b)")
+            .expect("the pattern is valid")
+    });
+    line.match_indices(number)
+        .all(|(at, _)| UNIT.is_match(&line[at + number.len()..]))
+}
+
 /// Without its key, a short number is more often a term or a node, one after a colon a port or a line, and one in the header a pid.
 fn has_value(line: &str, value: &str, has_key: bool) -> bool {
     has_word(line, value)
         && (has_key
             || value.len() > 2
                 && !line.contains(&format!(":{value}"))
-                && has_word(&gist(line), value))
+                && has_word(&gist(line), value)
+                && !is_quantity(&gist(line), value))
 }
 
 /// What lines of one kind share.
@@ -390,7 +408,18 @@ impl Account {
                         || self.is_crash && usual.contains(&form));
             }
             lines.sort_by_key(|(rank, _, line)| (line.is_routine, *rank));
-            lines.truncate(most);
+            // A server may warn of each slow request, and those lines would displace all others.
+            let mut openings = BTreeSet::new();
+            let (mut ranked, again): (Vec<_>, Vec<_>) =
+                lines.into_iter().partition(|(.., line)| {
+                    !(line.is_marked || is_warning(&line.text))
+                        || self.quotes(&line.text)
+                        || openings.insert(line.opening())
+                });
+            ranked.extend(again);
+            ranked.sort_by_key(|(.., line)| line.is_routine);
+            ranked.truncate(most);
+            lines = ranked;
         }
         lines.sort_by_key(|(_, number, line)| (line.at_ms, line.node.clone(), *number));
         lines.into_iter().map(|(.., line)| line).collect()
@@ -500,6 +529,24 @@ mod tests {
     }
 
     #[test]
+    fn lines_of_one_kind_displace_no_other() {
+        let place = tempfile::tempdir().unwrap();
+        let log = "00:00:01 WARN slow request: 1 put r7\n00:00:01 WARN slow request: 2 get r7\n00:00:01 skipped\n";
+        std::fs::create_dir_all(place.path().join("nodes/n1")).unwrap();
+        std::fs::write(place.path().join("nodes/n1/output.log"), log).unwrap();
+        std::fs::write(place.path().join(LOG_TIMES), r#"{"began-ms": 3600000}"#).unwrap();
+        let run = Recorded::read(place.path());
+        let mut account = Account::of(&run, &Default::default());
+        account.moments = vec![1_000_000_000];
+        for key in [None, Some("r7".to_owned())] {
+            account.key = key;
+            let told = |most| Vec::from_iter(account.log(&run, most).iter().map(Line::gist));
+            assert_eq!(told(2), ["WARN slow request: 1 put r7", "skipped"]);
+            assert_eq!(told(3).len(), 3);
+        }
+    }
+
+    #[test]
     fn a_level_outranks_the_words_of_its_message() {
         let lines = ["INFO if this fails", "WARN no info", "write failed", "ok"];
         assert_eq!(lines.map(is_warning), [false, true, true, false]);
@@ -517,6 +564,22 @@ mod tests {
             lines.map(|line| has_value(line, "618", false)),
             [false, false, false, true]
         );
+    }
+
+    #[test]
+    fn a_quantity_is_no_value() {
+        for (rest, is_value) in [
+            ("microseconds", false),
+            ("ms.", false),
+            ("records", false),
+            ("MiB", false),
+            ("was dropped", true),
+            ("so far", true),
+            ("bytes; dropped 350", true),
+        ] {
+            let line = format!("12:00:01 INFO got 350 {rest}");
+            assert_eq!(has_value(&line, "350", false), is_value, "{line}");
+        }
     }
 
     #[test]
