@@ -100,22 +100,19 @@ pub(crate) fn next_steps(
 ) -> Vec<(&'static str, String)> {
     match verdict.section::<super::drill::Figures>() {
         Some(_) => Vec::new(),
-        None => {
-            let measured = verdict
-                .causes()
-                .rates()
-                .map(|rates| ("measured", format!("{}: {rates}", verdict.name)));
-            Vec::from_iter(
-                measured
-                    .into_iter()
-                    .chain(super::unsynced::hints(verdict))
-                    .chain(super::remedy::answers(
-                        verdict,
-                        account.and_then(|one| one.cause),
-                    )),
-            )
-        }
+        None => [
+            measurements(verdict),
+            super::remedy::answers(verdict, account.and_then(|one| one.cause)),
+        ]
+        .concat(),
     }
+}
+
+/// What repeats and the tracer have shown of a cause, each with its label.
+pub(super) fn measurements(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
+    let rates = verdict.causes().rates();
+    let measured = rates.map(|rates| ("measured", format!("{}: {rates}", verdict.name)));
+    Vec::from_iter(measured.into_iter().chain(super::unsynced::hints(verdict)))
 }
 
 /// What these violations come to. One loss is told once.

@@ -164,6 +164,12 @@ pub(crate) fn prevention(verdict: &RunVerdict) -> Vec<String> {
     verdict.section::<Remedy>().unwrap_or_default().prevention
 }
 
+/// Whether its prevention only says what to check.
+pub(super) fn is_guess(verdict: &RunVerdict) -> bool {
+    verdict.section::<Remedy>().is_some_and(|one| one.is_guess)
+        && verdict.causes().workaround().is_none()
+}
+
 /// The prevention and the settings, as lines with their labels. Where no setting explains a violation, a measured workaround comes
 /// first, then what prevents its `cause` in any system, and then a guess.
 pub(crate) fn answers(verdict: &RunVerdict, cause: Option<Cause>) -> Vec<(&'static str, String)> {

@@ -454,17 +454,19 @@ impl<'a> Set<'a> {
         assumed::notice(self.runs).map(|(sentence, line)| (sentence.to_string(), line.to_string()))
     }
 
-    /// The settings, and each remedy once. Those of the finding that is told come first.
+    /// The settings, and each remedy once. Those of the finding that is told come first, and only it gets a guess.
     pub(crate) fn remedies(&self) -> Vec<(&'static str, String)> {
         let told = self.found.first().and_then(|found| found.trials.first());
         let mut rows = Vec::from_iter(self.rows.iter().filter(|row| row.finding.is_some()));
         rows.sort_by_key(|row| Some(&row.name) != told);
         let (mut groups, mut at) = (Vec::<(&'static str, Vec<String>)>::new(), 0);
         let account = self.found.first().and_then(|found| found.account.as_ref());
-        for (label, step) in rows
-            .iter()
-            .flat_map(|row| describe::next_steps(row.run, account))
-        {
+        let steps = rows.iter().flat_map(|row| match Some(&row.name) == told {
+            true => describe::next_steps(row.run, account),
+            false if super::remedy::is_guess(row.run) => describe::measurements(row.run),
+            false => describe::next_steps(row.run, None),
+        });
+        for (label, step) in steps {
             // A line without a label continues the one before.
             if !label.is_empty() || groups.is_empty() {
                 at = groups
@@ -482,5 +484,55 @@ impl<'a> Set<'a> {
                 .into_iter()
                 .flat_map(|(label, steps)| super::remedy::labelled(label, steps)),
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use checkers::calls::Calls;
+    use checkers::history::notation::h;
+
+    use super::*;
+
+    #[test]
+    fn only_the_finding_that_is_told_gets_a_guess() {
+        let runs = [("a guess", true), ("another", true), ("sync", false)].map(|(text, is)| {
+            let figures = serde_json::json!({"remedy": {"prevention": [text], "is-guess": is}});
+            RunVerdict {
+                name: text.to_owned(),
+                figures: serde_json::from_value(figures).unwrap(),
+                ..RunVerdict::default()
+            }
+        });
+        let remedies = |told: &str| {
+            let rows = runs.iter().map(|run| Row {
+                name: run.name.clone(),
+                word: Word::Violated,
+                finding: Some(String::new()),
+                run,
+            });
+            let set = Set {
+                word: Word::Violated,
+                code: 1,
+                rows: rows.collect(),
+                found: vec![Found {
+                    name: String::new(),
+                    word: Word::Violated,
+                    trials: vec![told.to_owned()],
+                    run: Recorded::of_history(Calls::of(&h("0:w1 0:ok")), RunVerdict::default()),
+                    account: None,
+                    is_shrunk: false,
+                }],
+                situations: None,
+                runs: &runs,
+                omitted: None,
+                planned: 0,
+                checklist: Checklist::default(),
+                upgrades: Vec::new(),
+            };
+            Vec::from_iter(set.remedies().into_iter().map(|(_, text)| text))
+        };
+        assert_eq!(remedies("another"), ["another", "sync"]);
+        assert_eq!(remedies("sync"), ["sync"]);
     }
 }
