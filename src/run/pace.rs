@@ -62,25 +62,33 @@ impl Pace {
         verdict: &RunVerdict,
         mut seen: Vec<Situations>,
     ) -> Option<Self> {
+        let reach = self.fit(plan).reach;
         // A shorter fault would drop the claim, and pass.
         if verdict
             .claim(Claim::FAILS_OVER)
             .is_some_and(|claim| claim.verdict == Verdict::Undecided)
         {
-            tracing::warn!("{} left fails-over undecided, and is repeated", plan.name);
-            return Some(self);
+            return self.slower(plan, verdict, &reach).or_else(|| {
+                tracing::warn!("{} left fails-over undecided, and is repeated", plan.name);
+                Some(self)
+            });
         }
         // It may have begun before it was known that nothing fails over.
         seen.extend(verdict.situations());
-        let (wiser, reach) = (self.knowing(&seen), self.fit(plan).reach);
+        let wiser = self.knowing(&seen);
         if wiser.fit(plan).reach != reach {
             return Some(wiser);
         }
+        self.slower(plan, verdict, &reach)
+    }
+
+    /// None unless the attempt was overloaded, or missed one of these situations.
+    fn slower(self, plan: &Scenario, verdict: &RunVerdict, reach: &[Situation]) -> Option<Self> {
         let wrong = match verdict.was_too_slow() {
             true => "aborted or timed out before any fault, gets half the load".to_owned(),
             false => format!(
                 "missed the situation {}",
-                verdict.situations()?.first_missed(&reach)?.situation
+                verdict.situations()?.first_missed(reach)?.situation
             ),
         };
         let slower = Self {
@@ -286,6 +294,31 @@ mod tests {
         assert_eq!(
             lasts(r#"[{"claim": "fails-over", "verdict": "undecided"}]"#),
             plan.faults[0].lasts
+        );
+    }
+
+    #[test]
+    fn an_undecided_failover_gets_more_time_if_its_situation_was_missed() {
+        let plan = Scenario {
+            purpose: Purpose::Standard,
+            ..built_in("standard/leader/").remove(0).plan
+        };
+        let timeout = |status: &str| {
+            let one =
+                serde_json::json!({"situation": plan.reach[0], "status": status, "detail": ""});
+            let figures = serde_json::json!({"situations": {"list": [one]}});
+            let claims = r#"[{"claim": "fails-over", "verdict": "undecided"}]"#;
+            let verdict = RunVerdict {
+                claims: serde_json::from_str(claims).unwrap(),
+                figures: serde_json::from_value(figures).unwrap(),
+                ..RunVerdict::default()
+            };
+            let pace = Pace::default().after(&plan, &verdict, Vec::new());
+            pace.unwrap().fit(&plan).load.timeout
+        };
+        assert_eq!(
+            ["reached", "missed"].map(timeout),
+            [plan.load.timeout, plan.load.timeout * 2]
         );
     }
 
