@@ -219,7 +219,7 @@ struct Director<'a, B: Backend> {
     has_lagged: bool,
     /// How long a victim stays down.
     downtime: Duration,
-    /// The nodes whose removal has taken effect. No member may need them.
+    /// The nodes whose removal has taken effect, until they run as members again. No member may need them.
     removed: Vec<usize>,
     tally: Tally,
 }

@@ -149,6 +149,7 @@ impl<B: Backend> Operator<'_, B> {
     pub(super) async fn remove(&mut self, node: usize, is_dead: bool) -> Result<(), End> {
         self.dismiss(node).await;
         if self.system.changes_by_restart() {
+            self.director.removed.push(node);
             return self.halt(node).await;
         }
         if is_dead {
@@ -174,7 +175,10 @@ impl<B: Backend> Operator<'_, B> {
     }
 
     pub(super) async fn add(&mut self, node: usize) -> Result<(), End> {
-        self.director.removed.retain(|other| *other != node);
+        // A single member has no majority without the new one.
+        if self.director.scene.group.len() < 2 {
+            self.director.removed.retain(|other| *other != node);
+        }
         self.system.empty(&self.nodes[node]).await?;
         let before = self.list(self.leader()).await;
         if !self.system.changes_by_restart() {
