@@ -40,7 +40,7 @@ pub(crate) struct Load {
     /// The node to which a client sends its requests.
     pub clients_ask: Route,
     /// The percentage of operations that are reads. Default: 50, or 10 on sets, which are read
-    /// whole.
+    /// whole. Below 10, half of the operations on sets are reads until one returns an element.
     pub read_percent: Option<u8>,
     /// The share of compare-and-set among the writes to registers, in percent.
     #[serde(skip_serializing_if = "is_default")]
