@@ -229,15 +229,25 @@ impl<'r> Faults<'r> {
         ))
     }
 
-    pub(super) fn restarts_of(
-        &self,
-        node: &str,
-        from: Nanos,
-        to: Nanos,
-    ) -> impl Iterator<Item = &Window> {
+    fn restarts_of(&self, node: &str, from: Nanos, to: Nanos) -> impl Iterator<Item = &Window> {
         self.windows.iter().filter(move |window| {
             restarts(window) && window.meets(from, to) && window.nodes.iter().any(|one| one == node)
         })
+    }
+
+    /// The last restart of the accused node in that time, and the first of any node after a lost write.
+    pub(super) fn decisive_restarts(
+        &self,
+        shape: &Shape,
+        accused: Option<&str>,
+        from: Nanos,
+        to: Nanos,
+    ) -> Vec<&Window> {
+        let own = accused.and_then(|node| self.restarts_of(node, from, to).last());
+        let mut all = self.windows.iter();
+        let first = all.find(|window| restarts(window) && (from..=to).contains(&began(window)));
+        let first = first.filter(|_| matches!(shape, Shape::Lost { .. }));
+        own.into_iter().chain(first).collect()
     }
 
     /// The crashes at crash points, each with its window.

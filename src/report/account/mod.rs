@@ -333,17 +333,20 @@ impl Account {
             Shape::Lost { miss: read, .. } | Shape::Stale { read, .. } => read.node.as_deref(),
             _ => crashed(finding),
         };
-        let restart = cause.as_ref().and_then(|cause| cause.restart.as_ref());
-        let restart = restart.or_else(|| {
-            let node = accused.filter(|_| !is_decided)?;
-            faults.restarts_of(node, from, to).last()
-        });
+        let mut suspects = Vec::from_iter(cause.as_ref().and_then(|cause| cause.restart.as_ref()));
+        if !is_decided {
+            suspects.extend(faults.decisive_restarts(&shape, accused, from, to));
+        }
         steps.extend(match decisive {
             Some(steps) => steps,
             None if has_chain => chain,
-            None => thinned(between, !shown.is_empty(), restart.map(faults::began)),
+            None => thinned(
+                between,
+                !shown.is_empty(),
+                &Vec::from_iter(suspects.iter().copied().map(faults::began)),
+            ),
         });
-        steps.extend(restart.and_then(|restart| faults.undone(restart)));
+        steps.extend(suspects.first().and_then(|restart| faults.undone(restart)));
         steps.sort_by_key(|step| step.at);
         let (conclusion, reasons) = finding
             .argument
@@ -533,8 +536,8 @@ fn told(shape: &Shape, key: &str, faults: &Faults<'_>) -> Option<(&'static str, 
     })
 }
 
-/// The first fault after an operation, the next leader and the `restart` that is suspected matter as much as the last steps before the proof.
-fn thinned(steps: Vec<Step>, has_beginning: bool, restart: Option<Nanos>) -> Vec<Step> {
+/// The first fault after an operation, the next leader and the suspected `restarts` matter as much as the last steps before the proof.
+fn thinned(steps: Vec<Step>, has_beginning: bool, restarts: &[Nanos]) -> Vec<Step> {
     if steps.len() <= MOST.1 {
         return steps;
     }
@@ -547,7 +550,7 @@ fn thinned(steps: Vec<Step>, has_beginning: bool, restart: Option<Nanos>) -> Vec
     for at in (0..steps.len()).rev() {
         kept.extend((kept.len() < MOST.1 - 1).then_some(at));
     }
-    kept.extend((0..steps.len()).filter(|at| Some(steps[*at].at) == restart));
+    kept.extend((0..steps.len()).filter(|at| restarts.contains(&steps[*at].at)));
     let all = Vec::from_iter(
         steps
             .into_iter()
@@ -576,7 +579,7 @@ mod tests {
                 is_election: at >= election && at % 7 == election % 7,
                 ..Step::meanwhile(at, String::new())
             });
-            let shown = thinned(steps.collect(), true, None);
+            let shown = thinned(steps.collect(), true, &[]);
             let first = shown.iter().find(|step| step.is_election).unwrap();
             assert_eq!((first.at, shown.last().unwrap().at), (election, 199));
             assert!(shown.len() <= MOST.1 + 1);
@@ -590,7 +593,7 @@ mod tests {
                 is_election: at % 7 == 3,
                 ..Step::meanwhile(at, at.to_string())
             });
-            let shown = thinned(steps.collect(), true, Some(restart));
+            let shown = thinned(steps.collect(), true, &[restart]);
             assert!(shown.iter().any(|step| step.text == restart.to_string()));
             assert!(shown.len() <= MOST.1 + 3);
         }
