@@ -11,6 +11,8 @@ use std::time::Duration;
 
 /// Progress renews a wait for at most this many timeouts.
 const RENEWALS: u32 = 10;
+/// How often the load is read within the timeout of one piece of work.
+const LOOKS: u32 = 30;
 /// Bounds a wait on a machine that hardly runs.
 const MOST_SLOWNESS: f64 = 16.0;
 
@@ -48,6 +50,32 @@ impl Clock {
     /// A timeout for one request.
     pub(crate) fn stretch(self, timeout: Duration) -> Duration {
         timeout.mul_f64(self.slowness())
+    }
+
+    /// Awaits work that may itself be what slows the machine down. None if it has timed out.
+    pub(crate) async fn within<T>(
+        self,
+        timeout: Duration,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        within(timeout, || self.slowness(), work).await
+    }
+}
+
+async fn within<T>(
+    timeout: Duration,
+    slowness: impl Fn() -> f64,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    let mut wait = Wait::new(timeout, Clock::Plain, Duration::ZERO);
+    let (mut work, step) = (std::pin::pin!(work), timeout / LOOKS);
+    loop {
+        if let Ok(done) = tokio::time::timeout(step, &mut work).await {
+            return Some(done);
+        }
+        if wait.count(step, slowness()).is_some() {
+            return None;
+        }
     }
 }
 
@@ -168,6 +196,22 @@ mod tests {
             assert_eq!(end(slow, |at| at.min(40)), (Expiry::Stalled, 50 * slow));
             assert_eq!(end(slow, |at| at / 9), (Expiry::OutOfTime, 100 * slow));
             assert_eq!(end(slow, |at| at % 3).0, Expiry::Stalled);
+        }
+    }
+
+    #[tokio::test]
+    async fn work_gets_longer_on_a_slow_machine() {
+        for slow in [1, 4] {
+            let looks = std::cell::Cell::new(0);
+            let slowness = || {
+                looks.set(looks.get() + 1);
+                f64::from(slow)
+            };
+            let timeout = Duration::from_millis(1) * LOOKS;
+            let never = std::future::pending::<()>();
+            assert_eq!(within(timeout, slowness, never).await, None);
+            assert_eq!(looks.get(), LOOKS * slow);
+            assert_eq!(within(timeout, slowness, async { 7 }).await, Some(7));
         }
     }
 

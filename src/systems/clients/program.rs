@@ -29,6 +29,7 @@ use crate::secrets::scrub;
 use crate::systems::attach::access::Access;
 use crate::systems::client::NoAnswer;
 use crate::systems::error::{ErrorKind, OpError};
+use crate::wait::Clock;
 
 /// How long a program gets until it is ready.
 const READY_LIMIT: Duration = Duration::from_secs(30);
@@ -227,15 +228,15 @@ impl Programs {
             let _sent = stdin.write_all(self.hello.as_bytes()).await;
             lines.next().await
         };
-        let ready = match tokio::time::timeout(READY_LIMIT, first).await {
-            Ok(Ok(Some(line))) => ready(&line),
-            Ok(Ok(None)) => {
+        let ready = match Clock::Shared.within(READY_LIMIT, first).await {
+            Some(Ok(Some(line))) => ready(&line),
+            Some(Ok(None)) => {
                 let how = ended(&mut child).await;
                 let _logged = logging.await;
                 Err(format!("it {how} before it was ready{}", last_words(&log)))
             }
-            Ok(Err(reason)) => Err(reason),
-            Err(_) => Err(format!(
+            Some(Err(reason)) => Err(reason),
+            None => Err(format!(
                 "it was not ready within {} s",
                 READY_LIMIT.as_secs()
             )),
