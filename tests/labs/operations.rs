@@ -216,13 +216,19 @@ fn a_kill_of_all_members_is_one_of_all_nodes_while_a_node_has_left() {
 
 #[test]
 fn a_member_that_does_not_start_while_another_has_yet_to_join_has_crashed() {
-    let steps = "run = 'touch m/$NODE; curl -fX PUT -d 1 $LEADER_ADDRESS:$PORT/joining' }
+    let steps = "run = 'touch m/$NODE; curl -fX PUT -d $INDEX $LEADER_ADDRESS:$PORT/joining' }
 steps.joined = { here = true, run = 'curl -fX PUT -d 0 $LEADER_ADDRESS:$PORT/joining' }";
     let mut changes = with_members(("run = 'touch m/$NODE' }", steps)).to_vec();
-    changes.push((
-        "os.fsync(log)",
-        "assert not data.get('/joining'), 'unknown peer'\nos.fsync(log)",
-    ));
+    // A correct server may exit unless it reaches that node.
+    let needs_it = "import socket
+if new := data.get('/joining'):
+    peer = os.environ['ADDRESSES'].split()[new - 1], int(os.environ['PORT'])
+    socket.create_connection(peer, 1).close()
+os.fsync(log)";
+    changes.extend([
+        ("os.fsync(log)", needs_it),
+        ("1).close()", "1).close()\n    sys.exit('unknown peer')"),
+    ]);
     let parts = ["n1 never starts again", "unknown peer"];
     finds(STORE, &changes, "replace-members", &parts);
 }

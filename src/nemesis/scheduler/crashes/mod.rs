@@ -159,6 +159,7 @@ impl<B: Backend> Life<'_, B> {
             has_lagged: false,
             downtime: Duration::ZERO,
             removed: Vec::new(),
+            joining: None,
             tally: Tally::default(),
         })
     }
@@ -219,8 +220,10 @@ struct Director<'a, B: Backend> {
     has_lagged: bool,
     /// How long a victim stays down.
     downtime: Duration,
-    /// The nodes whose removal has taken effect, until they run as members again. No member may need them.
+    /// The nodes whose removal has taken effect, until they are started again. They excuse no failed start.
     removed: Vec<usize>,
+    /// The node that is being added, and has not been started.
+    joining: Option<usize>,
     tally: Tally,
 }
 

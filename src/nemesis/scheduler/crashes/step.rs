@@ -9,6 +9,7 @@ use rand::RngExt;
 use super::scene::{START_PATIENCES, has_started};
 use super::{Director, End, Part, may_partition};
 use crate::hosts::agent::files::{Hit, Survival};
+use crate::hosts::remote::ask_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::Role;
 use crate::nemesis::effects::crashes::{Crash, Harm, Moment};
@@ -347,16 +348,37 @@ impl<B: Backend> Director<'_, B> {
     ) -> Result<(), End> {
         let (life, hosts) = (self.scene.life, self.scene.hosts);
         drop(self.cut(Vec::new()).await);
-        for node in nodes {
-            let spot = life.spot(*node, Role::Swaps);
-            if !hosts.start_again(effect, spot).await? {
-                hosts.note_refusal(effect, spot, &self.removed).await?;
-                self.tally.refused_torn = hosts.was_torn(*node);
-                return Err(End::Over);
+        let mut refusing = self.start_together(effect, nodes).await?;
+        // A server may exit unless it reaches every configured member.
+        if let Some(joining) = self.joining.filter(|_| refusing.is_some()) {
+            // It may not get ready before the others run.
+            tokio::select! {
+                _ = hosts.launch(joining) => {}
+                _ = life.board.sleep(self.crashes.patience() / 2) => {}
             }
+            refusing = self.start_together(effect, nodes).await?;
+            hosts.halt(joining).await?;
+        }
+        if let Some(node) = refusing {
+            let spot = life.spot(node, Role::Swaps);
+            hosts.note_refusal(effect, spot, &self.removed).await?;
+            self.tally.refused_torn = hosts.was_torn(node);
+            return Err(End::Over);
         }
         life.shared.has_lost_node.set(false);
         self.settle().await.map(drop)
+    }
+
+    /// Returns the first of the nodes that does not run afterwards.
+    async fn start_together(&self, effect: &Effect, nodes: &[usize]) -> Result<Option<usize>, End> {
+        let (life, hosts) = (self.scene.life, self.scene.hosts);
+        let start = |node: &usize| hosts.start_again(effect, life.spot(*node, Role::Swaps));
+        for (node, runs) in nodes.iter().zip(ask_all(nodes, start).await) {
+            if !runs? {
+                return Ok(Some(*node));
+            }
+        }
+        Ok(None)
     }
 
     /// The first power loss at a point keeps the names and loses the data, which exposes the most.

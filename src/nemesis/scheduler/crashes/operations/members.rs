@@ -175,15 +175,14 @@ impl<B: Backend> Operator<'_, B> {
     }
 
     pub(super) async fn add(&mut self, node: usize) -> Result<(), End> {
-        // A single member has no majority without the new one.
-        if self.director.scene.group.len() < 2 {
-            self.director.removed.retain(|other| *other != node);
-        }
         self.system.empty(&self.nodes[node]).await?;
         let before = self.list(self.leader()).await;
         if !self.system.changes_by_restart() {
+            self.director.joining = Some(node);
             Box::pin(self.change(&Act::Join, node)).await?;
+            self.director.joining = None;
         }
+        self.director.removed.retain(|other| *other != node);
         self.director
             .tell(format!("{} started without data", self.name(node)));
         let (mut started, told) = tokio::join!(self.launch(node), Box::pin(self.tell_members()));

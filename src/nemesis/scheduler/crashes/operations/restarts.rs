@@ -126,7 +126,6 @@ impl<'a, B: Backend> Operator<'a, B> {
 
     /// The node is a member that runs.
     pub(super) async fn admit(&mut self, node: usize) {
-        self.director.removed.retain(|other| *other != node);
         let scene = &mut self.director.scene;
         scene.hosts.adopt(node).await;
         if !scene.group.contains(&node) {
