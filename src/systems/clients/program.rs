@@ -6,6 +6,8 @@
 
 mod pipes;
 mod protocol;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -74,6 +76,8 @@ struct Process {
     clients: usize,
     taken: AtomicUsize,
     hanging: AtomicIsize,
+    /// Whether another process has already taken its place.
+    has_successor: AtomicBool,
     must_end: Notify,
 }
 
@@ -257,14 +261,26 @@ impl Programs {
             clients,
             taken: AtomicUsize::new(0),
             hanging: AtomicIsize::new(0),
+            has_successor: AtomicBool::new(false),
             must_end: Notify::new(),
         });
-        lock(&self.running).push(Arc::clone(&process));
-        self.changed.notify_waiters();
+        self.enlist(Arc::clone(&process));
         let writer = Arc::clone(&process);
         tokio::spawn(async move { writer.input.work_off().await });
         tokio::spawn(Arc::clone(self).listen(process, lines, child, log, number));
         Ok((ready.speaks, clients))
+    }
+
+    /// A new process takes the place of one whose clients all hang. Until now a late answer could free a seat there.
+    fn enlist(&self, process: Arc<Process>) {
+        let mut running = lock(&self.running);
+        let stuck = running.extract_if(.., |other| other.is_stuck());
+        for (at, other) in stuck.enumerate() {
+            other.has_successor.store(at == 0, Ordering::Relaxed);
+            other.must_end.notify_one();
+        }
+        running.push(process);
+        self.changed.notify_waiters();
     }
 
     /// Takes in the answers of a process until it ends.
@@ -291,7 +307,9 @@ impl Programs {
                     if line.kind == LineKind::Ok && self.crashes.load(Ordering::Relaxed) > 0 {
                         self.crashes.store(0, Ordering::Relaxed);
                     }
-                    process.answered(line);
+                    if process.answered(line) {
+                        self.changed.notify_waiters();
+                    }
                 }
                 Ok(None) => break None,
                 Err(reason) => break Some(reason),
@@ -316,7 +334,9 @@ impl Programs {
                  {number} {how}{last}"
             ));
         }
-        self.start_another();
+        if !process.has_successor.load(Ordering::Relaxed) {
+            self.start_another();
+        }
     }
 
     fn give_up(&self, reason: &str) {
@@ -461,16 +481,22 @@ impl Process {
             .is_ok()
     }
 
-    fn answered(&self, mut line: Line) {
+    /// Whether all its clients hang, so that none of its seats may ever be free again.
+    fn is_stuck(&self) -> bool {
+        self.hanging.load(Ordering::Relaxed) >= self.clients.cast_signed()
+    }
+
+    /// Returns whether that has freed a seat.
+    fn answered(&self, mut line: Line) -> bool {
         let raw = line.raw.take();
         let waiter = lock(&self.waiting).answers.remove(&line.id);
         // A client that hung has no receiver any more; its seat is free again.
-        if let Some(waiter) = waiter
-            && waiter.send((line.answer(), raw)).is_err()
-        {
+        let is_late = waiter.is_some_and(|waiter| waiter.send((line.answer(), raw)).is_err());
+        if is_late {
             self.hanging.fetch_sub(1, Ordering::Relaxed);
             self.taken.fetch_sub(1, Ordering::Relaxed);
         }
+        is_late
     }
 
     fn end(&self, why: String) {
@@ -570,13 +596,13 @@ impl Drop for Seat {
         let client = self.client;
         let closed = format!("{{\"type\":\"close\",\"client\":{client}}}\n");
         process.input.send(&closed);
-        if !self.hangs {
+        if self.hangs {
+            process.hanging.fetch_add(1, Ordering::Relaxed);
+        } else {
             process.taken.fetch_sub(1, Ordering::Relaxed);
-        } else if process.hanging.fetch_add(1, Ordering::Relaxed) + 1
-            >= process.clients.cast_signed()
-        {
-            // All its clients hang: none of its seats would ever be free again.
-            process.must_end.notify_one();
+        }
+        if process.is_stuck() && tokio::runtime::Handle::try_current().is_ok() {
+            self.programs.start_another();
         }
         self.programs.changed.notify_waiters();
     }
