@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use checkers::history::Value;
 
-use super::{Operator, STEP_LIMIT, held};
+use super::{Operator, STEP_LIMIT, held, step_limit};
 use crate::hosts::attached::{Attached, WarmedUp};
 use crate::hosts::durability::Durability;
 use crate::hosts::remote::ask_all;
@@ -42,7 +42,7 @@ impl Operator {
         let (options, node) = (&self.shared.options, &nodes[leader]);
         let finish = options.steps.finish.as_ref();
         if !options.deploy && options.describes_itself() {
-            let server = self.shared.describe(leader, true, STEP_LIMIT).await;
+            let server = self.shared.describe(leader, true, step_limit()).await;
             let server = server.map_err(|why| wrong("describe the server", &node.name, why))?;
             if let Some(why) = options.obstacle(&server) {
                 return Err(wrong("begin", &node.name, why));
@@ -59,7 +59,10 @@ impl Operator {
         }
         if options.brings_schema() {
             let at = self.shared.proxy(0).unwrap_or(leader);
-            let create = || self.shared.by_client("prepare", at, Value::Nil, STEP_LIMIT);
+            let create = || {
+                self.shared
+                    .by_client("prepare", at, Value::Nil, step_limit())
+            };
             // A proxy takes a while to find the leader.
             until(STEP_LIMIT, create).await.map_err(|why| {
                 wrong(
@@ -93,7 +96,10 @@ impl Operator {
         }
         let unknown = |node: &Node, why| wrong("describe the server", &node.name, why);
         for _ in 0..SAMPLES.div_ceil(nodes.len()) {
-            for (node, server) in nodes.iter().zip(self.describe_all(nodes, STEP_LIMIT).await) {
+            for (node, server) in nodes
+                .iter()
+                .zip(self.describe_all(nodes, step_limit()).await)
+            {
                 let (server, mut known) =
                     (server.map_err(|why| unknown(node, why))?, held(&self.known));
                 known.nameless.extend(
@@ -107,7 +113,7 @@ impl Operator {
 
     /// A node that leads, unless another of its shard does too.
     pub(crate) async fn only_leader(&self, nodes: &[Node]) -> Result<usize, DbError> {
-        let servers = self.describe_all(nodes, STEP_LIMIT / 6).await;
+        let servers = self.describe_all(nodes, step_limit() / 6).await;
         let leaders = Vec::from_iter(servers.iter().enumerate().filter_map(|(at, server)| {
             Some((at, server.as_ref().ok().filter(|server| server.leads)?))
         }));

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::attached::unrecorded;
-use super::{Operator, STEP_LIMIT};
+use super::{Operator, step_limit};
 use crate::hosts::{DbError, Node};
 use crate::systems::clients::Answer;
 use crate::systems::clients::left::{ELSEWHERE, LEFT, POSTPONED, TWO_WAY, UNFINISHED, UNREAD};
@@ -21,7 +21,7 @@ impl Operator {
     /// Fails while another server can still send the leader changes to the run's data.
     async fn has_all_changes(&self, leader: usize) -> Result<(), String> {
         let written = self.shared.left.read(TWO_WAY);
-        let server = self.shared.describe(leader, true, STEP_LIMIT).await;
+        let server = self.shared.describe(leader, true, step_limit()).await;
         if server.is_err() && written.is_none() {
             return Ok(());
         }

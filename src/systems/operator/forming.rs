@@ -5,7 +5,7 @@ use std::time::Duration;
 use checkers::history::Value;
 
 use super::stage::{Said, Stage};
-use super::{EVERY, Operator, STEP_LIMIT, held};
+use super::{EVERY, Operator, held, step_limit};
 use crate::hosts::footprint::{HOME, PROCESSES};
 use crate::hosts::remote::{Command, ask_all, on_all, quote};
 use crate::hosts::{Db, DbError, Node, Processes};
@@ -233,7 +233,9 @@ impl Operator {
             self.directory.last().map_or(0, |(_, leader)| leader),
         );
         if let Some(version) = &steps.version {
-            let said = stage.run(version, &nodes[leader], None, STEP_LIMIT).await?;
+            let said = stage
+                .run(version, &nodes[leader], None, step_limit())
+                .await?;
             let first = scrub(said.lines().next().unwrap_or("unknown"));
             self.version.get_or_init(|| first);
         }

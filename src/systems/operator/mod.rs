@@ -49,6 +49,7 @@ use crate::systems::description::Permission;
 use crate::systems::description::process::Process;
 use crate::systems::host::{retry, until, until_equal, wrong};
 use crate::systems::routing::Directory;
+use crate::wait::Clock;
 
 /// How long a step may take; an installation gets more.
 const STEP_LIMIT: Duration = Duration::from_secs(30);
@@ -59,6 +60,11 @@ const EVERY: Duration = Duration::from_secs(1);
 const PROMOTION_LIMIT: Duration = Duration::from_secs(8);
 /// A guard that takes longer has failed.
 const GUARD_LIMIT: Duration = Duration::from_secs(5);
+
+/// The default timeout of a step. It grows with the load of this machine.
+fn step_limit() -> Duration {
+    Duration::from_secs(Clock::Shared.stretch(STEP_LIMIT).as_secs())
+}
 
 pub(super) struct Operator {
     pub(super) tenure: Tenure,
@@ -263,7 +269,7 @@ impl Operator {
             .as_ref()
             .filter(|_| self.stage().has(node))?;
         Some(Box::pin(async move {
-            Ok(self.stage().run(time, node, None, STEP_LIMIT).await?)
+            Ok(self.stage().run(time, node, None, step_limit()).await?)
         }))
     }
 

@@ -6,7 +6,7 @@ use checkers::history::{F, Value};
 use sha2::{Digest, Sha256};
 use workloads::generator::Invocation;
 
-use super::{EVERY, Operator, STEP_LIMIT, cause, held};
+use super::{EVERY, Operator, cause, held, step_limit};
 use crate::hosts::health::Health;
 use crate::hosts::procedures::{Act, Build, Procedures};
 use crate::hosts::remote::Command;
@@ -245,7 +245,7 @@ impl Procedures for Operator {
                     run: format!("(\n{}\n) 2>&1 || echo \"exit status $?\"", step.run),
                     ..step.clone()
                 };
-                let said = self.stage().run(&step, node, None, STEP_LIMIT).await;
+                let said = self.stage().run(&step, node, None, step_limit()).await;
                 text += &format!(
                     "\nthe step diagnose:\n{}\n",
                     said.unwrap_or_else(|error| cause(&error))

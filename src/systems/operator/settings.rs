@@ -1,6 +1,6 @@
 //! Reads the settings back from the server: a run must be of the configuration that it names, and a loss needs its remedy.
 
-use super::{Operator, STEP_LIMIT, held};
+use super::{Operator, held, step_limit};
 use crate::databases::{self, Database};
 use crate::hosts::durability::{Advice, Durability};
 use crate::hosts::{DbError, Node};
@@ -24,7 +24,7 @@ impl Operator {
             || system.describes_itself()
             || held(&self.speaks).iter().any(|f| f == "describe")
         {
-            match shared.describe(leader, true, STEP_LIMIT).await {
+            match shared.describe(leader, true, step_limit()).await {
                 Ok(said) => server = said,
                 Err(why) => drop(server.unknown.insert("settings".to_owned(), why)),
             }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use super::stage::Stage;
-use super::{EVERY, Operator, STEP_LIMIT, cause, held};
+use super::{EVERY, Operator, cause, held, step_limit};
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::{DbError, Kept, Node};
 use crate::systems::clients::Answer;
@@ -45,7 +45,10 @@ impl Placer {
         };
         let keys = Vec::from_iter(keys);
         let said = match step.is_by_client() {
-            true => shared.shards_of(asked, &keys, STEP_LIMIT).await?.join("\n"),
+            true => shared
+                .shards_of(asked, &keys, step_limit())
+                .await?
+                .join("\n"),
             false => self.by_step(step, &keys, asked).await?,
         };
         let mut shards = Vec::new();
@@ -85,7 +88,7 @@ impl Placer {
         .with("KEYS", &keys.join(" "));
         let said = self
             .stage
-            .run(&each, &self.nodes[asked], None, STEP_LIMIT * 2)
+            .run(&each, &self.nodes[asked], None, step_limit() * 2)
             .await;
         said.map_err(|error| format!("the step shard-of failed with {}", cause(&error)))
     }

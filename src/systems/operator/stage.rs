@@ -8,7 +8,7 @@ use checkers::history::Value;
 use tokio::net::TcpStream;
 
 use super::pace::Pace;
-use super::{EVERY, GUARD_LIMIT, INSTALL_LIMIT, STEP_LIMIT, cause, held, server};
+use super::{EVERY, GUARD_LIMIT, INSTALL_LIMIT, STEP_LIMIT, cause, held, server, step_limit};
 use crate::hosts::agent::{files, poll};
 use crate::hosts::docker::Container;
 use crate::hosts::footprint::MARK;
@@ -161,14 +161,14 @@ impl Stage {
         if step.is_by_client() && name == "shard" {
             let server = self
                 .shared
-                .describe(self.position(node), false, STEP_LIMIT)
+                .describe(self.position(node), false, step_limit())
                 .await;
             return server
                 .map(|server| server.shard.unwrap_or_default())
                 .map_err(|why| wrong("find the shard", &node.name, why));
         }
         if step.is_by_client() {
-            let (at, limit) = (self.position(node), step.timeout.unwrap_or(STEP_LIMIT));
+            let (at, limit) = (self.position(node), step.timeout.unwrap_or(step_limit()));
             let doing = if name == "prepare" {
                 "write test data"
             } else {
@@ -182,8 +182,8 @@ impl Stage {
         let limit = match name {
             "install" => INSTALL_LIMIT,
             // It may create the data directory, under the tracer and beside other labs.
-            "start" => STEP_LIMIT * 4,
-            _ => STEP_LIMIT,
+            "start" => step_limit() * 4,
+            _ => step_limit(),
         };
         let run = match name {
             "start" | "wipe" => step.run.clone(),
@@ -545,7 +545,7 @@ impl Stage {
             return match self
                 .shared
                 .fresh_link(None)
-                .ask(self.position(node), &write, STEP_LIMIT)
+                .ask(self.position(node), &write, step_limit())
                 .await
             {
                 Answer::Ok(_) => Said::Yes(String::new()),
@@ -558,7 +558,7 @@ impl Stage {
         if step.is_by_client() {
             return match self
                 .shared
-                .describe(self.position(node), false, STEP_LIMIT)
+                .describe(self.position(node), false, step_limit())
                 .await
                 .inspect(|server| self.shared.note_evictions(&node.name, server.evicted))
             {
@@ -568,7 +568,7 @@ impl Stage {
             };
         }
         match self
-            .run_as(Manner::Polled, step, node, None, STEP_LIMIT)
+            .run_as(Manner::Polled, step, node, None, step_limit())
             .await
         {
             Ok(said) => Said::Yes(scrub(&said)),
@@ -627,7 +627,7 @@ impl Stage {
         {
             return self
                 .shared
-                .describe(self.position(node), false, STEP_LIMIT)
+                .describe(self.position(node), false, step_limit())
                 .await
                 .map(drop);
         }
