@@ -176,16 +176,35 @@ impl<'c> Outcomes<'c> {
 
     /// That an operation which worked before the faults still mostly fails this long after them.
     pub(super) fn still_failing(&self, after: Duration) -> Option<String> {
-        let mut named = self.calls.fs.list().iter().zip(&self.tallies).enumerate();
-        let (_, (f, _)) = named.find(|(at, (_, (_, outside)))| {
-            self.has_worked(*at) && outside.mostly_failed() && outside.recent.mostly_failed()
-        })?;
+        let f = self.broken_for_good().filter(|_| !self.lacks_clients())?;
         let seconds = self.healed_for.as_secs();
         (self.healed_for >= after).then(|| {
             self.with_error(&format!(
                 "most {f} operations still failed {seconds} s after healing"
             ))
         })
+    }
+
+    /// The same, if the client program is to blame.
+    pub(super) fn unsent(&self) -> Option<String> {
+        let f = self.broken_for_good().filter(|_| self.lacks_clients())?;
+        Some(format!(
+            "the client program started too slowly to send most {f} operations after healing"
+        ))
+    }
+
+    /// A function that worked before the faults, and mostly fails in the end.
+    fn broken_for_good(&self) -> Option<&str> {
+        let mut named = self.calls.fs.list().iter().zip(&self.tallies).enumerate();
+        let (_, (f, _)) = named.find(|(at, (_, (_, outside)))| {
+            self.has_worked(*at) && outside.mostly_failed() && outside.recent.mostly_failed()
+        })?;
+        Some(f)
+    }
+
+    fn lacks_clients(&self) -> bool {
+        let error = self.most_frequent_error();
+        error.is_some_and(|error| ErrorKind::parse(&error) == ErrorKind::ClientBusy)
     }
 
     /// The load of a standard trial is not the user's to change.
@@ -304,6 +323,23 @@ mod tests {
             load.tallies[0].0 = Tally::default();
             assert_eq!(load.failing().is_some(), is_failing);
             assert_eq!(load.still_failing(Duration::ZERO).is_some(), !is_failing);
+        }
+    }
+
+    #[test]
+    fn operations_that_were_never_sent_do_not_blame_the_system() {
+        let ends = ["ok"; 12].into_iter().chain(["fail"; 30]).zip(0..);
+        let text = Vec::from_iter(ends.map(|(end, p)| format!("{p}:r {p}:{end}")));
+        for (kind, is_of_client) in [(ErrorKind::ClientBusy, true), (ErrorKind::NotSent, false)] {
+            let mut ops = notation::ops(&text.join(" "));
+            for op in ops.iter_mut().filter(|op| op.kind == Kind::Fail) {
+                op.error = Some(kind.to_string());
+            }
+            let calls = Calls::of(&History::new(ops).unwrap());
+            let mut load = Outcomes::of(&calls, &[], None, (false, false));
+            load.tallies[0].0 = Tally::default();
+            assert_eq!(load.unsent().is_some(), is_of_client);
+            assert_eq!(load.still_failing(Duration::ZERO).is_some(), !is_of_client);
         }
     }
 

@@ -156,7 +156,7 @@ fn too_few_writes(facts: &Facts<'_>) -> Option<String> {
 }
 
 fn too_slow(facts: &Facts<'_>) -> Option<String> {
-    let why = facts.load.failing();
+    let why = facts.load.failing().or_else(|| facts.load.unsent());
     if facts.load.is_contended() {
         return why.or_else(|| too_few_writes(facts));
     }
