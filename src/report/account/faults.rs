@@ -152,12 +152,24 @@ impl<'r> Faults<'r> {
         })
     }
 
+    /// Whether schism interrupted an election between two operations. Polls miss its winner, so only its chain can tell what happened.
+    fn has_cut_election(&self, first: &Operation, last: &Operation) -> bool {
+        let tally = Observed::of(self.calls).and_then(|observed| observed.seen.at_points);
+        let between = first.began / MS..=last.ended / MS;
+        tally.is_some_and(|tally| {
+            tally.coverage.elections.is_some()
+                && tally.operations.is_none()
+                && tally.story.iter().any(|step| between.contains(&step.at_ms))
+        })
+    }
+
     pub(super) fn cause(&self, shape: &Shape) -> Option<Cause> {
         match shape {
             Shape::Uncommitted { write, .. } if write.has_failed() => {
                 Some(Cause::new(Kind::Refusal, String::new()))
             }
             _ if !self.is_run && self.windows.is_empty() => None,
+            Shape::Lost { write, miss, .. } if self.has_cut_election(write, miss) => None,
             Shape::Lost { write, miss, .. } => {
                 let found = shape.found(self.calls);
                 let found = Vec::from_iter(found.iter().map(Operation::act));

@@ -4,8 +4,12 @@ use crate::support::place::Place;
 use crate::support::program::{has, output};
 
 fn stored_runs() -> Place {
+    unpacked(include_bytes!("runs.tar.gz"))
+}
+
+fn unpacked(archive: &[u8]) -> Place {
     let place = Place::new("first-screen");
-    let archive = flate2::read::GzDecoder::new(&include_bytes!("runs.tar.gz")[..]);
+    let archive = flate2::read::GzDecoder::new(archive);
     let unpacked = tar::Archive::new(archive).unpack(&place.0);
     unpacked.expect("the archive is whole");
     place
@@ -61,6 +65,15 @@ fn the_first_screen_names_the_anomaly_the_node_and_the_fault() {
         );
         insta::assert_snapshot!(bug, screen);
     }
+}
+
+/// The polls of this run saw only one of its three new leaders.
+#[test]
+fn a_loss_across_interrupted_elections_is_told_by_their_chain() {
+    let text = unpacked(include_bytes!("figure-8.tar.gz")).run(0, "show figure-8");
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    has(&text, &["n2 won with n1, and replicated one batch to it"]);
+    assert!(!text.contains("was promoted"), "{text}");
 }
 
 /// The reference nodes' bugs are known, so they show whether a cause is right.
