@@ -19,7 +19,7 @@ use crate::report::verdict::RunVerdict;
 use crate::systems::clients::ANY_NODE;
 use crate::systems::layout::Layout;
 
-const MS: Nanos = 1_000_000;
+pub(super) const MS: Nanos = 1_000_000;
 /// A response so soon after a fault may still come from the state that it left.
 pub(super) const JUST_AFTER: Nanos = 1000 * MS;
 

@@ -8,9 +8,8 @@ pub(crate) mod logs;
 mod operations;
 pub(crate) mod responses;
 mod shape;
+mod story;
 mod text;
-
-use std::collections::BTreeSet;
 
 use checkers::calls::Calls;
 use checkers::history::Nanos;
@@ -18,6 +17,7 @@ use checkers::history::Nanos;
 use self::faults::Faults;
 use self::operations::Operation;
 use self::shape::Shape;
+use self::story::{RECENT, Story};
 use super::html::leaders::Lead;
 use super::recorded::Recorded;
 use super::verdict::{Finding, RunVerdict, refusals};
@@ -27,10 +27,6 @@ use crate::store::PLAN;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 
-/// This many operations of a proof are told, and this many faults and elections between them.
-const MOST: (usize, usize) = (4, 5);
-/// The log lines of a crash or an outage begin at one of the last `RECENT` faults.
-const RECENT: usize = 3;
 /// This many findings of a claim are compared.
 const CANDIDATES: usize = 20;
 
@@ -99,64 +95,6 @@ pub(crate) fn is_told_by(claim: &str, violated: &[&str]) -> bool {
     .map(Claim::as_str);
     claim == linearizable && violated.contains(&stale)
         || [linearizable, stale].contains(&claim) && violated.contains(&lost)
-}
-
-/// The chains of interrupted elections at the beginning and at the end of that time, one election to a step.
-fn chains(run: &Recorded, from: Nanos, to: Nanos) -> Vec<Step> {
-    let tally = crate::trial::evidence::Observed::of(&run.calls)
-        .and_then(|observed| observed.seen.at_points);
-    let all = tally.map(|tally| tally.story).unwrap_or_default();
-    let chains = [from, to].map(|at| {
-        all.iter()
-            .rfind(|one| one.at_ms <= at / 1_000_000)
-            .or(all.first())
-            .map(|one| one.chain)
-    });
-    let told = Vec::from_iter(
-        all.into_iter()
-            .filter(|one| chains.contains(&Some(one.chain)) && one.at_ms <= to / 1_000_000),
-    );
-    Vec::from_iter(
-        told.chunk_by(|one, next| one.words == next.words)
-            .map(|same| {
-                let times = (same.len() > 1).then(|| format!(", {} times", same.len()));
-                Step::meanwhile(
-                    same[0].at_ms * 1_000_000,
-                    same[0].words.clone() + &times.unwrap_or_default(),
-                )
-            }),
-    )
-}
-
-/// When a procedure went wrong. No event of the history has that time.
-fn breached_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
-    let claim = run.verdict.claim(Claim::PROCEDURES)?;
-    let at = claim.findings.iter().position(|id| *id == finding.id)?;
-    let seen = crate::trial::evidence::Observed::of(&run.calls)?.seen;
-    seen.operations()?
-        .breaches
-        .get(at)?
-        .at_ms
-        .checked_mul(1_000_000)
-}
-
-/// When the last status that is part of a proof was recorded.
-fn reported_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
-    let mut statuses = run.calls.nemesis().iter().filter(|op| op.f == *"status");
-    Some(statuses.rfind(|op| finding.ops.contains(&op.index))?.time)
-}
-
-/// When the crash of a finding was noticed.
-fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
-    let node = crashed(finding)?;
-    let crashes = crate::trial::evidence::Observed::of(&run.calls)?
-        .seen
-        .crashes;
-    crashes
-        .iter()
-        .find(|crash| crash.node == node)?
-        .seen_ms?
-        .checked_mul(1_000_000)
 }
 
 /// The node, if the finding is its crash.
@@ -249,105 +187,14 @@ impl Account {
             .as_deref()
             .filter(|_| !shown.is_empty())
             .map(|key| key.trim_matches('"'));
-        let mut moments = Vec::from_iter(
-            shape
-                .culprit()
-                .into_iter()
-                .chain(shown.iter().copied())
-                .map(|op| op.ended),
-        );
-        let mut steps = Vec::from_iter(
-            shown
-                .iter()
-                .rev()
-                .take(MOST.0)
-                .rev()
-                .map(|op| op.step(shape.element())),
-        );
-        let times = steps.iter().map(|step| step.at);
-        let (from, to) = times.clone().min().zip(times.max()).unwrap_or((
-            0,
-            breached_at(run, finding)
-                .or_else(|| finding.noticed(&run.calls))
-                .or_else(|| crashed_at(run, finding))
-                .or_else(|| reported_at(run, finding))
-                .unwrap_or(run.length()),
-        ));
-        // A crash may be noticed several faults later.
-        let death = crashed(finding)
-            .filter(|_| run.is_run() && failed_starts(run, finding).is_none())
-            .and_then(|node| logs::died_at(run, node, &finding.argument))
-            .filter(|at| *at <= to);
-        // What came after a write was first missed did not lose it.
-        let to = if let Shape::Lost { miss, .. } = &shape {
-            miss.ended
-        } else {
-            death.unwrap_or(to)
-        };
-        moments.retain(|at| *at <= to);
-        let mut between = faults.steps(from, to);
-        between.extend(
-            faults
-                .elections()
-                .filter(|step| (from..=to).contains(&step.at)),
-        );
-        between.sort_by_key(|step| step.at);
-        // Without operations nothing bounds the time, and the first faults of a run tell little of its end.
-        let recent = if shown.is_empty() { RECENT } else { usize::MAX };
-        moments.extend(between.iter().rev().take(recent).map(|step| step.at));
-        let (retry, earlier) = shape.retry(&run.calls).unzip();
-        match earlier {
-            Some(both) => steps.extend(both),
-            None => steps.extend(shape.pending(&run.calls, to)),
-        }
-        if finding.claim == Claim::NO_CRASH {
-            moments = match death {
-                Some(at) => vec![at],
-                None => [faults.last_start(to), moments].concat(),
-            };
-            faults.name_points(&mut between);
-        }
-        // The last write is the one that went missing, such as a delete.
-        let writes = shown
-            .iter()
-            .filter(|op| op.is_write && op.ended < to && matches!(shape, Shape::Other(_)));
-        let written = writes.map(|op| op.ended).max().unwrap_or(from);
-        let mut chain = chains(run, if shown.is_empty() { to } else { written }, to);
-        let has_chain = !chain.is_empty();
-        if has_chain && finding.claim == Claim::PROCEDURES {
-            moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to]));
-        }
-        // A round tells only what schism did.
-        if let Some(begun) = run.verdict.rounds().and(chain.first()).map(|step| step.at) {
-            chain.extend(
-                faults
-                    .elections()
-                    .filter(|step| (begun..=to).contains(&step.at))
-                    .last(),
-            );
-        }
-        let mut cause = faults.cause(&shape).or(retry);
-        let decisive = cause.as_mut().and_then(|cause| cause.steps.take());
-        let is_decided = decisive.is_some();
-        let accused = match &shape {
-            Shape::Lost { miss: read, .. } | Shape::Stale { read, .. } => read.node.as_deref(),
-            _ => crashed(finding),
-        };
-        let mut suspects = Vec::from_iter(cause.as_ref().and_then(|cause| cause.restart.as_ref()));
-        if !is_decided {
-            suspects.extend(faults.decisive_restarts(&shape, accused, from, to));
-        }
-        steps.extend(match decisive {
-            Some(steps) => steps,
-            None if has_chain => chain,
-            None => thinned(
-                between,
-                !shown.is_empty(),
-                &Vec::from_iter(suspects.iter().copied().map(faults::began)),
-            ),
-        });
-        steps.extend(suspects.first().and_then(|restart| faults.undone(restart)));
-        steps.sort_by_key(|step| step.at);
+        let Story {
+            steps,
+            moments,
+            bounds: (from, to),
+            cause,
+            has_chain,
+            is_decided,
+        } = Story::of(run, finding, &shape, &faults);
         let (conclusion, reasons) = finding
             .argument
             .split_last()
@@ -534,68 +381,4 @@ fn told(shape: &Shape, key: &str, faults: &Faults<'_>) -> Option<(&'static str, 
         ),
         Shape::Other(_) => return None,
     })
-}
-
-/// The first fault after an operation, the next leader and the suspected `restarts` matter as much as the last steps before the proof.
-fn thinned(steps: Vec<Step>, has_beginning: bool, restarts: &[Nanos]) -> Vec<Step> {
-    if steps.len() <= MOST.1 {
-        return steps;
-    }
-    let election = steps.iter().position(|step| step.is_election);
-    let mut kept = match election.filter(|_| has_beginning) {
-        // With the fault that led to it.
-        Some(at) => BTreeSet::from([0, at.saturating_sub(1), at]),
-        None => BTreeSet::from_iter(has_beginning.then_some(0)),
-    };
-    for at in (0..steps.len()).rev() {
-        kept.extend((kept.len() < MOST.1 - 1).then_some(at));
-    }
-    kept.extend((0..steps.len()).filter(|at| restarts.contains(&steps[*at].at)));
-    let all = Vec::from_iter(
-        steps
-            .into_iter()
-            .enumerate()
-            .map(|(at, step)| (kept.contains(&at), step)),
-    );
-    let lengths = Vec::from_iter(all.chunk_by(|one, next| !one.0 && !next.0).map(<[_]>::len));
-    let mut all = all.into_iter().map(|(_, step)| step);
-    Vec::from_iter(lengths.into_iter().filter_map(|length| {
-        let first = all.by_ref().take(length).reduce(|first, _| first)?;
-        Some(match length {
-            1 => first,
-            _ => Step::meanwhile(first.at, format!("({length} more faults and elections)")),
-        })
-    }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_election_after_a_write_is_never_folded() {
-        for election in 0..200 {
-            let steps = (0..200).map(|at| Step {
-                is_election: at >= election && at % 7 == election % 7,
-                ..Step::meanwhile(at, String::new())
-            });
-            let shown = thinned(steps.collect(), true, &[]);
-            let first = shown.iter().find(|step| step.is_election).unwrap();
-            assert_eq!((first.at, shown.last().unwrap().at), (election, 199));
-            assert!(shown.len() <= MOST.1 + 1);
-        }
-    }
-
-    #[test]
-    fn the_suspected_restart_is_never_folded() {
-        for restart in 0..200 {
-            let steps = (0..200).map(|at| Step {
-                is_election: at % 7 == 3,
-                ..Step::meanwhile(at, at.to_string())
-            });
-            let shown = thinned(steps.collect(), true, &[restart]);
-            assert!(shown.iter().any(|step| step.text == restart.to_string()));
-            assert!(shown.len() <= MOST.1 + 3);
-        }
-    }
 }
