@@ -16,6 +16,7 @@ use crate::systems::probe::Measured;
 use crate::systems::probe::pace::Throughput;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
+use crate::trial::evidence::GapKind;
 use crate::trial::situation::{Situation, Situations};
 
 /// The fixed times of a trial suit systems that fail over within this time.
@@ -82,14 +83,21 @@ impl Pace {
         self.slower(plan, verdict, &reach)
     }
 
-    /// None unless the attempt was overloaded, or missed one of these situations.
+    /// None unless the attempt was overloaded, or missed a fault or one of these situations.
     fn slower(self, plan: &Scenario, verdict: &RunVerdict, reach: &[Situation]) -> Option<Self> {
-        let wrong = match verdict.was_too_slow() {
-            true => "aborted or timed out before any fault, gets half the load".to_owned(),
-            false => format!(
-                "missed the situation {}",
-                verdict.situations()?.first_missed(reach)?.situation
-            ),
+        let missed = verdict
+            .situations()
+            .and_then(|all| Some(all.first_missed(reach)?.situation));
+        let gap = verdict.outcome().gap.map(|gap| gap.kind);
+        let wrong = match missed {
+            _ if verdict.was_too_slow() => {
+                "aborted or timed out before any fault, gets half the load".to_owned()
+            }
+            Some(situation) => format!("missed the situation {situation}"),
+            None if gap == Some(GapKind::Missed) && plan.ends_after_faults() => {
+                "missed a fault".to_owned()
+            }
+            None => return None,
         };
         let slower = Self {
             misses: self.misses + 1,
@@ -319,6 +327,27 @@ mod tests {
         assert_eq!(
             ["reached", "missed"].map(timeout),
             [plan.load.timeout, plan.load.timeout * 2]
+        );
+    }
+
+    #[test]
+    fn a_trial_whose_second_fault_never_came_gets_more_time() {
+        let plan = Scenario {
+            purpose: Purpose::Standard,
+            ..built_in("standard/leaderless/3-").remove(0).plan
+        };
+        let timeout = |kind: GapKind| {
+            let figures = serde_json::json!({"outcome": {"gap": {"kind": kind, "why": ""}}});
+            let verdict = RunVerdict {
+                figures: serde_json::from_value(figures).unwrap(),
+                ..RunVerdict::default()
+            };
+            let pace = Pace::default().after(&plan, &verdict, Vec::new());
+            pace.map(|pace| pace.fit(&plan).load.timeout)
+        };
+        assert_eq!(
+            [GapKind::Missed, GapKind::Unproven].map(timeout),
+            [Some(plan.load.timeout * 2), None]
         );
     }
 
