@@ -6,6 +6,7 @@
 //! exist. An operation is recorded before its client gets it. A process whose operation ended in
 //! `Info` is over: its slot continues with a new process number.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use crate::nemesis::NemesisError;
 use crate::nemesis::scheduler::Scheduler;
 pub use crate::run::recorder::{Recorder, Seeds};
 use crate::systems::client::{Outcome, Reply};
+use crate::systems::steering::Number;
 
 /// The order to ask the nodes for their roles.
 pub(crate) const STATUS: &str = "status";
@@ -127,6 +129,8 @@ pub struct Interpreter {
     next_process: u32,
     load_rng: ChaCha8Rng,
     fault_rng: ChaCha8Rng,
+    /// By how many percent an operation may take longer than its script says.
+    pub(crate) overtime: Arc<Number>,
 }
 
 struct Slot {
@@ -159,6 +163,7 @@ impl Interpreter {
             next_process: clients,
             load_rng: seeds.source("load"),
             fault_rng: seeds.source("faults"),
+            overtime: Arc::default(),
         }
     }
 
@@ -411,8 +416,9 @@ impl<W: World> Turn<'_, W> {
         let slot = (clients.slots.iter()).position(|slot| Process::Client(slot.process) == process);
         let slot = slot.expect("a free process has a slot");
         self.record_call(process, Kind::Invoke, operation.clone(), None);
+        let overtime = self.clients.overtime.get();
         let client = &mut self.clients.slots[slot];
-        let timeout = self.script.timeout;
+        let timeout = self.script.timeout + self.script.timeout / 100 * overtime;
         (self.world).start(slot, client.process, &operation, timeout)?;
         (client.open, client.invoked) = (Some(operation), self.world.now());
         self.clients.open += 1;

@@ -355,7 +355,9 @@ impl<T: Observable> Phases<'_, T> {
         let limit = self.testbed.deadline().map_or(operations.limit, |end| {
             operations.limit.min(end.saturating_sub(origin))
         });
-        let mut controller = Controller::new(self.plan);
+        let clock = self.clock();
+        let overtime = Arc::clone(&interpreter.overtime);
+        let mut controller = Controller::new(self.plan, overtime, move || clock.slowness());
         let noted = Noted {
             operations: Steered::new(self.plan, steering, &audit, &mut controller, operations),
             ledger,
@@ -374,6 +376,7 @@ impl<T: Observable> Phases<'_, T> {
             )
             .await?;
         steering.abandon_percent.set(0);
+        interpreter.overtime.set(0);
         self.throttled = controller.changes;
         let late = Duration::from_nanos(loaded.late);
         if late > LATE {

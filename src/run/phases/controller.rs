@@ -1,12 +1,16 @@
 //! The load controller: it lowers the load of an overloaded cluster, and raises it again on success.
 //!
 //! Only invocations outside faults count. An overload has both successes and failures, which tells it from an outage.
+//! If all operations time out on a starved machine, or many at the least load, the timeout grows.
+
+use std::sync::Arc;
 
 use checkers::calls::functions::{Access, Function};
 use checkers::history::{Kind, Nanos, Op};
 
 use crate::run::interpreter::nanos;
 use crate::systems::error::ErrorKind;
+use crate::systems::steering::Number;
 use crate::trial::Scenario;
 
 const LEAST_PERCENT: u32 = 4;
@@ -23,12 +27,21 @@ pub(super) struct Controller {
     since: Option<Nanos>,
     served: u32,
     failed: u32,
+    /// The failures that a longer timeout could have prevented.
+    late: u32,
     /// No write has succeeded since the last fault.
     is_down: bool,
+    /// In percent of the timeout.
+    overtime: Arc<Number>,
+    slowness: Box<dyn Fn() -> f64 + Send>,
 }
 
 impl Controller {
-    pub(super) fn new(plan: &Scenario) -> Self {
+    pub(super) fn new(
+        plan: &Scenario,
+        overtime: Arc<Number>,
+        slowness: impl Fn() -> f64 + Send + 'static,
+    ) -> Self {
         Self {
             percent: 100,
             changes: Vec::new(),
@@ -36,7 +49,10 @@ impl Controller {
             since: None,
             served: 0,
             failed: 0,
+            late: 0,
             is_down: false,
+            overtime,
+            slowness: Box::new(slowness),
         }
     }
 
@@ -45,7 +61,7 @@ impl Controller {
         if has_faults {
             self.is_down = true;
             // Invocations from the time of the fault are still to time out.
-            (self.since, self.served, self.failed) = (Some(op.time + 2 * period), 0, 0);
+            self.count_from(op.time + 2 * period + period / 100 * Nanos::from(self.overtime.get()));
         }
         let since = *self.since.get_or_insert(op.time);
         if op.kind == Kind::Invoke || op.time < since {
@@ -62,6 +78,7 @@ impl Controller {
             // An outage can outlast its fault.
             Some(_) if self.is_down => {}
             Some(kind) => {
+                self.late += u32::from(kind.is_slowness());
                 self.failed +=
                     u32::from(!(may_be_refused || kind.blames_request() || kind.is_conflict()))
             }
@@ -79,9 +96,100 @@ impl Controller {
                     .max(LEAST_PERCENT),
                 _ => self.percent,
             };
+            self.fit_timeout();
             self.changes
                 .extend((percent != self.percent).then_some((op.time / 1_000_000, percent)));
-            (self.percent, self.since, self.served, self.failed) = (percent, Some(op.time), 0, 0);
+            self.percent = percent;
+            self.count_from(op.time);
         }
+    }
+
+    fn count_from(&mut self, since: Nanos) {
+        (self.since, self.served, self.failed, self.late) = (Some(since), 0, 0, 0);
+    }
+
+    /// Work that has timed out goes on, and a client's next process needs CPU time too. So a starved cluster may never catch up.
+    fn fit_timeout(&self) {
+        let mut timeout = 100 + self.overtime.get();
+        let is_rate_spent = self.percent == LEAST_PERCENT || self.served == 0;
+        if is_rate_spent && self.late * 3 > self.served {
+            timeout *= 2;
+        } else if self.percent == 100 && self.served > 0 && self.late == 0 {
+            timeout -= timeout / 10;
+        }
+        if timeout > 100 {
+            timeout = timeout.min(((self.slowness)() * 100.0) as u32);
+        }
+        self.overtime.set(timeout.saturating_sub(100));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use checkers::history::{F, Process, Value};
+
+    use super::*;
+    use crate::trial::catalog::built_in;
+
+    const SECOND: Nanos = 1_000_000_000;
+
+    /// The longest and the last timeout in seconds, from one of 1 s. `error` has the number of an operation and its timeout.
+    fn timeouts(
+        slowness: f64,
+        has_faults: bool,
+        error: impl Fn(u64, u32) -> Option<ErrorKind>,
+    ) -> (u32, u32) {
+        let overtime = Arc::new(Number::default());
+        let plan = built_in("standard/leader/").remove(0).plan;
+        let mut controller = Controller::new(&plan, Arc::clone(&overtime), move || slowness);
+        controller.period = Some(SECOND);
+        let seconds = || 1 + overtime.get() / 100;
+        let all = (0..1200).map(|number| {
+            let error = error(number, seconds());
+            let op = Op {
+                index: 0,
+                time: number * SECOND / 10,
+                process: Process::Client(0),
+                kind: error.map_or(Kind::Ok, |_| Kind::Info),
+                f: F::new("write"),
+                key: None,
+                value: Value::Int(1),
+                node: None,
+                error: error.map(|error| error.to_string()),
+            };
+            controller.take(&op, has_faults);
+            seconds()
+        });
+        (all.max().unwrap(), seconds())
+    }
+
+    #[test]
+    fn the_timeout_grows_as_far_as_needed_and_ends_with_the_starvation() {
+        // None, or a third of the operations, still succeed.
+        for quick in [0, 1] {
+            for (latency, longest) in [(1, 1), (2, 2), (3, 4), (999, 6)] {
+                let error = |number, timeout| {
+                    (number < 150 && number % 3 >= quick && latency > timeout)
+                        .then_some(ErrorKind::TimedOut)
+                };
+                assert_eq!(
+                    timeouts(6.0, false, error),
+                    (longest, 1),
+                    "{quick} {latency}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn an_idle_machine_a_fault_or_an_error_leaves_the_timeout_alone() {
+        let late = |_, _| Some(ErrorKind::TimedOut);
+        assert_eq!(timeouts(6.0, false, late), (6, 6));
+        assert_eq!(timeouts(1.0, false, late), (1, 1));
+        assert_eq!(timeouts(6.0, true, late), (1, 1));
+        assert_eq!(
+            timeouts(6.0, false, |_, _| Some(ErrorKind::ConnectionLost)),
+            (1, 1)
+        );
     }
 }
