@@ -4,6 +4,7 @@
 //! If all operations time out on a starved machine, or many at the least load, the timeout grows.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use checkers::calls::functions::{Access, Function};
 use checkers::history::{Kind, Nanos, Op};
@@ -16,6 +17,8 @@ use crate::trial::Scenario;
 const LEAST_PERCENT: u32 = 4;
 /// The excess of failures over successes that shows an overload.
 const EXCESS: u32 = 5;
+/// An outage that outlasts its fault by this many periods may be a starvation.
+const OUTAGE: Nanos = 10;
 
 pub(super) struct Controller {
     /// Of the planned rate.
@@ -29,8 +32,8 @@ pub(super) struct Controller {
     failed: u32,
     /// The failures that a longer timeout could have prevented.
     late: u32,
-    /// No write has succeeded since the last fault.
-    is_down: bool,
+    /// The end of the last fault, until a write succeeds.
+    down_since: Option<Nanos>,
     /// In percent of the timeout.
     overtime: Arc<Number>,
     slowness: Box<dyn Fn() -> f64 + Send>,
@@ -50,7 +53,7 @@ impl Controller {
             served: 0,
             failed: 0,
             late: 0,
-            is_down: false,
+            down_since: None,
             overtime,
             slowness: Box::new(slowness),
         }
@@ -59,7 +62,7 @@ impl Controller {
     pub(super) fn take(&mut self, op: &Op, has_faults: bool) {
         let Some(period) = self.period else { return };
         if has_faults {
-            self.is_down = true;
+            self.down_since = Some(op.time);
             // Invocations from the time of the fault are still to time out.
             self.count_from(op.time + 2 * period + period / 100 * Nanos::from(self.overtime.get()));
         }
@@ -72,11 +75,17 @@ impl Controller {
         match ErrorKind::of(op) {
             None => {
                 self.served += 1;
-                self.is_down &= Access::of(op.f.as_str(), &op.value) != Access::Writes;
+                self.down_since
+                    .take_if(|_| Access::of(op.f.as_str(), &op.value) == Access::Writes);
             }
             Some(ErrorKind::NotConnected | ErrorKind::NotLeader | ErrorKind::Abandoned) => {}
             // An outage can outlast its fault.
-            Some(_) if self.is_down => {}
+            Some(kind) if self.down_since.is_some() => {
+                let is_long = self
+                    .down_since
+                    .is_some_and(|at| op.time > at + OUTAGE * period);
+                self.late += u32::from(is_long && kind.is_slowness());
+            }
             Some(kind) => {
                 self.late += u32::from(kind.is_slowness());
                 self.failed +=
@@ -118,7 +127,8 @@ impl Controller {
             timeout -= timeout / 10;
         }
         if timeout > 100 {
-            timeout = timeout.min(((self.slowness)() * 100.0) as u32);
+            let most = Duration::from_secs(100).mul_f64((self.slowness)());
+            timeout = timeout.min(most.as_secs().try_into().unwrap_or(u32::MAX));
         }
         self.overtime.set(timeout.saturating_sub(100));
     }
@@ -136,7 +146,7 @@ mod tests {
     /// The longest and the last timeout in seconds, from one of 1 s. `error` has the number of an operation and its timeout.
     fn timeouts(
         slowness: f64,
-        has_faults: bool,
+        fault_ends: u64,
         error: impl Fn(u64, u32) -> Option<ErrorKind>,
     ) -> (u32, u32) {
         let overtime = Arc::new(Number::default());
@@ -157,7 +167,7 @@ mod tests {
                 node: None,
                 error: error.map(|error| error.to_string()),
             };
-            controller.take(&op, has_faults);
+            controller.take(&op, number < fault_ends);
             seconds()
         });
         (all.max().unwrap(), seconds())
@@ -172,23 +182,28 @@ mod tests {
                     (number < 150 && number % 3 >= quick && latency > timeout)
                         .then_some(ErrorKind::TimedOut)
                 };
-                assert_eq!(
-                    timeouts(6.0, false, error),
-                    (longest, 1),
-                    "{quick} {latency}"
-                );
+                assert_eq!(timeouts(6.0, 0, error), (longest, 1), "{quick} {latency}");
             }
         }
     }
 
     #[test]
+    fn only_a_long_outage_after_a_fault_lengthens_the_timeout() {
+        let longest = |end| {
+            let error = |number, _| (number < end).then_some(ErrorKind::TimedOut);
+            timeouts(6.0, 50, error).0
+        };
+        assert_eq!([140, 300].map(longest), [1, 6]);
+    }
+
+    #[test]
     fn an_idle_machine_a_fault_or_an_error_leaves_the_timeout_alone() {
         let late = |_, _| Some(ErrorKind::TimedOut);
-        assert_eq!(timeouts(6.0, false, late), (6, 6));
-        assert_eq!(timeouts(1.0, false, late), (1, 1));
-        assert_eq!(timeouts(6.0, true, late), (1, 1));
+        assert_eq!(timeouts(6.0, 0, late), (6, 6));
+        assert_eq!(timeouts(1.0, 0, late), (1, 1));
+        assert_eq!(timeouts(6.0, u64::MAX, late), (1, 1));
         assert_eq!(
-            timeouts(6.0, false, |_, _| Some(ErrorKind::ConnectionLost)),
+            timeouts(6.0, 0, |_, _| Some(ErrorKind::ConnectionLost)),
             (1, 1)
         );
     }
