@@ -145,12 +145,12 @@ pub(super) fn of(
         }
     });
     let bound = plan.failover_bound().as_secs() * SECOND;
-    let alone = |outage: &&Outage| {
-        outage.of_leader && outage.is_total() && outage.nodes.len() * 2 <= course.size(outage)
-    };
     let seen = super::Observed::of(calls).and_then(|observed| observed.failovers);
     let fresh = seen.as_ref().map_or(&[][..], |seen| &seen.fresh);
-    let leaders = course.outages.iter().filter(alone);
+    let leaders = course
+        .outages
+        .iter()
+        .filter(|outage| course.calls_for_failover(outage));
     let failovers = leaders
         .clone()
         .filter_map(|outage| Some(course.failover(outage)?.ended - outage.from));
@@ -159,7 +159,7 @@ pub(super) fn of(
         leaders
             .filter(|outage| outage.how != How::OneWay && !course.needs_victim(outage))
             .filter(|outage| !outage.has_fresh_write(fresh))
-            .map(|outage| outage.to - outage.from)
+            .map(|outage| course.time_to_fail_over(outage))
             .max(),
     );
     let (ms, is_described) = (

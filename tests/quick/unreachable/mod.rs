@@ -44,6 +44,16 @@ fn a_refused_quorum_through_a_victim_is_no_missing_failover() {
     );
 }
 
+/// A round stopped a follower of Nomad while its leader was partitioned, and the stop took 30 s. Few of its keys are left.
+#[test]
+fn time_without_a_quorum_is_no_missing_failover() {
+    let text = check("no-quorum-left", 0, "", "");
+    assert!(
+        text.contains("HELD") && !text.contains("second failover"),
+        "{text}"
+    );
+}
+
 /// CouchDB holds the writes of the two clients at the last node, until its peers resume.
 #[test]
 fn writes_that_wait_through_a_quorum_loss_have_tested_it() {

@@ -81,15 +81,38 @@ impl Course<'_> {
         let bound = self.plan.failover_bound().as_secs() * SECOND;
         let mut leaders = self.outages.iter().filter(|outage| outage.of_leader);
         let first = leaders.next().map(|outage| &outage.nodes);
-        let mut later =
-            leaders.filter(|outage| Some(&outage.nodes) != first && !self.needs_victim(outage));
+        let mut later = leaders.filter(|outage| {
+            Some(&outage.nodes) != first
+                && self.calls_for_failover(outage)
+                && !self.needs_victim(outage)
+        });
         self.plan.policy().is_of_set
             && !self.plan.expect.contains_key(&Claim::LINEARIZABLE)
             && later.any(|outage| {
-                outage.to - outage.from >= bound
+                self.time_to_fail_over(outage) >= bound
                     && self.failover(outage).is_none()
                     && !outage.has_fresh_write(fresh)
             })
+    }
+
+    /// Whether it took the leader away, and at most half of its shard.
+    pub(super) fn calls_for_failover(&self, outage: &Outage) -> bool {
+        outage.of_leader && outage.is_total() && outage.nodes.len() * 2 <= self.size(outage)
+    }
+
+    /// The longest part of an outage in which no fault hit another node of its shard, so that they could elect a leader.
+    pub(super) fn time_to_fail_over(&self, outage: &Outage) -> Nanos {
+        let mut others = Vec::from_iter(self.outages.iter().filter(|other| {
+            !other.groups.is_disjoint(&outage.groups)
+                && other.nodes.iter().any(|node| !outage.has(Some(node)))
+        }));
+        others.sort_by_key(|other| other.from);
+        let (mut since, mut longest) = (outage.from, 0);
+        for other in others {
+            longest = longest.max(other.from.min(outage.to).saturating_sub(since));
+            since = since.max(other.to);
+        }
+        longest.max(outage.to.saturating_sub(since))
     }
 
     /// Whether a crash trial has left only a quorum with its victim. A system may refuse that, since the victim may lack writes.
