@@ -177,12 +177,15 @@ mod tests {
     fn the_timeout_grows_as_far_as_needed_and_ends_with_the_starvation() {
         // None, or a third of the operations, still succeed.
         for quick in [0, 1] {
-            for (latency, longest) in [(1, 1), (2, 2), (3, 4), (999, 6)] {
+            // It shrinks until operations time out again, and then doubles. So it stays below twice the latency.
+            for (latency, expected) in [(1, 1..2), (2, 2..4), (3, 3..6), (999, 6..7)] {
                 let error = |number, timeout| {
                     (number < 150 && number % 3 >= quick && latency > timeout)
                         .then_some(ErrorKind::TimedOut)
                 };
-                assert_eq!(timeouts(6.0, 0, error), (longest, 1), "{quick} {latency}");
+                let (longest, last) = timeouts(6.0, 0, error);
+                assert!(expected.contains(&longest), "{quick} {latency}: {longest}");
+                assert_eq!(last, 1, "{quick} {latency}");
             }
         }
     }
