@@ -277,7 +277,7 @@ impl<'a> Group<'a> {
 
     /// The nodes that could get a write from `source`, and their restarts until `reader` missed it. None if one that kept running could
     /// still be heard then.
-    fn holders(
+    pub(super) fn holders(
         &self,
         source: &str,
         write: Act<'_>,

@@ -15,10 +15,11 @@ impl<'a> Group<'a> {
             let mut windows = self.windows.iter().copied();
             windows.find(|window| window.covers(newer.ended) && separates(window, source, reader))
         };
-        // A node that is still away cannot have forwarded the read.
+        // A node that is still away cannot have forwarded the read, and one that still leads had no reason to.
         let away = asked.filter(|node| {
             apart(node).is_some_and(|window| {
                 !read.is_forwarded
+                    || self.led_throughout(node, read)
                     || window.covers(if window.fault == "pause" {
                         read.began
                     } else {
@@ -27,7 +28,9 @@ impl<'a> Group<'a> {
             })
         });
         let has_led = |node: &&str| !read.is_forwarded || self.lead_of(node, read.ended).is_some();
-        let reader = away.or(self.taker(read).filter(has_led))?;
+        let Some(reader) = away.or(self.taker(read).filter(has_led)) else {
+            return self.restarted_copy(source, asked?, newer, read);
+        };
         let what = if newer.is_write { "write" } else { "read" };
         if let Some(apart) = apart(reader) {
             let was = format!("{reader} was {} during that {what}", absence(apart, source));
@@ -88,6 +91,31 @@ impl<'a> Group<'a> {
             _ => return None,
         };
         Some(Cause::new(kind, sentence))
+    }
+
+    fn led_throughout(&self, node: &str, read: Act<'_>) -> bool {
+        self.leads
+            .iter()
+            .any(|lead| lead.node == node && lead.from <= read.began && lead.to >= read.ended)
+    }
+
+    /// No poll saw who served the read, but it could get the write only from nodes that had restarted.
+    fn restarted_copy(
+        &self,
+        source: &str,
+        asked: &str,
+        write: Act<'_>,
+        read: Act<'_>,
+    ) -> Option<Cause> {
+        let (_, crashes) = self.holders(source, write, asked, read.ended)?;
+        let [only] = crashes[..] else { return None };
+        let sentence = format!(
+            "In between {}, and no other node with that write was in reach: the restart lost it, or a new leader served before applying it.",
+            self.told(only)
+        );
+        write
+            .is_write
+            .then(|| Cause::new(Kind::Recovery, sentence).blaming(Some(only)))
     }
 
     /// Of two leaders that could have taken `newer`, the other one. A reader has its own write until it restarts or rejoins.

@@ -291,6 +291,32 @@ fn each_way_to_miss_a_write_has_its_kind() {
 }
 
 #[test]
+fn a_deposed_leader_forwards_no_read_until_it_steps_down() {
+    let kind = |until| {
+        stale(
+            "b?",
+            &[("partition", "b", 2, 8)],
+            &[("b", 0, until), ("a", 4, 20)],
+        )
+    };
+    assert_eq!([kind(10), kind(8)], [Some(Kind::DeposedLeader), None]);
+}
+
+#[test]
+fn a_read_by_an_unseen_leader_blames_the_restart_of_the_only_copy_in_reach() {
+    let (absent, kill, moved) = (
+        ("partition", "c", 1, 6),
+        ("kill", "b", 6, 7),
+        ("partition", "a", 6, 20),
+    );
+    let kind = |faults: &[Fault<'_>]| stale("b?", faults, &[("a", 0, 20)]);
+    assert_eq!(kind(&[absent, kill, moved]), Some(Kind::Recovery));
+    assert_eq!(kind(&[kill, moved]), None);
+    assert_eq!(kind(&[absent, moved]), None);
+    assert_eq!(kind(&[absent, kill]), None);
+}
+
+#[test]
 fn of_two_leaders_behind_a_proxy_the_reader_did_not_take_the_write() {
     let kind = |faults: &[Fault<'_>], reader: &'static str| {
         traced(faults, &[("b", 0, 10), ("a", 6, 20)], |group| {
