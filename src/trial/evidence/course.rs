@@ -213,7 +213,7 @@ impl<'a> Run<'a> {
             .find(|one| one.start.is_none())
             .filter(|_| self.plan.ends_after_faults())?;
         Some(format!(
-            "{one} never came, since that did not happen in time"
+            "{one} never came: the system did not get that far in time"
         ))
     }
 
