@@ -6,7 +6,7 @@ use checkers::history::Value;
 use checkers::{Anomaly, Report, Verdict};
 
 use super::course::Run;
-use super::{Observed, situations};
+use super::{Observed, Settling, situations};
 use crate::systems::description::Failover;
 use crate::systems::notebook::{Fresh, ms};
 use crate::trial::Scenario;
@@ -108,9 +108,10 @@ pub(super) fn report(plan: &Scenario, calls: &Calls, observed: &Observed) -> Opt
         Outcome::InTime(after) => Some(*after),
         Outcome::Never(_) | Outcome::Open => None,
     }));
-    let has_changed = observed.settling.as_ref().is_some_and(|end| {
-        end.leaders.len() == end.leaders_before.len() && end.leaders != end.leaders_before
-    });
+    let has_changed = observed
+        .settling
+        .as_ref()
+        .is_some_and(Settling::has_new_leader);
     let promised = match plan.stated_failover() {
         Some(Failover::Manual) => return None,
         Some(Failover::Automatic) => "the system file says so",

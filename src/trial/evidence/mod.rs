@@ -164,6 +164,11 @@ impl Settling {
             .filter(|ms| Duration::from_millis(*ms) >= Self::STUCK)
     }
 
+    /// Whether another node leads than before the load, so that the primary is not fixed.
+    fn has_new_leader(&self) -> bool {
+        self.leaders.len() == self.leaders_before.len() && self.leaders != self.leaders_before
+    }
+
     /// Whether it is certain that at most one node of each shard leads.
     pub(crate) fn leadership(&self) -> Result<(), String> {
         match (&self.rivals(&self.leaders)[..], &self.silent[..]) {

@@ -1,5 +1,6 @@
 //! What went wrong in a run without a proof against any claim. Each says what would settle it.
 
+use super::Settling;
 use super::facts::Facts;
 use crate::trial::claim::Claim;
 
@@ -53,11 +54,20 @@ fn still_failing(facts: &Facts<'_>) -> Option<String> {
 
 fn no_failover(facts: &Facts<'_>) -> Option<String> {
     facts.situations.as_ref()?.no_failover_ms?;
-    (facts.plan.policy().is_of_set && facts.plan.stated_failover().is_none()).then(|| {
-        "no node took over from the leader; write promises.failover = \"manual\" if none should, \
-         or else \"automatic\""
-            .to_owned()
-    })
+    let is_elected = facts
+        .ending
+        .settling()
+        .is_some_and(Settling::has_new_leader);
+    let advice = match is_elected {
+        true => {
+            "the leader did change, so this may be a stall; write promises.failover = \"automatic\" if it must fail over"
+        }
+        false => {
+            "no node took over from the leader; write promises.failover = \"manual\" if none should, or else \"automatic\""
+        }
+    };
+    (facts.plan.policy().is_of_set && facts.plan.stated_failover().is_none())
+        .then(|| advice.to_owned())
 }
 
 fn no_second_failover(facts: &Facts<'_>) -> Option<String> {

@@ -54,6 +54,14 @@ fn time_without_a_quorum_is_no_missing_failover() {
     );
 }
 
+/// PySyncObj elected a leader, which then committed nothing for 49 s.
+#[test]
+fn a_stalled_new_leader_is_not_taken_for_a_fixed_primary() {
+    let text = check("new-leader-stalls", 2, "", "");
+    has(&text, &["may be a stall", "\"automatic\""]);
+    assert!(!text.contains("\"manual\""), "{text}");
+}
+
 /// CouchDB holds the writes of the two clients at the last node, until its peers resume.
 #[test]
 fn writes_that_wait_through_a_quorum_loss_have_tested_it() {
