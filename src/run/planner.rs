@@ -55,7 +55,9 @@ pub(crate) struct Progress {
 #[derive(Clone, Copy)]
 struct Begun {
     at: usize,
+    /// Without the one after a failed start.
     repeats: u32,
+    has_failed_start: bool,
     pace: Pace,
     since: Duration,
     estimate: Duration,
@@ -317,6 +319,7 @@ impl<'a> Planner<'a> {
             Begun {
                 at,
                 repeats: 0,
+                has_failed_start: false,
                 pace,
                 since: now,
                 estimate: campaign.budget.estimate(plan, self.left(now)),
@@ -353,12 +356,12 @@ impl<'a> Planner<'a> {
         // It started at the first contact, so one failure may be a race in its bootstrap.
         let may_start = self.campaign.budget.measured(original).is_some()
             && !original.is_attached()
-            && begun.repeats == 0
-            && verdict.outcome().attempts.is_empty()
+            && !begun.has_failed_start
+            && verdict.outcome().attempts.iter().all(has_started)
             && verdict.has_only_gaps();
         may_start.then(|| {
             tracing::warn!(
-                "the cluster of {} did not start, and gets a second attempt",
+                "the cluster of {} did not start, and gets another attempt",
                 original.name
             );
             begun.pace
@@ -394,7 +397,8 @@ impl<'a> Planner<'a> {
             self.begun.insert(
                 job.directory.clone(),
                 Begun {
-                    repeats: begun.repeats + 1,
+                    repeats: begun.repeats + u32::from(has_started(verdict)),
+                    has_failed_start: begun.has_failed_start || !has_started(verdict),
                     pace,
                     ..begun
                 },

@@ -16,6 +16,7 @@ pub(crate) struct VirtualLabs {
     running: Vec<(Duration, Done)>,
     /// Whether the bug of the profile has taken effect.
     pub has_shown: bool,
+    pub starts: usize,
 }
 
 impl VirtualLabs {
@@ -26,6 +27,7 @@ impl VirtualLabs {
             now: Duration::ZERO,
             running: Vec::new(),
             has_shown: false,
+            starts: 0,
         }
     }
 
@@ -35,14 +37,14 @@ impl VirtualLabs {
             self.profile,
             job.deadline.map(|end| end.saturating_sub(self.now)),
         );
-        let verdict = if self.profile.failed_starts > 0 {
-            self.profile.failed_starts -= 1;
+        let verdict = if self.profile.failed_starts.contains(&self.starts) {
             RunVerdict::unjudged(&job.plan, Status::NotValid, None, Recovery::default())
         } else {
             let recorded = super::record_on(&job.plan, &mut cluster, Recorder::new(None));
             super::verdict(&job.plan, recorded)
         };
         let took = cluster.age();
+        self.starts += 1;
         self.has_shown |= cluster.has_shown();
         self.running.push((
             self.now + took,

@@ -27,8 +27,8 @@ use crate::trial::Scenario;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Profile {
     pub start: Duration,
-    /// This many clusters after the first contact do not start.
-    pub failed_starts: u32,
+    /// The clusters that do not start, numbered from 0 after the first contact.
+    pub failed_starts: &'static [usize],
     /// How much longer a start takes beside a partition, which no first contact measures.
     pub silent_peer: Duration,
     pub election: Duration,

@@ -207,8 +207,26 @@ fn only_a_second_failed_start_ends_a_run() {
         });
         Vec::from_iter(ran.verdict.runs.iter().map(|run| run.exit_code))
     };
-    assert_eq!(codes(1), [0, 0]);
-    assert_eq!(codes(2), [3]);
+    assert_eq!(codes(&[0]), [0, 0]);
+    assert_eq!(codes(&[0, 1]), [3]);
+}
+
+#[test]
+fn a_failed_start_in_a_repeat_costs_no_attempt() {
+    let attempts = |failed_starts| {
+        let profile = Profile {
+            failed_starts,
+            capacity: Some(7),
+            ..plain()
+        };
+        let ran = run_some(profile, 1, None, 1, |trial| {
+            trial.short_name() == "contention"
+        });
+        (ran.labs.starts, ran.verdict.runs[0].exit_code)
+    };
+    assert_eq!(attempts(&[]), (3, 0));
+    assert_eq!(attempts(&[1]), (4, 0));
+    assert_eq!(attempts(&[1, 2]), (3, 3));
 }
 
 #[test]
