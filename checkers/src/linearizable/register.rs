@@ -505,8 +505,8 @@ impl<'a> Judge<'a> {
 
     /// Two blocks of which each must come before the other.
     fn conflict(&self, one: &Block, other: &Block) -> Contradiction {
-        // The explanation ends with the call that began last.
-        let (old, new) = if one.s.at >= other.s.at {
+        // The explanation begins with the initial value, which no call wrote. Otherwise it ends with the call that began last.
+        let (old, new) = if (one.head == 0, one.s.at) >= (other.head == 0, other.s.at) {
             (one, other)
         } else {
             (other, one)

@@ -84,14 +84,19 @@ fn a_contradiction_is_told_in_steps() {
             "The register held 41, and then the write of 42 completed. A later read returned 41, but nothing wrote 41 again.",
         ]
     );
-    let report = judge("0:w1 0:ok%n1 1:r 1:ok=nil%n2");
-    let because = &report.anomalies[0].because;
-    assert_eq!(
-        because.last().map(String::as_str),
-        Some(
-            "The register started as nil, and then the write of 1 completed. A later read returned nil, but nothing wrote nil again."
-        )
-    );
+    for text in [
+        "0:w1 0:ok%n1 1:r 1:ok=nil%n2",
+        "0:w1 0:ok 1:r 2:r 2:ok=1 1:ok=nil",
+    ] {
+        let report = judge(text);
+        let because = &report.anomalies[0].because;
+        assert_eq!(
+            because.last().map(String::as_str),
+            Some(
+                "The register started as nil, and then the write of 1 completed. A later read returned nil, but nothing wrote nil again."
+            )
+        );
+    }
 }
 
 #[test]
