@@ -173,7 +173,11 @@ impl<'r> Faults<'r> {
             Shape::Lost { write, miss, .. } => {
                 let found = shape.found(self.calls);
                 let found = Vec::from_iter(found.iter().map(Operation::act));
-                self.group(write)?.loss(write.act(), miss.act(), &found)
+                let (group, write, miss) = (self.group(write)?, write.act(), miss.act());
+                (shape.is_emptied(self.calls))
+                    .then(|| group.overwrite(write, miss))
+                    .flatten()
+                    .or_else(|| group.loss(write, miss, &found))
             }
             Shape::Stale { newer, read } => self.group(newer)?.staleness(newer.act(), read.act()),
             Shape::Uncommitted { read, later, .. } => {

@@ -256,20 +256,34 @@ impl Shape {
         ))
     }
 
-    /// The writes of unknown outcome that its register got until then. Undoing one can remove what was there.
-    pub(super) fn pending(&self, calls: &Calls, until: Nanos) -> Option<Step> {
-        let (key, shown) = (
-            calls.key[self.culprit().filter(|op| op.is_of_register())?.call as usize],
-            self.calls(),
-        );
+    /// The other writes of unknown outcome that its register got until then. Undoing one can remove what was there.
+    fn unknown_writes(&self, calls: &Calls, until: Nanos) -> Vec<Operation> {
+        let Some(culprit) = self.culprit().filter(|op| op.is_of_register()) else {
+            return Vec::new();
+        };
+        let (key, shown) = (calls.key[culprit.call as usize], self.calls());
         let unknown = (0..).zip(&calls.key).filter(|(call, other)| {
             **other == key && calls.outcome[*call as usize] == Kind::Info && !shown.contains(call)
         });
-        let all = Vec::from_iter(
+        Vec::from_iter(
             unknown
                 .map(|(call, _)| Operation::of(calls, call, false))
                 .filter(|op| op.is_write && op.began < until),
-        );
+        )
+    }
+
+    /// Whether a lost write gave way to nothing, after an overwrite of unknown outcome.
+    pub(super) fn is_emptied(&self, calls: &Calls) -> bool {
+        let Self::Lost { write, miss, .. } = self else {
+            return false;
+        };
+        let is_later = |op: &Operation| op.ended > write.began;
+        miss.seen == Some(Value::Nil) && self.unknown_writes(calls, miss.ended).iter().any(is_later)
+    }
+
+    /// The last write of unknown outcome until then.
+    pub(super) fn pending(&self, calls: &Calls, until: Nanos) -> Option<Step> {
+        let all = self.unknown_writes(calls, until);
         let mut step = all.last()?.step(None);
         step.text
             .extend((all.len() > 1).then(|| format!(" (as {} before)", all.len() - 1)));
@@ -590,6 +604,30 @@ mod tests {
             ]
         );
         assert!(!told("ok").gist.contains("retry"));
+    }
+
+    #[test]
+    fn only_a_later_write_of_unknown_outcome_can_empty_a_register() {
+        for (history, is_emptied) in [
+            ("0:w1 0:ok 1:w2 1:info 9:fr%n1 9:ok=nil%n1", true),
+            ("0:w1 0:ok 1:w2 1:fail 9:fr%n1 9:ok=nil%n1", false),
+            ("1:w2 1:info 0:w1 0:ok 9:fr%n1 9:ok=nil%n1", false),
+            ("0:w3 0:ok 0:w1 0:ok 1:w2 1:info 9:fr%n1 9:ok=3%n1", false),
+        ] {
+            let calls = Calls::of(&h(history));
+            let anomaly = checkers::loss::Loss
+                .judge(&calls, &Budget::unlimited())
+                .anomalies
+                .remove(0);
+            let finding = Finding {
+                anomaly: anomaly.name,
+                ops: anomaly.ops,
+                ..Finding::default()
+            };
+            let shape = Shape::of(&calls, &finding);
+            assert!(matches!(shape, Shape::Lost { .. }), "{history}");
+            assert_eq!(shape.is_emptied(&calls), is_emptied, "{history}");
+        }
     }
 
     #[test]

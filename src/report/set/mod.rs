@@ -67,11 +67,12 @@ impl Found {
         format!("{}{suffix}", self.trials[0])
     }
 
-    /// The example is the run that names a cause, or has had its causes measured, with the fewest rounds and faults.
+    /// The example is the run that needed no fault, names a cause, or has had its causes measured, with the fewest rounds and faults.
     /// One that needed a control comes last, since its story may blame a fault that the system does not promise to survive.
     fn obscurity(&self) -> impl Ord + use<> {
         (
             self.run.verdict.outcome().control.is_some(),
+            !self.run.verdict.is_without_faults(),
             !self
                 .account
                 .as_ref()

@@ -44,6 +44,36 @@ impl<'a> Group<'a> {
         .find(|cause| !cause.lost_by.is_some_and(outlasted))
     }
 
+    /// `miss` found its register empty after a write of unknown outcome. A lost copy looks the same, so no fault may explain it.
+    pub(in super::super) fn overwrite(&self, write: Act<'a>, miss: Act<'a>) -> Option<Cause> {
+        // A fault that began after the write may have taken an unseen leader away.
+        let spares_source = |window: &Window| {
+            takes_away(window)
+                && window.detail.is_empty()
+                && window.covers(write.ended)
+                && (1..self.nodes.len().div_ceil(2)).contains(&window.nodes.len())
+                && self.taker(write).is_some_and(|node| !hits(window, node))
+        };
+        let mut faults = self
+            .windows
+            .iter()
+            .copied()
+            .filter(|window| window.meets(write.began, miss.ended));
+        (self.is_steady(write.began, miss.ended)
+            && self.moved_clock(write.ended).is_none()
+            && faults.all(spares_source))
+        .then(|| {
+            let sentence = "No node restarted, but an overwrite got no acknowledgement: it may have removed the old value.";
+            Cause::new(Kind::Overwrite, sentence.to_owned())
+        })
+    }
+
+    /// Whether no node restarted or took over in that time.
+    fn is_steady(&self, from: Nanos, to: Nanos) -> bool {
+        let is_new = |lead: &&Lead| (from..=to + JUST_AFTER).contains(&lead.from);
+        !self.leads.iter().any(is_new) && self.restarts(None, from, to).is_empty()
+    }
+
     /// The first new leader, if a fault had kept it from the write, or if it led already.
     fn promotion(&self, old: &str, write: Act<'_>, missed: Nanos) -> Option<Cause> {
         let own = self.lead_of(old, write.ended)?;
@@ -205,11 +235,7 @@ impl<'a> Group<'a> {
     /// No node restarted or took over, so the replicas preferred something else.
     fn overruling(&self, source: &str, write: Act<'_>, miss: Act<'_>) -> Option<Cause> {
         let missed = miss.ended;
-        let has_election = self
-            .leads
-            .iter()
-            .any(|lead| (write.began..=missed + JUST_AFTER).contains(&lead.from));
-        if has_election || !self.restarts(None, write.began, missed).is_empty() {
+        if !self.is_steady(write.began, missed) {
             return None;
         }
         if let Some(clock) = self.moved_clock(write.ended) {
@@ -231,7 +257,9 @@ impl<'a> Group<'a> {
             || others
                 .iter()
                 .all(|node| !self.is_apart(source, node, missed));
-        (self.leads.is_empty() && !others.is_empty() && is_kept).then(|| {
+        // An empty register shows no value of a minority that could have won.
+        let has_rival = miss.has_value || others.len() * 2 >= self.nodes.len();
+        (self.leads.is_empty() && !others.is_empty() && is_kept && has_rival).then(|| {
             let names = match others.len() {
                 count @ 2.. if count + 1 == self.nodes.len() => "the others".to_owned(),
                 _ => others.join(" and "),

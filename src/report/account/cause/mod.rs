@@ -35,6 +35,8 @@ pub(crate) enum Kind {
     Clock,
     /// Both sides of a partition took writes.
     Merge,
+    /// A later write of unknown outcome left its register empty.
+    Overwrite,
     Retry,
     /// A leader that had been replaced served a read.
     DeposedLeader,
@@ -86,6 +88,9 @@ impl Kind {
             Self::Clock => "Order writes by a logical clock, and not by wall-clock timestamps.",
             Self::Merge => {
                 "Take writes only on the side with a quorum, or merge both sides without dropping one."
+            }
+            Self::Overwrite => {
+                "Replace a value atomically, so that a write that fails or is abandoned leaves the old one."
             }
             Self::Retry => "Give each request an id, so that a retry is applied only once.",
             Self::DeposedLeader => {

@@ -242,6 +242,46 @@ fn each_way_to_lose_a_write_has_its_kind() {
 }
 
 #[test]
+fn an_overwrite_is_blamed_only_if_the_write_stayed_with_a_majority() {
+    let is_blamed = |faults: &[Fault<'_>], leaders: &[Led<'_>]| {
+        traced(faults, leaders, |group| {
+            group.overwrite(act("a?", 2), act("c", 9))
+        })
+        .is_some()
+    };
+    assert!(is_blamed(&[], &[]));
+    assert!(is_blamed(&[("partition", "c", 1, 5)], &[]));
+    assert!(is_blamed(&[("pause", "c", 1, 5)], &[("a", 0, 20)]));
+    for fault in [
+        ("partition", "a", 1, 5),
+        ("partition", "b c", 1, 5),
+        // It may have been the leader.
+        ("partition", "c", 3, 5),
+        ("kill", "c", 1, 5),
+        ("corrupt", "c", 1, 5),
+        ("clock", "c", 0, 0),
+    ] {
+        assert!(!is_blamed(&[fault], &[]), "{fault:?}");
+    }
+    assert!(!is_blamed(&[], &[("a", 0, 3), ("b", 5, 20)]));
+}
+
+#[test]
+fn a_merge_does_not_explain_why_a_majority_lost_its_value_to_nothing() {
+    let kind = |partitioned| {
+        let miss = Act {
+            has_value: false,
+            ..act("c", 9)
+        };
+        traced(&[("partition", partitioned, 1, 7)], &[], |group| {
+            group.loss(act("a", 2), miss, &[])
+        })
+        .map(|(kind, _)| kind)
+    };
+    assert_eq!([kind("a"), kind("c")], [Some(Kind::Merge), None]);
+}
+
+#[test]
 fn each_way_to_miss_a_write_has_its_kind() {
     let (cut, one, two) = (
         ("partition", "b", 2, 10),
