@@ -302,6 +302,15 @@ mod tests {
     }
 
     #[test]
+    fn the_crash_dump_of_erlang_does_not_make_two_bugs_one() {
+        let of = |reason: &str| {
+            let error = format!("Kernel pid terminated (application_controller) ({reason})");
+            cause(&[&error, "Crash dump is being written to: a.dump"], "n1")
+        };
+        assert_ne!(of("corrupt_log"), of("missing_file"));
+    }
+
+    #[test]
     fn routine_lines_do_not_hide_an_exception() {
         let log = "GET /a\nTraceback (most recent call last):\n  File \"a.py\", line 3, in put\n    f()\nKeyError: 7\nGET /b";
         let lines = last_words(log, 6);

@@ -10,6 +10,12 @@ const HUNG_UP: [&str; 3] = [
     "ConnectionResetError",
     "ConnectionAbortedError",
 ];
+/// The runtimes of Python and Erlang print these whatever the error was.
+const WITH_EVERY_CRASH: [&str; 3] = [
+    "Traceback (",
+    "Exception occurred during processing",
+    "Crash dump is being written to",
+];
 /// The first line of a report of a sanitizer or of Go's race detector, as an extended regular expression. Many do not end the process.
 pub(crate) const SANITIZER_REPORT: &str = r"^(==[0-9]+== ?)?(ERROR|WARNING): [A-Za-z]+Sanitizer: |^WARNING: DATA RACE$|^[^ ]+:[0-9]+:[0-9]+: runtime error: ";
 /// A longer stack is not read to its end.
@@ -51,13 +57,17 @@ pub(crate) fn is_continuation(line: &str) -> bool {
     (line.starts_with("  ") || line.starts_with('\t')) && time_at(line).is_none()
 }
 
-/// Whether a line only belongs to a stack trace, or says that a client has given up.
+/// Whether a line is a stack frame, is printed with every crash, or says that a client has given up.
 pub(crate) fn is_filler(line: &str) -> bool {
-    is_continuation(line)
-        || ["Traceback (", "Exception occurred during processing"]
-            .iter()
-            .chain(&HUNG_UP)
-            .any(|start| line.starts_with(start))
+    let mut starts = WITH_EVERY_CRASH.iter().chain(&HUNG_UP);
+    is_continuation(line) || starts.any(|start| line.starts_with(start))
+}
+
+/// Whether a line is empty, or is a record that ends where its message would begin.
+fn is_blank(line: &str) -> bool {
+    let is_tag = |word: &str| word.starts_with(['[', '<']) && word.ends_with([']', '>']);
+    let is_header = |at: usize| line[at..].split_whitespace().skip(1).all(is_tag);
+    line.is_empty() || line.ends_with(' ') && time_at(line).is_some_and(is_header)
 }
 
 /// The last lines of a log, without stack frames, which would hide the error above them.
@@ -69,7 +79,7 @@ pub(crate) fn last_messages(log: &str, count: usize) -> Vec<&str> {
     let messages = log
         .lines()
         .zip(next)
-        .filter(|(line, next)| !(line.is_empty() || is_continuation(line) || is_of_go(line, next)));
+        .filter(|(line, next)| !(is_blank(line) || is_continuation(line) || is_of_go(line, next)));
     let mut all = Vec::from_iter(messages.map(|(line, _)| line));
     if all.is_empty() {
         all.extend(log.lines());
@@ -176,6 +186,16 @@ mod tests {
         let record = "    2026-01-01T12:00:01.422Z [ERROR] failed to get log";
         assert_eq!(
             super::last_messages(&format!("up\n{record}\n    at f"), 1),
+            [record]
+        );
+    }
+
+    #[test]
+    fn a_record_without_a_message_is_left_out() {
+        let header = "2026-01-01 12:00:01.422+00:00 [error] <0.208.0> ";
+        let record = format!("{header}no log ");
+        assert_eq!(
+            super::last_messages(&format!("{record}\n{header}"), 1),
             [record]
         );
     }

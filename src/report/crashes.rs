@@ -6,6 +6,8 @@ use checkers::faults::events_of;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
+use crate::hosts::agent::files::{Call, Point};
+use crate::hosts::uncaught::is_filler;
 use crate::nemesis::effects::Kind;
 use crate::nemesis::effects::crashes::{Coverage, Crash, Moment};
 use crate::settings::is_default;
@@ -184,22 +186,27 @@ impl Exposure {
     }
 }
 
+/// The kind of file at a point. A rename has only its source, which is usually the target with a suffix.
+fn names(point: &Point) -> impl Iterator<Item = &str> {
+    let name = point.file.rsplit('/').next().unwrap_or_default();
+    let target = name.rsplit_once('.').filter(|_| point.call == Call::Rename);
+    [name].into_iter().chain(target.map(|(stem, _)| stem))
+}
+
 /// Of the node's last chain of crashes, the latest at a kind of file that the end of its log names.
 fn of_named_file<'c>(crashes: &'c [Crash], node: &str, log: &[String]) -> Option<&'c Crash> {
-    let last_words = log.iter().rev().take(LAST_WORDS);
+    let messages = log.iter().rev().filter(|line| !is_filler(line));
     let files = Vec::from_iter(
-        last_words
-            .flat_map(|line| line.split(|c: char| c.is_whitespace() || "\"'`,:()[]".contains(c)))
+        messages
+            .take(LAST_WORDS)
+            .flat_map(|line| line.split(|c: char| c.is_whitespace() || "\\\"'`,:()[]".contains(c)))
             .filter_map(|word| Some(word.trim_end_matches('.').rsplit_once('/')?.1)),
     );
     let mut chain = crashes.iter().rev().take_while(|crash| {
         crash.node == node && matches!(crash.during, Moment::Recovery | Moment::CatchUp)
     });
     chain.find(|crash| {
-        let kind = crash
-            .at
-            .iter()
-            .flat_map(|hit| hit.point.file.rsplit('/').next());
+        let kind = crash.at.iter().flat_map(|hit| names(&hit.point));
         let mut kind = kind.filter(|kind| kind.contains(char::is_alphabetic));
         kind.any(|kind| {
             let pattern = regex_lite::escape(kind).replace(r"\*", ".*");
@@ -328,6 +335,26 @@ mod tests {
         ] {
             assert_eq!(of_named_file(&chain, node, &[words.into()]), blamed);
         }
+    }
+
+    #[test]
+    fn the_rename_to_a_named_file_is_blamed_and_the_dump_of_the_failed_start_is_not() {
+        let points = [("rename", "raft/meta.dets.TMP"), ("write", "erl.dump")];
+        let chain = points.map(|(call, file)| {
+            serde_json::from_value::<Crash>(serde_json::json!({
+                "fault-id": 1, "node": "n1", "was-leader": false, "by": "power-loss", "during": "recovery",
+                "at": {"side": "after", "point": {"call": call, "file": file}},
+            }))
+            .unwrap()
+        });
+        let log = [
+            r#"Kernel pid terminated ("{bad_format,\"/a/raft/meta.dets\"}")"#,
+            "Crash dump is being written to: /a/erl.dump",
+        ];
+        assert_eq!(
+            of_named_file(&chain, "n1", &log.map(String::from)),
+            Some(&chain[0])
+        );
     }
 
     #[test]
