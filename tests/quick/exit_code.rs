@@ -257,6 +257,15 @@ fn a_drain_that_is_refused_half_way_loses_nothing() {
 }
 
 #[test]
+fn an_error_of_a_driver_without_a_message_is_named() {
+    let place = Place::new("silent-error");
+    let _port = attach(&place, "register");
+    let client = CLIENT.replace("run): pass", "run): raise ConnectionError()");
+    place.file("client.py", &client);
+    has(&run(&place, 4, ""), &["ConnectionError()"]);
+}
+
+#[test]
 fn a_campaign_stops_when_an_attached_system_does_not_recover() {
     let place = Place::new("unsafe");
     let _port = attach(&place, "register");
