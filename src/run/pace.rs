@@ -89,11 +89,14 @@ impl Pace {
             .situations()
             .and_then(|all| Some(all.first_missed(reach)?.situation));
         let gap = verdict.outcome().gap.map(|gap| gap.kind);
+        let coverage = verdict.exposure().coverage;
         let wrong = match missed {
             _ if verdict.was_too_slow() => {
                 "aborted or timed out before any fault, gets half the load".to_owned()
             }
             Some(situation) => format!("missed the situation {situation}"),
+            // More time does not give a server files.
+            None if coverage.is_some_and(|all| all.saw_no_files()) => return None,
             None if gap == Some(GapKind::Missed) && plan.ends_after_faults() => {
                 "missed a fault".to_owned()
             }
@@ -349,6 +352,23 @@ mod tests {
             [GapKind::Missed, GapKind::Unproven].map(timeout),
             [Some(plan.load.timeout * 2), None]
         );
+    }
+
+    #[test]
+    fn a_trial_of_a_server_without_files_is_not_repeated() {
+        let plan = Scenario {
+            purpose: Purpose::Standard,
+            ..built_in("standard/leaderless/3-").remove(0).plan
+        };
+        let figures = serde_json::json!({
+            "outcome": {"gap": {"kind": GapKind::Missed, "why": ""}},
+            "exposure": {"coverage": {"episodes": 1, "hit": [], "points": [], "through-victim": 0}},
+        });
+        let verdict = RunVerdict {
+            figures: serde_json::from_value(figures).unwrap(),
+            ..RunVerdict::default()
+        };
+        assert!(Pace::default().after(&plan, &verdict, Vec::new()).is_none());
     }
 
     #[test]

@@ -311,6 +311,11 @@ pub(crate) struct Coverage {
 }
 
 impl Coverage {
+    /// Whether it aimed at files, and no server changed one.
+    pub(crate) fn saw_no_files(&self) -> bool {
+        self.points.is_empty() && self.elections.is_none()
+    }
+
     pub(crate) fn add(&mut self, other: Self) {
         self.points.extend(other.points);
         self.hit.extend(other.hit);
