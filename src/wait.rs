@@ -97,6 +97,11 @@ fn throttling() -> Option<f64> {
     Some(100.0 / (100.0 - percent).max(1.0))
 }
 
+/// Rounds a time down to whole seconds, but not to zero.
+pub(crate) fn whole(time: Duration) -> Duration {
+    Duration::from_secs(time.as_secs().max(1))
+}
+
 /// The caller looks at the system, reports progress, and asks for the [expiry](Self::expiry), in a loop.
 pub(crate) struct Wait {
     timeout: Duration,

@@ -211,7 +211,7 @@ impl Shown {
             faults,
             ..plan.clone()
         };
-        if let Some((rounds, count)) = plan.rounds_mut().zip(verdict.rounds_until(claim)) {
+        if let Some((rounds, count)) = plan.random_rounds_mut().zip(verdict.rounds_until(claim)) {
             rounds.round.truncate(count);
         }
         Self {
@@ -354,7 +354,7 @@ fn shows(plan: &Scenario, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> 
 impl Shown {
     pub(super) fn size(&self) -> String {
         let (plan, operations) = (&self.plan, self.operations);
-        match plan.rounds().map(|all| &all.round[..]) {
+        match plan.random_rounds().map(|all| &all.round[..]) {
             Some([round]) => return format!("1 round ({round})"),
             Some(all) => return many(all.len(), "round"),
             None => {}

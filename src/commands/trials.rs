@@ -87,7 +87,7 @@ impl TrialArgs {
         let is_general = |word: &str| {
             workloads::find(word).is_some()
                 || all.iter().flat_map(|(_, trials)| trials).any(|trial| {
-                    trial.rounds().is_some() && trial.ingredient_names().contains(word)
+                    trial.random_rounds().is_some() && trial.ingredient_names().contains(word)
                 })
                 || crate::nemesis::effects::Kind::ALL
                     .iter()
@@ -158,8 +158,8 @@ impl TrialArgs {
             let gone = &before - &trial.items();
             checklist.mark(State::Waived, "--skip", |entry| gone.contains(&entry.item));
         }
-        let names = trial.rounds().map(|_| trial.ingredient_names());
-        if let Some((names, rounds)) = names.zip(trial.rounds_mut()) {
+        let names = trial.random_rounds().map(|_| trial.ingredient_names());
+        if let Some((names, rounds)) = names.zip(trial.random_rounds_mut()) {
             rounds
                 .without
                 .extend(names.into_iter().filter(|name| self.skips(name)));
@@ -281,7 +281,7 @@ impl TrialArgs {
         let skips_actions =
             self.skips("actions") || self.skips("action") || self.skips("operations");
         for trial in set.trials.iter_mut().filter(|trial| {
-            skips_actions && (trial.operations().is_none() || trial.rounds().is_some())
+            skips_actions && (!trial.runs_procedures() || trial.random_rounds().is_some())
         }) {
             if let Some(system) = trial.system.described_mut() {
                 system.operations.actions.clear();
@@ -408,7 +408,7 @@ fn names(trial: &Scenario) -> impl Iterator<Item = &str> {
     let faults = trial
         .faults
         .iter()
-        .flat_map(|fault| -> [&str; 2] { [fault.kind(), fault.effect.harm().row().name] });
+        .flat_map(|fault| -> [&str; 2] { [fault.kind(), fault.effect.harshest().row().name] });
     [trial.short_name(), &trial.name, &trial.load.workload]
         .into_iter()
         .chain(faults)

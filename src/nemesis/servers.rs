@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::backend::{Failure, Partition, Spot};
 use super::effects::Effect;
-use super::effects::crashes::Tally;
+use super::rounds::Tally;
 use crate::hosts::agent::files::{Hit, Trap, Watched};
 use crate::hosts::procedures::Procedures;
 use crate::hosts::{Chosen, DbError, Node};

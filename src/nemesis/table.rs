@@ -8,10 +8,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value as Data, json};
 
 use super::effects::Kind;
-use super::effects::crashes::{Harm, Moment};
 use super::effects::network::Direction;
-use super::effects::operations::{Condition, Procedure};
 use super::fault::{Fault, Reaction, THAT_NODE, Trigger};
+use super::rounds::{self, Condition, Moment, Procedure, Round};
 use super::target::{self, Target};
 use crate::settings::{self, Span, Words};
 use crate::systems::description::Word;
@@ -110,22 +109,33 @@ pub(crate) struct FaultTable {
     timeout: Option<Span>,
     /// With `kind = "partition"`: the target still reaches one other node, which reaches all.
     partial: Option<bool>,
-    /// With `kind = "crashes"` and `"operations"`: what happens at a crash point. Default: `kill`.
+    /// With `kind = "crashes"` and `"operations"`: what happens at a crash point. Default: `kill`. A `power-loss` also undoes some or all
+    /// of what the server has not synced. A `disk-error` makes the call fail with EIO, and the server may exit or go on. It is then
+    /// killed, or loses power if it survives that.
     #[serde(skip_serializing_if = "Option::is_none")]
-    by: Option<Harm>,
-    /// With `kind = "crashes"`: what the victim of each episode is doing, in turn. Default: all.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Option<String>", extend("enum" = ["kill", "power-loss", "disk-error"]))]
+    by: Option<rounds::Fault>,
+    /// With `kind = "crashes"`: what the victim of each round is doing, in turn. It takes writes (`load`), starts after a crash
+    /// (`recovery`), returns after it has missed many writes (`catch-up`), or has just lost its leader (`election`). Default: these four.
+    /// With `torn-write`, a power loss tears a write across two blocks. With `compaction`, the victim takes large values or many
+    /// overwrites until it rolls or compacts its files. `vote` interrupts elections, and goes with no other moment.
+    #[serde(
+        default,
+        skip_serializing_if = "Vec::is_empty",
+        serialize_with = "Moment::all_as_during"
+    )]
+    #[schemars(with = "Vec<String>", extend("items" = {"type": "string", "enum": ["load", "recovery", "catch-up", "election", "torn-write", "compaction", "vote"]}))]
     during: Vec<Moment>,
     /// With `kind = "crashes"`: the only crash point, as a finding names it, or several with a vertical bar between them. Default: each in turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     point: Option<String>,
-    /// With `kind = "crashes"`: crash points that come after others of the same priority.
+    /// With `kind = "crashes"`, `"operations"` and `"rounds"`: crash points that come after others of the same priority.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
-    /// With `kind = "crashes"`: how long episodes go on. Default: 30s. With `"operations"`: how long a procedure is repeated. Default: 20s.
+    /// With `kind = "crashes"`: how long rounds go on. Default: 30s. With `"operations"`: how long a procedure is repeated. Default: 20s.
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<Span>,
-    /// With `kind = "crashes"`: how long episodes go on while they hit new points. Default: `time`.
+    /// With `kind = "crashes"`: how long rounds go on while they hit new points. Default: `time`.
     #[serde(skip_serializing_if = "Option::is_none")]
     longest: Option<Span>,
     /// With `kind = "crashes"` and `"operations"`: how long a quorum gets to acknowledge writes, once the victim is ready. Default: 12s.
@@ -134,12 +144,17 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"` and `"operations"`: whether partitions make the victim the only link between two quorums. Default: true.
     #[serde(skip_serializing_if = "Option::is_none")]
     quorum: Option<bool>,
-    /// With `kind = "crashes"`: a victim misses this many writes, in at most 75 s, and then crashes at each point of its catch-up.
+    /// With `kind = "crashes"`: a victim misses this many writes, and then crashes at each point of its catch-up.
     /// Default: 600 writes or 4 s, and one crash.
     #[serde(skip_serializing_if = "Option::is_none")]
     behind: Option<usize>,
     /// With `kind = "operations"`: what the operator does, in order. Beside an upgrade, the others run once and without faults.
+    /// `resize` adds the last two nodes, without which the cluster starts, and removes them again. `partial-rollback` upgrades one node
+    /// and rolls it back. `restart` has the restarts of `damage` without any damage. The page on operations explains the others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<String>", extend("items" = {"type": "string", "enum": [
+        "actions", "replace", "resize", "promotion", "rolling-upgrade", "full-upgrade", "partial-rollback", "rollback", "backup", "damage", "restart"
+    ]}))]
     procedures: Vec<Procedure>,
     /// With `kind = "operations"`: the faults that their steps meet. Default: all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -150,7 +165,7 @@ pub(crate) struct FaultTable {
     old: BTreeMap<String, Word>,
     /// With `kind = "rounds"`: the rounds, in order. None begins after `time`. Default: 15, which the seed draws.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    round: Vec<super::effects::rounds::Round>,
+    round: Vec<Round>,
     /// With `kind = "rounds"`: the values and kinds of fault that are not drawn, or `operations` for all procedures.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     without: Vec<String>,

@@ -23,7 +23,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 pub(crate) use self::supervisors::Undone;
-use super::effects::crashes::Tally;
+use super::rounds::Tally;
 use crate::hosts::agent::files;
 use crate::hosts::durability::Durability;
 use crate::hosts::remote::{Command, ask_all, quote};

@@ -28,7 +28,7 @@ impl Aims {
     pub(super) fn of(plan: &Scenario, verdict: &RunVerdict) -> Option<Self> {
         let mut items = plan.policy().is_chosen().then(|| plan.items())?;
         // An episode of a search passes if only one of its faults hit.
-        if plan.policy().is_drawn && !plan.is_directed() {
+        if plan.policy().is_drawn && !plan.has_rounds() {
             let was_proven = |name: &str| {
                 verdict
                     .faults
@@ -39,7 +39,7 @@ impl Aims {
         }
         // Nobody knows before which rounds there is time for.
         let played = verdict.faults.iter().filter(|one| {
-            plan.rounds().is_some() && plan.unpromised().is_none() && one.record().proven
+            plan.random_rounds().is_some() && plan.unpromised().is_none() && one.record().proven
         });
         items.extend(played.map(|one| Topic::Fault.named(&one.fault)));
         Some(Self {
@@ -232,7 +232,7 @@ impl Checklist {
         String::from_iter(
             self.lines()
                 .iter()
-                .map(|(state, text)| super::terminal::line(state.name(), text)),
+                .map(|(state, text)| super::lines::line(state.name(), text)),
         )
     }
 }

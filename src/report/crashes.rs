@@ -9,7 +9,7 @@ use super::verdict::RunVerdict;
 use crate::hosts::agent::files::{Call, Point};
 use crate::hosts::uncaught::is_filler;
 use crate::nemesis::effects::Kind;
-use crate::nemesis::effects::crashes::{Coverage, Crash, Moment};
+use crate::nemesis::rounds::{Coverage, Crash, Moment};
 use crate::settings::is_default;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
@@ -153,7 +153,7 @@ impl Exposure {
         let (system, unpromised) = (plan.system.described()?, plan.unpromised());
         let survives = unpromised.iter().flat_map(|_| system.survived());
         Some(Self {
-            // Of an operator's procedures, only actions count their points.
+            // Other rounds count only the moments in which they have hit a point.
             coverage: (tally.map(|tally| tally.coverage)).or_else(|| {
                 let coverage = &seen.at_points.as_ref()?.coverage;
                 (!coverage.points.is_empty()).then(|| coverage.clone())
@@ -171,7 +171,7 @@ impl Exposure {
             // A new version that does not start cannot name itself.
             upgraded_to: (seen.builds.values())
                 .find_map(|all| all.get(1)?.version.clone())
-                .or_else(|| Some(plan.operations()?.options.get("version")?.to_string()))
+                .or_else(|| Some(plan.rounds()?.options.get("version")?.to_string()))
                 .filter(|version| !version.is_empty()),
             unpromised,
             survives: survives.map(str::to_owned).collect(),
@@ -203,7 +203,7 @@ fn of_named_file<'c>(crashes: &'c [Crash], node: &str, log: &[String]) -> Option
             .filter_map(|word| Some(word.trim_end_matches('.').rsplit_once('/')?.1)),
     );
     let mut chain = crashes.iter().rev().take_while(|crash| {
-        crash.node == node && matches!(crash.during, Moment::Recovery | Moment::CatchUp)
+        crash.node == node && matches!(crash.during, Moment::Start | Moment::CatchUp)
     });
     chain.find(|crash| {
         let kind = crash.at.iter().flat_map(|hit| names(&hit.point));
@@ -317,7 +317,7 @@ pub(crate) const NOT_TESTED: &str =
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nemesis::effects::crashes::Harm;
+    use crate::nemesis::rounds::Fault;
 
     #[test]
     fn in_a_chain_the_suspect_is_the_crash_at_the_file_that_the_server_complains_of() {
@@ -389,8 +389,8 @@ mod tests {
             fault_id,
             node: "n1".into(),
             was_leader: false,
-            by: Harm::Kill,
-            during: Moment::Load,
+            by: Fault::Kill,
+            during: Moment::Steady,
             at: None,
         };
         let all = [10, 20, 30].map(crash);

@@ -14,7 +14,7 @@ use super::verdict::{ClaimVerdict, Finding, RunVerdict, Status};
 use super::words::{capital, many, micros, permille, spaced};
 use super::{anomaly, conditions, isolation, promise};
 use crate::databases;
-use crate::nemesis::effects::operations::Flaw;
+use crate::nemesis::rounds::Flaw;
 use crate::systems::{Promise, SystemName};
 use crate::trial::claim::Claim;
 
@@ -345,7 +345,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
     sentences
 }
 
-/// Who acknowledged the writes that were lost, within which time, and how many that would be at
+/// NodeRole acknowledged the writes that were lost, within which time, and how many that would be at
 /// another rate.
 fn extent(verdict: &RunVerdict) -> Option<String> {
     let figures = verdict.figures.get("loss")?;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
 
-use super::html::is_fault;
 use super::verdict::{Finding, RunVerdict};
+use super::windows::is_fault;
 use crate::hosts::fatal;
 use crate::nemesis::effects::Kind as Fault;
 use crate::trial::claim::Claim;

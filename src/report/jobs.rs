@@ -3,10 +3,10 @@
 use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 
-use super::html::windows::windows;
 use super::metric::Metric;
 use super::table::thousands;
 use super::verdict::RunVerdict;
+use super::windows::windows;
 use super::words::many;
 use crate::trial::Scenario;
 use crate::trial::jobs::{Job, jobs};

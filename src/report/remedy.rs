@@ -70,15 +70,11 @@ impl Remedy {
 /// What may have caused a loss in this run.
 fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
     let is_crash = |fault: &Fault| {
-        matches!(
-            fault.effect.kind(),
-            Kind::Kill
-                | Kind::Stop
-                | Kind::PowerLoss
-                | Kind::Crashes
-                | Kind::Operations
-                | Kind::Rounds
-        )
+        fault.effect.rounds().is_some()
+            || matches!(
+                fault.effect.kind(),
+                Kind::Kill | Kind::Stop | Kind::PowerLoss
+            )
     };
     let kept_leader = match end.leaders.is_empty() {
         true => plan
@@ -96,8 +92,9 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
     };
     // Procedures move the leader, which may be back in the end.
     let kept_leader = kept_leader
-        && (plan.operations().is_none()
-            || plan.rounds().is_some() && (plan.data_count() == 1 || plan.has_fixed_primary()));
+        && (!plan.runs_procedures()
+            || plan.random_rounds().is_some()
+                && (plan.data_count() == 1 || plan.has_fixed_primary()));
     if !plan.faults.iter().any(is_crash) && !plan.has_failover() {
         vec![Event::Failover]
     } else if plan.faults.iter().all(is_crash)

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
 use super::words::many;
-use crate::nemesis::effects::rounds::{Ingredient, Menu, Round};
+use crate::nemesis::rounds::{Ingredient, Menu, Round};
 use crate::nemesis::witness::Seen;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;

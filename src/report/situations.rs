@@ -1,6 +1,6 @@
 //! What runs tested, for terminals and pages.
 
-use super::terminal::line;
+use super::lines::line;
 use super::verdict::RunVerdict;
 use crate::trial::situation::{Occurrence, Reach, Situation, Situations};
 

@@ -40,7 +40,7 @@ impl RunVerdict {
             .any(|round| round.fault.kind() == Some(Kind::DiskError))
             || plan.faults.iter().any(|fault| {
                 matches!(
-                    fault.effect.harm(),
+                    fault.effect.harshest(),
                     Kind::DiskError | Kind::DiskFull | Kind::DiskReadOnly
                 )
             })

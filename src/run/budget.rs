@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::pace::{Pace, whole};
-use crate::nemesis::effects::Effect;
-use crate::nemesis::effects::rounds::Missed;
-use crate::settings::Span;
+use super::pace::Pace;
+use crate::nemesis::rounds::{Missed, Share};
 use crate::systems::probe::Measured;
 use crate::trial::Scenario;
 use crate::trial::rounds::THOUSANDS;
@@ -86,37 +84,19 @@ impl Budget {
             Some(left) => (left / 2).max(left.saturating_sub(LAST_ROUND + starts)),
             None => Duration::MAX,
         };
-        for fault in &mut plan.faults {
-            let is_of_rounds = matches!(fault.effect, Effect::Rounds(_));
-            if let Some(all) = fault.effect.operations_mut() {
-                let share = self.time.map(|time| match is_of_rounds {
-                    true => all.time().min(time / 3),
-                    false => (time / 32).max(all.time().min(time / 12)),
-                });
-                // A procedure goes on for several times its time, while its steps have not met every fault.
-                let most = if is_short && !is_of_rounds {
-                    most / 3
-                } else {
-                    most
-                };
-                all.time = share.map(|time| Span(whole(time.min(most)))).or(all.time);
-                plan.load.time += all.time() * 4;
-                // Other workloads and other labs make it take several times as long.
-                let lag = measured.time_for(Some(Missed::THOUSANDS)) * 3;
-                if is_of_rounds && lag.max(SHORTEST_LAG) * 4 > all.time() {
-                    all.without.push(THOUSANDS.to_owned());
-                    all.without.dedup();
-                }
-            } else if let Effect::Crashes(crashes) = &mut fault.effect {
-                let usual = crashes.longest().max(whole(starts));
-                let longest = self.time.map_or(usual, |all| {
-                    let share = (all / self.shares.clamp(1, 8)).max(usual.min(all / 3));
-                    whole(share.min(most))
-                });
-                crashes.time = Some(Span(crashes.time().min(longest)));
-                crashes.longest = crashes.longest.and(Some(Span(longest)));
-                plan.load.time += longest;
-            }
+        let share = Share {
+            campaign: self.time.map(|time| (time, self.shares)),
+            most,
+            least: starts,
+            is_short,
+        };
+        let longer = plan.rounds_mut().map(|rounds| rounds.take_share(&share));
+        plan.load.time += longer.unwrap_or_default();
+        // Other workloads and other labs make it take several times as long.
+        let lag = (measured.time_for(Some(Missed::THOUSANDS)) * 3).max(SHORTEST_LAG);
+        if let Some(rounds) = plan.random_rounds_mut().filter(|all| lag * 4 > all.time()) {
+            rounds.without.push(THOUSANDS.to_owned());
+            rounds.without.dedup();
         }
         plan
     }
@@ -197,7 +177,7 @@ mod tests {
             for trial in &trials {
                 let fitted = budget.fitted(trial, &budget.pace(trial), budget.time, false);
                 fitted.validate().unwrap();
-                let behind = |plan: &Scenario| plan.faults.first()?.effect.crashes()?.behind;
+                let behind = |plan: &Scenario| plan.faults.first()?.effect.rounds()?.behind;
                 assert_eq!(behind(&fitted), behind(trial));
                 if trial.name == "interrupted-elections" {
                     assert_eq!(fitted.load.clients, 40);
@@ -205,10 +185,10 @@ mod tests {
             }
             let Scenario { load, faults, .. } =
                 budget.fitted(trial, &budget.pace(trial), budget.time, false);
-            let crashes = faults[0].effect.crashes().unwrap();
+            let crashes = faults[0].effect.rounds().unwrap();
             assert_eq!((budget.most_labs(2), load.rate), (Some(labs), Some(rate)));
             assert_eq!(
-                [load.timeout, crashes.patience(), crashes.longest()].map(|time| time.as_secs()),
+                [load.timeout, crashes.timeout(), crashes.longest()].map(|time| time.as_secs()),
                 [timeout, patience, longest]
             );
         }

@@ -43,7 +43,7 @@ pub(super) fn can_share_cluster(plan: &Scenario) -> bool {
         && plan.system.is(|system| system.deploy)
         && !plan.load.objects().need_new_cluster()
         && plan.faults.iter().all(is_plain)
-        && plan.operations().is_none()
+        && !plan.runs_procedures()
 }
 
 /// Fetches the disks of a finding. Data cannot be scrubbed, so with a secret that needs the user's request.
@@ -212,7 +212,7 @@ impl Episodes {
             .iter()
             .any(|finding| Claim::is_own(&finding.claim));
         if is_spoilt
-            || plan.operations().is_some()
+            || plan.runs_procedures()
             || !has_survived
             || verdict.unrecovered().is_some()
             || verdict.recovery.equal == Some(false)

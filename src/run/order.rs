@@ -42,8 +42,8 @@ fn place(plan: &Scenario) -> Place {
     match named {
         _ if !plan.policy().is_of_set => Place::Scripts,
         Some(place) => place,
-        None if plan.rounds().is_some() && is_numbered => Place::FurtherRounds,
-        None if plan.is_directed() => Place::Directed,
+        None if plan.random_rounds().is_some() && is_numbered => Place::FurtherRounds,
+        None if plan.has_rounds() => Place::Directed,
         None => Place::Scripts,
     }
 }

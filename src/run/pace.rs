@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use checkers::Verdict;
 
-use crate::nemesis::effects::Effect;
-use crate::nemesis::effects::crashes::Moment;
 use crate::nemesis::fault::{Fault, Trigger};
+use crate::nemesis::rounds::Rounds;
 use crate::report::verdict::RunVerdict;
 use crate::settings::Span;
 use crate::systems::probe::Measured;
@@ -18,6 +17,7 @@ use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::GapKind;
 use crate::trial::situation::{Situation, Situations};
+use crate::wait::whole;
 
 /// The fixed times of a trial suit systems that fail over within this time.
 const QUICK: Duration = Duration::from_secs(3);
@@ -161,22 +161,15 @@ impl Pace {
             load.recovery = Some(Span(whole(start * 3)));
         }
         let patience = (QUICK * slowness * 2).max(load.timeout * 4);
-        for fault in &mut plan.faults {
-            let mut grows = matches!(fault.effect, Effect::Rounds(_));
-            if let Some(all) = fault.effect.operations_mut() {
-                all.patience = Some(Span(
-                    all.crashes().patience().max(whole(start)).max(patience),
-                ));
-                load.time += whole(start * 20);
-            } else if let Effect::Crashes(crashes) = &mut fault.effect {
-                crashes.patience =
-                    Some(Span(crashes.patience().max(whole(start / 2)).max(patience)));
-                // It only bounds the load, and labs beside this one slow the writes down.
-                load.time +=
-                    (self.measured.time_for(crashes.behind) * 16).min(Duration::from_secs(3600));
-                grows = crashes.during.contains(&Moment::Compaction);
-            }
-            if grows && self.measured.load.is_some() {
+        if let Some(rounds) = plan
+            .faults
+            .iter_mut()
+            .find_map(|fault| fault.effect.rounds_mut())
+        {
+            // This only bounds the load, and labs beside this one slow the writes down.
+            let lag = (self.measured.time_for(rounds.behind) * 16).min(Duration::from_secs(3600));
+            load.time += rounds.slow_down(patience, start) + lag;
+            if rounds.fills_logs() && self.measured.load.is_some() {
                 load.large_kb = large_kb;
             }
         }
@@ -200,7 +193,7 @@ impl Measured {
 pub(super) fn needs_measure(plan: &Scenario) -> bool {
     plan.policy().is_of_set
         && plan.system.has_leader()
-        && (plan.faults.iter().any(is_fixed) || plan.rounds().is_some())
+        && (plan.faults.iter().any(is_fixed) || plan.random_rounds().is_some())
 }
 
 fn is_fixed(fault: &Fault) -> bool {
@@ -211,9 +204,11 @@ fn is_fixed(fault: &Fault) -> bool {
 
 /// Half of what the healthy cluster took, since faults take nodes away. A read counts as a third of a write.
 fn fit_load(plan: &mut Scenario, taken: Throughput) {
-    let mut crashes = plan.faults.iter().filter_map(|one| one.effect.crashes());
     // A deposed leader's backlog has one write for each client. At a low rate most of them are idle.
-    let backlog = (crashes.any(|one| one.cuts_elections())).then_some(plan.load.clients);
+    let backlog = plan
+        .rounds()
+        .is_some_and(Rounds::cuts_elections)
+        .then_some(plan.load.clients);
     let load = &mut plan.load;
     // Writes overlap only if they queue.
     let percent = match plan.reach.contains(&Situation::Contention) {
@@ -266,10 +261,6 @@ fn stretch_fixed(plan: &mut Scenario, factor: u32) {
         fault.lasts *= factor;
     }
     plan.load.time += added;
-}
-
-pub(super) fn whole(time: Duration) -> Duration {
-    Duration::from_secs(time.as_secs().max(1))
 }
 
 #[cfg(test)]

@@ -249,11 +249,7 @@ impl<T: Observable> Phases<'_, T> {
     async fn run(&mut self) -> Result<Recovery, RunError> {
         let load = &self.plan.load;
         self.display.phase("set up");
-        self.testbed
-            .directory()
-            .steering
-            .large_kb
-            .set(load.large_kb);
+        self.testbed.directory().large_kb.set(load.large_kb);
         self.testbed.set_up().await?;
         let mut interpreter = Interpreter::new(load.clients, &Seeds::new(self.plan.seed));
         let baseline = Box::pin(self.baseline(&mut interpreter)).await?;
@@ -295,10 +291,10 @@ impl<T: Observable> Phases<'_, T> {
         interpreter: &mut Interpreter,
         ledger: &mut Option<snapshots::Writes>,
     ) -> Result<(Box<dyn Generator>, Aftermath), RunError> {
-        let (load, steering) = (&self.plan.load, &self.testbed.directory().steering);
+        let (load, directory) = (&self.plan.load, self.testbed.directory());
         self.begin("load");
-        steering.cut_off_only_reads.set(load.cut_off_only_reads);
-        steering.abandon_percent.set(load.abandon_percent.into());
+        directory.cut_off_only_reads.set(load.cut_off_only_reads);
+        directory.abandon_percent.set(load.abandon_percent.into());
         let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
         let layout = self.layout();
         let shards = layout.shards.len();
@@ -331,10 +327,7 @@ impl<T: Observable> Phases<'_, T> {
             directory: self.testbed.directory(),
         };
         schedule.directory.let_stay(self.plan.stay_percent());
-        let audit = self
-            .faults
-            .insert(Scheduler::new(self.testbed.backend(), schedule))
-            .audit();
+        self.faults = Some(Scheduler::new(self.testbed.backend(), schedule));
         if load.stop_on_first {
             self.recorder.watch();
         } else if self.plan.promises_linearizability() {
@@ -351,7 +344,7 @@ impl<T: Observable> Phases<'_, T> {
                 load,
             ),
             load.revisit_percent,
-            Arc::clone(&audit),
+            Arc::clone(&directory.steering.read_back),
         );
         let mut workload = mixture::with_others(main, load, shards);
         let awaited = self
@@ -366,7 +359,7 @@ impl<T: Observable> Phases<'_, T> {
         let overtime = Arc::clone(&interpreter.overtime);
         let mut controller = Controller::new(self.plan, overtime, move || clock.slowness());
         let noted = Noted {
-            operations: Steered::new(self.plan, steering, &audit, &mut controller, operations),
+            operations: Steered::new(self.plan, &directory, &mut controller, operations),
             ledger,
             most: if self.plan.takes_backups() {
                 usize::MAX
@@ -382,7 +375,7 @@ impl<T: Observable> Phases<'_, T> {
                 observe,
             )
             .await?;
-        steering.abandon_percent.set(0);
+        directory.abandon_percent.set(0);
         interpreter.overtime.set(0);
         self.throttled = controller.changes;
         self.starved = controller.was_starved;

@@ -146,8 +146,11 @@ impl<'a> Planner<'a> {
 
     fn longest_audit(&self, plan: &Scenario) -> Duration {
         let [plain, with_procedures] = self.longest_audits;
-        plan.operations()
-            .map_or(plain, |_| plain.max(with_procedures))
+        if plan.runs_procedures() {
+            plain.max(with_procedures)
+        } else {
+            plain
+        }
     }
 
     /// The load ends early enough for its audit, its logs and its check.
@@ -196,18 +199,16 @@ impl<'a> Planner<'a> {
         self.campaign.budget.is_default && open.any(|entry| self.tests(at, entry))
     }
 
-    /// A trial at the pace of its system. A crash trial tries last the points that others of its set have hit.
+    /// A trial at the pace of its system. Its rounds try last the points that others of its set have hit.
     fn fitted(&self, begun: &Begun, left: Option<Duration>) -> Scenario {
         let (budget, plan) = (self.campaign.budget, &self.plans[begun.at]);
         let mut fitted = budget.fitted(plan, &begun.pace, left, begun.is_short);
-        if let Some(Effect::Crashes(crashes)) =
-            fitted.faults.first_mut().map(|fault| &mut fault.effect)
-        {
+        if let Some(rounds) = fitted.rounds_mut() {
             let others = self
                 .of_set(plan)
                 .filter(|run| run.seed == plan.seed || budget.stride.is_some())
                 .filter_map(|run| run.exposure().coverage);
-            crashes.tried.extend(BTreeSet::from_iter(
+            rounds.tried.extend(BTreeSet::from_iter(
                 others
                     .flat_map(|coverage| coverage.hit)
                     .chain(budget.tried.points.clone()),
@@ -269,7 +270,7 @@ impl<'a> Planner<'a> {
         let is_worthwhile = |at: &usize| {
             let plan = &self.plans[*at];
             let mut runs = self.alike(*at).filter_map(|one| self.verdicts.get(&one));
-            (!self.campaign.budget.is_default || plan.rounds().is_some())
+            (!self.campaign.budget.is_default || plan.random_rounds().is_some())
                 && !self.is_saturated(plan)
                 && self.fits(*at, now)
                 && runs.all(|run| run.word() == Word::Held)
@@ -278,7 +279,7 @@ impl<'a> Planner<'a> {
         let candidates = ended.map(|(at, _)| *at).filter(is_worthwhile);
         self.reseeded(candidates.min_by_key(|at| {
             let plan = &self.plans[*at];
-            let weight = match plan.is_directed() || plan.races_transactions() {
+            let weight = match plan.has_rounds() || plan.races_transactions() {
                 true => 1,
                 false => 3,
             };
@@ -295,9 +296,9 @@ impl<'a> Planner<'a> {
                 && !self.must_wait(&self.plans[**at])
         };
         let firsts = self.open.iter().filter(is_first);
-        let at = *firsts.min_by_key(|at| self.plans[**at].rounds().is_some())?;
+        let at = *firsts.min_by_key(|at| self.plans[**at].random_rounds().is_some())?;
         let goes_on = self.campaign.budget.stride.is_some();
-        Some(self.begin(at, goes_on && self.plans[at].is_directed()))
+        Some(self.begin(at, goes_on && self.plans[at].has_rounds()))
     }
 
     /// Takes the next trial in the order. One that can continue the free cluster of a slow system may go first.
@@ -417,7 +418,7 @@ impl<'a> Planner<'a> {
         let begun = self.begun.remove(&job.directory).expect("it was supplied");
         let has_held = verdict.word() == Word::Held;
         if has_held {
-            let longest = &mut self.longest_audits[usize::from(job.plan.operations().is_some())];
+            let longest = &mut self.longest_audits[usize::from(job.plan.runs_procedures())];
             *longest = done.audited.max(*longest);
             self.shortest_run = Some(self.shortest_run.unwrap_or(done.took).min(done.took));
         }

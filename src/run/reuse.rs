@@ -51,7 +51,7 @@ fn is_safe(plan: &Scenario) -> bool {
         && !plan.load.objects().need_new_cluster()
         && plan.faults.iter().all(|fault| {
             matches!(
-                fault.effect.harm(),
+                fault.effect.harshest(),
                 Kind::Partition | Kind::Pause | Kind::Kill | Kind::Slow
             )
         })

@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use super::shrink::without_fault;
-use crate::nemesis::effects::crashes::Harm;
-use crate::nemesis::effects::operations::{Condition, Operations};
-use crate::nemesis::effects::{Effect, Kind};
+use crate::nemesis::effects::Kind;
+use crate::nemesis::rounds::{Condition, Rounds, Source};
 use crate::trial::Scenario;
 use crate::trial::undeclared::HARSH;
 
 /// Each with the words for its change, the smallest change first. `time` is how long the load had run.
 pub(crate) fn of(plan: &Scenario, time: Duration) -> Vec<(String, Scenario)> {
     let mut all = Vec::new();
-    for kind in HARSH
-        .into_iter()
-        .filter(|kind| plan.faults.iter().any(|fault| fault.effect.harm() == *kind))
-    {
+    for kind in HARSH.into_iter().filter(|kind| {
+        plan.faults
+            .iter()
+            .any(|fault| fault.effect.harshest() == *kind)
+    }) {
         let words = match kind {
             Kind::Clock => "with right clocks".to_owned(),
             _ => format!(
@@ -23,26 +23,23 @@ pub(crate) fn of(plan: &Scenario, time: Duration) -> Vec<(String, Scenario)> {
                 kind.row().name.replace('-', " ")
             ),
         };
-        all.push((words, plan.milder(|fault| fault.effect.harm() == kind)));
+        all.push((words, plan.milder(|fault| fault.effect.harshest() == kind)));
     }
     for (words, operations) in plan
-        .operations()
-        .filter(|_| plan.rounds().is_none())
+        .rounds()
+        .filter(|all| all.source == Source::Procedures)
         .into_iter()
         .flat_map(simpler)
     {
         let mut other = plan.clone();
-        for fault in other
-            .faults
-            .iter_mut()
-            .filter(|fault| fault.effect.is_directed())
-        {
-            fault.effect = Effect::Operations(operations.clone());
-        }
+        other
+            .rounds_mut()
+            .into_iter()
+            .for_each(|all| all.clone_from(&operations));
         all.push((words, other));
     }
     for (name, _, value) in plan.varied() {
-        if let Some(value) = value.filter(|_| plan.operations().is_some()) {
+        if let Some(value) = value.filter(|_| plan.runs_procedures()) {
             let words = match &*value.to_string() {
                 "" => format!("without {name}"),
                 value => format!("with {name}={value}"),
@@ -82,19 +79,19 @@ pub(crate) fn of(plan: &Scenario, time: Duration) -> Vec<(String, Scenario)> {
     all
 }
 
-fn simpler(all: &Operations) -> Vec<(String, Operations)> {
+fn simpler(all: &Rounds) -> Vec<(String, Rounds)> {
     let mut simpler = vec![
         (
             "without faults during the steps".to_owned(),
-            Operations {
+            Rounds {
                 under: vec![Condition::Nothing],
                 ..all.clone()
             },
         ),
         (
             "with a kill in place of each power loss".to_owned(),
-            Operations {
-                by: Harm::Kill,
+            Rounds {
+                by: None,
                 ..all.clone()
             },
         ),

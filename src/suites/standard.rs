@@ -16,8 +16,8 @@ use super::promises::Promises;
 use super::selection::modes;
 use crate::consent::Consent;
 use crate::nemesis::effects::Kind;
-use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::fault::Trigger;
+use crate::nemesis::rounds::Procedure;
 use crate::nemesis::target::Target;
 use crate::suggest;
 use crate::systems::reference;
@@ -214,7 +214,7 @@ impl Standard {
         for file in of("standard/rounds/").filter(|_| base.can_watch_files()) {
             let trial = fit(&file, main);
             let scripted = files.iter().zip(&trials).filter(|(file, (_, one))| {
-                one.operations().is_some()
+                one.runs_procedures()
                     && wrong_size(file, base).is_none()
                     && obstacle(one, base, true, true).is_none()
             });
@@ -228,10 +228,10 @@ impl Standard {
             let special = changing.chain(apart).collect();
             trials.extend(rounds::all(&trial, special));
         }
-        for (_, trial) in trials.iter_mut().filter(|(_, trial)| {
-            trial.load.workload == main
-                && (trial.rounds().is_some() || trial.takes_backups() || trial.upgrades())
-        }) {
+        for (_, trial) in trials
+            .iter_mut()
+            .filter(|(_, trial)| trial.load.workload == main && trial.has_rounds())
+        {
             trial.load.beside = beside.iter().map(|name| (*name).to_owned()).collect();
             trial.load.clients += trial.load.clients_beside();
             let compares = trial.expect.contains_key(&Claim::CONVERGENCE)
@@ -251,10 +251,9 @@ impl Standard {
             .filter(checks)
             .map(|workload| (contention, workload));
         // Only transactions show a torn backup.
-        let backups = files.iter().find(|file| {
-            file.operations()
-                .is_some_and(|all| all.has(Procedure::Backup))
-        });
+        let backups = files
+            .iter()
+            .find(|file| file.rounds().is_some_and(|all| all.has(&Procedure::Backup)));
         let of_transactions = backups.zip(
             ["append", "bank"]
                 .into_iter()
@@ -316,7 +315,7 @@ impl Standard {
         }
         let clusters = trials
             .iter()
-            .filter(|(_, trial)| trial.rounds().is_some())
+            .filter(|(_, trial)| trial.random_rounds().is_some())
             .map(|(name, _)| name.clone());
         let only = &Vec::from_iter(only.iter().flat_map(|word| {
             match word == rounds::ALL && base.can_watch_files() {
@@ -343,7 +342,7 @@ impl Standard {
                 fault: name.clone(),
             });
             let needs_lab = trial.has_fault(Kind::PowerLoss)
-                || trial.is_directed()
+                || trial.has_rounds()
                 || of_lab.iter().any(|file| file.name == name);
             let (is_named, is_file) = (
                 only.contains(&name),
@@ -457,7 +456,7 @@ fn obstacle(
         .map(Obstacle::Key)
         .or_else(|| {
             // The steps `leave` and `join` describe either of these, and the rest of the file says which.
-            let is_optional = trial.operations().is_some_and(|all| {
+            let is_optional = trial.rounds().is_some_and(|all| {
                 matches!(all.procedures[..], [Procedure::Replace | Procedure::Resize])
             });
             trial.validate().err().map(if is_optional {
@@ -535,7 +534,7 @@ fn fitted(
         if trial
             .system
             .is(|system| system.roles.is_empty() && system.steps.shard.is_none())
-            && !trial.is_directed()
+            && !trial.has_rounds()
         {
             let mut names = names.iter().cycle().cloned();
             for fault in &mut trial.faults {

@@ -19,7 +19,7 @@ mod operator;
 pub(crate) mod probe;
 pub(crate) mod recognize;
 pub mod reference;
-mod roster;
+pub(crate) mod roster;
 pub mod routing;
 pub(crate) mod shards;
 pub(crate) mod steering;

@@ -8,6 +8,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::systems::client::{Clientele, Route};
 use crate::systems::shards::{self, Shards};
+use crate::systems::steering::{Load, Number, Steering, Switch};
 
 /// Who leads, as the operator announces it to the clients that listen.
 #[derive(Debug, Default)]
@@ -17,7 +18,17 @@ pub struct Directory {
     pub(crate) shards: Arc<Shards>,
     pub(crate) notebook: super::notebook::Notebook,
     pub(crate) roster: super::roster::Roster,
-    pub(crate) steering: super::steering::Steering,
+    pub(crate) steering: Steering,
+    /// These three are the keys of `[load]` with the same names.
+    pub(crate) cut_off_only_reads: Switch,
+    pub(crate) abandon_percent: Number,
+    pub(crate) large_kb: Number,
+    /// The number of large values that were acknowledged.
+    pub(crate) large_written: Number,
+    /// Whether a fault is in force or the members change, so that timeouts are no sign of an overload.
+    pub(crate) has_faults: Switch,
+    /// Whether the load is sparse at present, so that the nodes can be polled less often too.
+    pub(crate) is_idle: Switch,
     /// Whether the nodes are asked who leads.
     pub(super) is_watched: AtomicBool,
     /// A bit for each node that is partitioned or paused.
@@ -273,7 +284,7 @@ impl Router {
         let anywhere = anywhere || !self.has_leader;
         let own = self.member(self.slot);
         match self.route {
-            _ if self.directory.steering.spreads.is_on() && self.directory.roster.has(own) => own,
+            _ if self.directory.steering.has(Load::Spread) && self.directory.roster.has(own) => own,
             Route::Leader if !self.has_leader => own,
             Route::Pinned if anywhere => own,
             Route::Random if anywhere => self.at_random(),
@@ -283,7 +294,7 @@ impl Router {
 
     /// The node for a write that would go to this one, if nodes that are cut off get only reads.
     pub(super) fn divert_write(&mut self, position: usize) -> usize {
-        if !self.directory.steering.cut_off_only_reads.is_on() {
+        if !self.directory.cut_off_only_reads.is_on() {
             return position;
         }
         let (drawn, count) = (
@@ -408,7 +419,7 @@ mod tests {
         let asked = || [0, 1, 2].map(|slot| routing.open(slot, 0).choose(None, false));
         directory.cut_off(&[1]);
         assert_eq!(asked(), [0, 0, 0]);
-        directory.steering.spreads.set(true);
+        let _spread = directory.steering.request(Load::Spread);
         assert_eq!(asked(), [0, 1, 2]);
         directory.roster.absent().insert(2);
         assert_eq!(asked(), [0, 1, 0]);

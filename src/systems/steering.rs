@@ -1,45 +1,96 @@
-//! What a trial and its faults ask of the load.
+//! The interface through which a fault changes the load.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A change to the load. A trial file can name only the first six.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Load {
+    /// The trial's rate.
+    #[default]
+    Steady,
+    /// Eight times that, just before the fault.
+    Burst,
+    /// One operation at a time, ten a second.
+    Trickle,
+    /// Only health checks.
+    Quiet,
+    /// Large values beside the steady load.
+    Large,
+    /// Queues run empty.
+    Drain,
+    /// Compare-and-sets become plain writes, because a later transaction can hide a torn one.
+    #[schemars(skip)]
+    BlindWrites,
+    /// No read is invoked, so that a backlog of writes grows quickly.
+    #[serde(skip)]
+    OnlyWrites,
+    /// Nothing is invoked, whatever else is requested.
+    #[serde(skip)]
+    Rest,
+    /// A fault waits for writes, so a quiet, trickling or sparse load runs at its full rate.
+    #[serde(skip)]
+    Awaited,
+    /// Each client sends its requests to a member of its own.
+    #[serde(skip)]
+    Spread,
+    /// The rate falls to a tenth between events.
+    #[serde(skip)]
+    Sparse,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Steering {
-    /// The rate does not apply, so that a node falls far behind or a log fills up.
-    pub surges: Switch,
-    /// Compare-and-sets become plain writes. A later transaction can hide a torn one.
-    pub is_plain: Switch,
-    /// No read is invoked, so that a deposed leader gets a long backlog.
-    pub only_writes: Switch,
-    /// Nothing is invoked.
-    pub rests: Switch,
-    /// A fault is in force, or the members change, so timeouts are no sign of an overload.
-    pub has_faults: Switch,
-    /// Nothing is invoked, or one operation at a time and slowly. Both give way while a fault waits for writes.
-    pub is_quiet: Switch,
-    pub trickles: Switch,
-    /// A fault has begun or ended, or a round has gone on. The load turns it off again.
-    pub has_news: Switch,
-    /// Rounds only wait, so the load and the polls are sparse.
-    pub idles: Switch,
-    /// Each such wait holds a clone.
-    pub awaits_writes: std::sync::Arc<()>,
-    /// Hardly anything is enqueued, so that queues run empty.
-    pub drains: Switch,
-    /// Each client asks a member of its own.
-    pub spreads: Switch,
-    /// Large values are written.
-    pub grows: Switch,
-    /// As the keys of `[load]`.
-    pub cut_off_only_reads: Switch,
-    pub abandon_percent: Number,
-    pub large_kb: Number,
-    /// How many large values were acknowledged.
-    pub large_written: Number,
+    /// The number of live requests for each change.
+    requests: [AtomicU32; Load::Sparse as usize + 1],
+    /// It is set when a fault begins or ends, and cleared by the load.
+    pub event: Switch,
+    pub read_back: Arc<ReadBack>,
 }
 
 impl Steering {
-    pub(crate) fn is_awaited(&self) -> bool {
-        std::sync::Arc::strong_count(&self.awaits_writes) > 1
+    /// Changes the load until the returned request is dropped.
+    #[must_use]
+    pub(crate) fn request(&self, load: Load) -> Request<'_> {
+        let count = &self.requests[load as usize];
+        count.fetch_add(1, Ordering::Relaxed);
+        Request(count)
+    }
+
+    pub(crate) fn has(&self, load: Load) -> bool {
+        self.requests[load as usize].load(Ordering::Relaxed) > 0
+    }
+}
+
+pub(crate) struct Request<'a>(&'a AtomicU32);
+
+impl Drop for Request<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The clients read acknowledged writes back after a fault, before later writes can hide a loss.
+#[derive(Debug, Default)]
+pub(crate) struct ReadBack {
+    pub asked: Number,
+    /// It equals `asked` once the reads are done.
+    pub done: Number,
+    pub is_reading: Switch,
+    /// Whether writes that timed out are read too. Interrupted elections leave many of those in the logs.
+    pub is_thorough: Switch,
+}
+
+impl ReadBack {
+    /// Starts a read-back, and returns its number.
+    pub(crate) fn ask(&self) -> u32 {
+        self.asked.0.fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 
@@ -53,14 +104,6 @@ impl Switch {
 
     pub(crate) fn is_on(&self) -> bool {
         self.0.load(Ordering::Relaxed)
-    }
-
-    /// It is on until the work is done.
-    pub(crate) async fn during<T>(&self, work: impl Future<Output = T>) -> T {
-        self.set(true);
-        let done = work.await;
-        self.set(false);
-        done
     }
 }
 

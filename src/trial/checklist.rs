@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::Scenario;
 use super::claim::{Claim, Expected};
 use crate::nemesis::effects::Kind;
-use crate::nemesis::effects::crashes::Moment;
-use crate::nemesis::effects::operations::Procedure;
+use crate::nemesis::rounds::Moment;
+use crate::nemesis::rounds::Procedure;
 use crate::systems::description::Failover;
 use crate::systems::description::survival::{DECLARABLE, ROLLBACK, TORN_WRITE};
 
@@ -112,7 +112,7 @@ impl Scenario {
             (Claim::ASSERTIONS, is_stated(Claim::ASSERTIONS)),
             (
                 Claim::PROCEDURES,
-                is_stated(Claim::PROCEDURES) && self.operations().is_some(),
+                is_stated(Claim::PROCEDURES) && self.runs_procedures(),
             ),
         ];
         let claims = (expected.map(|(claim, _)| *claim))
@@ -130,15 +130,15 @@ impl Scenario {
             .map(|fault| &fault.effect)
             .filter(|_| self.unpromised().is_none())
         {
-            faults.push(effect.harm().row().name);
+            faults.push(effect.harshest().row().name);
             faults.extend(
                 effect
-                    .crashes()
+                    .rounds()
                     .filter(|all| all.during.contains(&Moment::TornWrite))
                     .map(|_| TORN_WRITE),
             );
             // Rounds may never draw theirs.
-            let Some(all) = effect.operations().filter(|_| self.rounds().is_none()) else {
+            let Some(all) = effect.rounds().filter(|_| self.random_rounds().is_none()) else {
                 continue;
             };
             for procedure in &all.procedures {

@@ -52,7 +52,7 @@ impl Scenario {
             && system.exceptions().all(|(claim, _)| *claim != Claim::FAILS_OVER)
             // Fresh clients must reach each node, and all members must be there.
             && !system.client.chooses && system.client.through.is_none()
-            && (self.operations().is_none() || self.rounds().is_some())
+            && (!self.runs_procedures() || self.random_rounds().is_some())
             && self.faults.len() == 1)
             .then(|| self.failover_bound().max(self.load.recovery()))
     }

@@ -9,9 +9,9 @@ use super::Scenario;
 use super::scenario::{Control, Subject};
 use crate::hosts::doctor;
 use crate::hosts::inventory::Via;
-use crate::nemesis::effects::crashes::{Crash, Moment};
 use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::{Fault, Trigger, validate_triggers};
+use crate::nemesis::rounds::{Crash, Moment, Rounds};
 use crate::suggest;
 
 use crate::nemesis::target::Target;
@@ -24,12 +24,7 @@ impl Scenario {
     pub(crate) fn has_fault(&self, kind: Kind) -> bool {
         self.faults.iter().any(|fault| fault.effect.kind() == kind)
 // Clocks must be prepared.
-|| kind == Kind::Clock && self.rounds().is_some_and(|all| all.round.iter().any(|round| round.fault.kind() == Some(kind)))
-    }
-
-    /// Whether the crash scheduler chooses its faults.
-    pub(crate) fn is_directed(&self) -> bool {
-        self.faults.iter().any(|fault| fault.effect.is_directed())
+|| kind == Kind::Clock && self.random_rounds().is_some_and(|all| all.round.iter().any(|round| round.fault.kind() == Some(kind)))
     }
 
     /// Whether the data of its nodes is copied after each crash. That would delay faults whose times the user has chosen.
@@ -38,7 +33,7 @@ impl Scenario {
         self.uses_lab()
             && self.system.described().is_some()
             && !self.needs_disks()
-            && (self.is_directed() || crashes && self.policy().is_chosen())
+            && (self.has_rounds() || crashes && self.policy().is_chosen())
     }
 
     /// Whether hosts need disks of their own, which only a lab has.
@@ -51,7 +46,7 @@ impl Scenario {
     /// Whether its servers run under the tracer of file calls.
     pub(crate) fn watches_files(&self) -> bool {
         let policy = self.policy();
-        self.is_directed()
+        self.has_rounds()
             || self.keeps_clock()
             || self.has_fault(Kind::PowerLoss)
                 && self.can_watch_files()
@@ -72,7 +67,7 @@ impl Scenario {
 
     /// The same trial with real disks in place of the tracer. Crash points cannot do without that.
     pub(crate) fn on_real_disks(&self) -> Option<Self> {
-        let can = self.uses_lab() && self.watches_files() && !self.is_directed();
+        let can = self.uses_lab() && self.watches_files() && !self.has_rounds();
         can.then(|| Self {
             lab_disks: true,
             ..self.clone()
@@ -113,42 +108,27 @@ impl Scenario {
     /// A trial of the user's own that repeats one crash of this one.
     pub(crate) fn aimed_at(&self, crash: &Crash, rivals: &[Crash]) -> Self {
         let rivals = rivals.iter().filter(|rival| rival.during == crash.during);
-        let points = Vec::from_iter(
-            [crash]
-                .into_iter()
-                .chain(rivals.clone())
-                .filter_map(Crash::point),
-        );
+        let crashes = Vec::from_iter([crash].into_iter().chain(rivals));
         let mut trial = Self {
             purpose: Default::default(),
             reach: Vec::new(),
             ..self.clone()
         };
+        let has_role = self.system.has_leader()
+            && self.data_count() > 1
+            && crashes.iter().all(|one| one.was_leader == crash.was_leader);
         for fault in &mut trial.faults {
-            // Any crash of a chain may have done the harm, so all are repeated.
-            if let Effect::Crashes(crashes) = &mut fault.effect
-                && !crashes.chains(crash.during)
+            if fault
+                .effect
+                .rounds_mut()
+                .is_some_and(|all| all.aim_at(&crashes))
+                && has_role
             {
-                (crashes.point, crashes.during, crashes.tried) = (
-                    Some(points.join(crate::nemesis::effects::crashes::OR))
-                        .filter(|_| !points.is_empty()),
-                    vec![crash.during],
-                    Vec::new(),
-                );
-                crashes.longest = None;
-                crashes.behind.take_if(|_| crash.during != Moment::CatchUp);
-                if self.system.has_leader()
-                    && self.data_count() > 1
-                    && rivals
-                        .clone()
-                        .all(|rival| rival.was_leader == crash.was_leader)
-                {
-                    fault.target = Some(if crash.was_leader {
-                        Target::Leader
-                    } else {
-                        Target::Follower
-                    });
-                }
+                fault.target = Some(if crash.was_leader {
+                    Target::Leader
+                } else {
+                    Target::Follower
+                });
             }
         }
         if crash.during != Moment::Compaction && trial.faults != self.faults {
@@ -166,7 +146,7 @@ impl Scenario {
         let faults = &self.faults;
         let occurrences = timetable::occurrences(faults, self.load.time, self.seed);
         !timetable::is_sequential(faults, &occurrences)
-            || self.is_directed()
+            || self.has_rounds()
             || faults.iter().any(|fault| fault.trigger().is_some())
     }
 
@@ -236,7 +216,11 @@ impl Scenario {
             valid.map_err(|why| format!("fault {number}: {why}"))?;
         }
         self.validate_operations()?;
-        if let Some(fault) = self.faults.iter().find(|fault| fault.effect.is_directed()) {
+        if let Some(fault) = self
+            .faults
+            .iter()
+            .find(|fault| fault.effect.rounds().is_some())
+        {
             let kind = fault.kind();
             let may_meet = |other: &Fault| {
                 std::ptr::eq(other, fault)
@@ -260,7 +244,7 @@ impl Scenario {
                     "the fault {kind} needs servers that schism starts, in a lab or over SSH"
                 ));
             }
-            if let Some(crashes) = fault.effect.crashes()
+            if let Some(crashes) = self.rounds().filter(|_| !self.runs_procedures())
                 && fault.at + crashes.longest() > self.load.time
             {
                 return Err(format!(
@@ -275,14 +259,7 @@ impl Scenario {
         {
             return Err("load.cut-off-only-reads and load.abandon-percent are not for the reference nodes; remove them".into());
         }
-        let mut crashes = self
-            .faults
-            .iter()
-            .filter_map(|fault| fault.effect.crashes());
-        if load.large_kb > 0
-            && self.rounds().is_none()
-            && !crashes.any(|crashes| crashes.during.contains(&Moment::Compaction))
-        {
+        if load.large_kb > 0 && !self.rounds().is_some_and(Rounds::fills_logs) {
             return Err("load.large-kb needs the fault crashes with during = [\"compaction\"]; add that, or remove it".into());
         }
         if self.keeps_clock() && !self.can_watch_files() {

@@ -3,15 +3,17 @@
 use std::collections::BTreeMap;
 
 use super::Scenario;
-use crate::nemesis::effects::operations::{Operations, Procedure};
+use crate::nemesis::rounds::{Procedure, Rounds};
 use crate::systems::description::{SystemFile, Word};
 use crate::systems::workload::Objects;
 
 /// What a system file lacks for a procedure.
-pub(crate) fn lacks(system: &SystemFile, procedure: Procedure) -> Option<&'static str> {
+pub(crate) fn lacks(system: &SystemFile, procedure: &Procedure) -> Option<&'static str> {
     let steps = &system.steps;
     let (has, what) = match procedure {
-        Procedure::Actions => (!system.operations.actions.is_empty(), "operations.actions"),
+        Procedure::Actions | Procedure::Action(_) => {
+            (!system.operations.actions.is_empty(), "operations.actions")
+        }
         Procedure::Replace | Procedure::Resize => (
             steps.leave.is_some() && steps.join.is_some(),
             "the steps leave and join",
@@ -27,23 +29,17 @@ pub(crate) fn lacks(system: &SystemFile, procedure: Procedure) -> Option<&'stati
 }
 
 impl Scenario {
-    pub(crate) fn operations(&self) -> Option<&Operations> {
-        self.faults
-            .iter()
-            .find_map(|fault| fault.effect.operations())
-    }
-
     /// The options that nodes have at some time, in place of those of the system.
     pub(crate) fn other_options(&self) -> Vec<BTreeMap<String, Word>> {
         let of_faults = self.faults.iter().map(|fault| fault.effect.options());
-        let all = of_faults.chain(self.operations().map(|one| one.old.clone()));
+        let all = of_faults.chain(self.rounds().map(|one| one.old.clone()));
         all.filter(|options| !options.is_empty()).collect()
     }
 
     /// Whether it proves nothing unless a node has run two versions.
     pub(crate) fn upgrades(&self) -> bool {
         let is_version = |name: &String| name.ends_with("version");
-        self.operations().is_some_and(Operations::upgrades)
+        self.rounds().is_some_and(Rounds::upgrades)
             || self
                 .other_options()
                 .iter()
@@ -51,7 +47,7 @@ impl Scenario {
     }
 
     /// Gives both versions the same options, so that either replaces the other.
-    pub(super) fn complete_versions(&self, operations: &mut Operations) {
+    pub(super) fn complete_versions(&self, operations: &mut Rounds) {
         let chosen = self
             .system
             .described()
@@ -82,13 +78,13 @@ impl Scenario {
 
     pub(super) fn validate_operations(&self) -> Result<(), String> {
         self.validate_rounds()?;
-        let Some((operations, system)) = self.operations().zip(self.system.described()) else {
+        let Some((operations, system)) = self.rounds().zip(self.system.described()) else {
             return Ok(());
         };
         system.clone().choose(operations.old.clone())?;
         let (nodes, has_shards) = (self.data_count(), system.steps.shard.is_some());
         for procedure in &operations.procedures {
-            let needs = lacks(system, *procedure).or(match procedure {
+            let needs = lacks(system, procedure).or(match procedure {
                 Procedure::Resize | Procedure::Backup if has_shards => {
                     Some("a system without shards")
                 }

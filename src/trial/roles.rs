@@ -3,8 +3,8 @@
 use super::Scenario;
 use super::scenario::Waiver;
 use crate::nemesis::effects::Effect;
-use crate::nemesis::effects::operations::Procedure;
 use crate::nemesis::fault::Fault;
+use crate::nemesis::rounds::Procedure;
 use crate::nemesis::table::target_words;
 use crate::nemesis::target::Target;
 use crate::nemesis::witness::{Service, Services};
@@ -194,7 +194,7 @@ impl Scenario {
                     layout.shards.len()
                 ));
             }
-            if let Some(operations) = fault.effect.operations_mut() {
+            if let Some(operations) = fault.effect.rounds_mut() {
                 self.complete_versions(operations);
             }
             let senders = Vec::from_iter(fault.effect.senders().iter().map(ToString::to_string));
@@ -270,8 +270,8 @@ impl Scenario {
                 .iter()
                 .any(|fault| fault.promote_after.is_some())
                 || self
-                    .operations()
-                    .is_some_and(|all| all.has(Procedure::Promotion)),
+                    .rounds()
+                    .is_some_and(|all| all.has(&Procedure::Promotion)),
         }
     }
 }

@@ -7,11 +7,11 @@ use rand::rngs::ChaCha8Rng;
 use super::Scenario;
 use super::operations::lacks;
 use super::undeclared::HARSH;
-use crate::nemesis::effects::operations::Operations;
-use crate::nemesis::effects::rounds::{
-    Aftermath, Blow, Ingredient, Length, Menu, Missed, Pressure, Task, When, Who,
+use crate::nemesis::effects::Kind;
+use crate::nemesis::rounds::{
+    Aftermath, Fault, Ingredient, Length, Load, Menu, Missed, Moment, NodeRole, Procedure, Rounds,
+    Source,
 };
-use crate::nemesis::effects::{Effect, Kind};
 use crate::systems::description::{SystemFile, Word};
 use crate::systems::workload::Properties;
 
@@ -25,20 +25,34 @@ pub(crate) const TRACED: [&str; 2] = ["crashes", "power-loss"];
 pub(crate) const THOUSANDS: &str = "thousands";
 
 impl Scenario {
-    pub(crate) fn rounds(&self) -> Option<&Operations> {
-        self.faults.iter().find_map(|fault| match &fault.effect {
-            Effect::Rounds(rounds) => Some(&rounds.0),
-            _ => None,
-        })
+    /// Returns the settings of its rounds, whatever their source.
+    pub(crate) fn rounds(&self) -> Option<&Rounds> {
+        self.faults.iter().find_map(|fault| fault.effect.rounds())
     }
 
-    pub(crate) fn rounds_mut(&mut self) -> Option<&mut Operations> {
+    pub(crate) fn rounds_mut(&mut self) -> Option<&mut Rounds> {
         self.faults
             .iter_mut()
-            .find_map(|fault| match &mut fault.effect {
-                Effect::Rounds(rounds) => Some(&mut rounds.0),
-                _ => None,
-            })
+            .find_map(|fault| fault.effect.rounds_mut())
+    }
+
+    pub(crate) fn has_rounds(&self) -> bool {
+        self.rounds().is_some()
+    }
+
+    /// Returns the settings of its rounds if they are drawn, or listed one by one.
+    pub(crate) fn random_rounds(&self) -> Option<&Rounds> {
+        self.rounds().filter(|all| all.source == Source::Random)
+    }
+
+    pub(crate) fn random_rounds_mut(&mut self) -> Option<&mut Rounds> {
+        self.rounds_mut().filter(|all| all.source == Source::Random)
+    }
+
+    /// Whether a round may run a procedure.
+    pub(crate) fn runs_procedures(&self) -> bool {
+        self.rounds()
+            .is_some_and(|all| all.source != Source::CrashPoints)
     }
 
     /// The options of `explore.vary` in a standard trial that sets them: each with its value, and with another if there is one.
@@ -58,7 +72,7 @@ impl Scenario {
                 .iter()
                 .cloned()
                 .partition(|one| one.to_string() == value);
-            (self.is_directed() && !same.is_empty())
+            (self.has_rounds() && !same.is_empty())
                 .then(|| (name, value, others.into_iter().next()))
         });
         all.collect()
@@ -66,55 +80,55 @@ impl Scenario {
 
     /// All that its cluster and its client allow.
     fn possible(&self) -> Option<Menu> {
-        let (rounds, system, nodes) = (self.rounds()?, self.system.described()?, self.data_count());
+        let (rounds, system, nodes) = (
+            self.random_rounds()?,
+            self.system.described()?,
+            self.data_count(),
+        );
         let (facts, has_leader) = (&system.promises, self.system.has_leader() && nodes > 1);
         let has_quorums = rounds.quorum != Some(false)
             && nodes >= 3
             && !self.has_fixed_primary()
             && !self.system.is_promoted();
         let is_possible = |one: &Ingredient| match one {
-            Ingredient::Load(Pressure::Large) => self.load.large_kb > 0,
-            Ingredient::Load(Pressure::Drain) => self
+            Ingredient::Load(Load::Large) => self.load.large_kb > 0,
+            Ingredient::Load(Load::Drain) => self
                 .load
                 .workloads()
                 .any(|workload| Properties::of(workload).owns("dequeue", None)),
             Ingredient::Spread(_) => has_leader && system.equals && !system.client.chooses,
-            Ingredient::Victim(Who::Leader) | Ingredient::On(Who::Leader) => has_leader,
-            Ingredient::Victim(Who::OtherRole) => self.node_count() > nodes,
-            Ingredient::On(Who::OtherRole) => false,
+            Ingredient::Victim(NodeRole::Leader) | Ingredient::On(NodeRole::Leader) => has_leader,
+            Ingredient::Victim(NodeRole::OtherRole) => self.node_count() > nodes,
+            Ingredient::On(NodeRole::OtherRole) => false,
             Ingredient::Missed(Missed::Writes | Missed::Snapshot | Missed::Thousands)
-            | Ingredient::Moment(When::CatchUp) => nodes > 1,
+            | Ingredient::Moment(Moment::CatchUp) => nodes > 1,
             Ingredient::Missed(Missed::Election | Missed::Everything) => {
                 has_quorums && has_leader && !facts.in_memory
             }
-            Ingredient::Moment(When::Election) => has_quorums && has_leader,
-            Ingredient::Moment(When::PeerCatchUp) => nodes > 1 && !facts.needs_majority,
-            Ingredient::Procedure(task @ (Task::Resize | Task::Upgrade)) => {
-                rounds.procedures == task.procedure().as_slice()
+            Ingredient::Moment(Moment::Election) => has_quorums && has_leader,
+            Ingredient::Moment(Moment::PeerCatchUp) => nodes > 1 && !facts.needs_majority,
+            Ingredient::Procedure(procedure @ (Procedure::Resize | Procedure::Upgrade)) => {
+                rounds.procedures == [procedure.listed().clone()]
             }
             // Makers describe these only for a cluster of one version and one size.
-            Ingredient::Procedure(Task::Replace | Task::Backup | Task::Promotion)
-                if !rounds.procedures.is_empty() =>
-            {
-                false
-            }
-            Ingredient::Procedure(Task::Replace)
+            Ingredient::Procedure(
+                Procedure::Replace | Procedure::Backup | Procedure::Promotion,
+            ) if !rounds.procedures.is_empty() => false,
+            Ingredient::Procedure(Procedure::Replace)
                 if nodes < 3 || system.steps.changes_by_restart() =>
             {
                 false
             }
-            Ingredient::Procedure(Task::Promotion) if nodes < 2 => false,
-            Ingredient::Procedure(Task::Backup)
+            Ingredient::Procedure(Procedure::Promotion) if nodes < 2 => false,
+            Ingredient::Procedure(Procedure::Backup)
                 if system.steps.shard.is_some() || !self.is_accounted() =>
             {
                 false
             }
-            Ingredient::Procedure(task) => task
-                .procedure()
-                .is_none_or(|one| lacks(system, one).is_none()),
-            Ingredient::Fault(Blow::StalledDisk) => !facts.in_memory,
-            Ingredient::Fault(blow)
-                if blow.kind().is_some_and(|kind| kind.nature().needs_peers) =>
+            Ingredient::Procedure(procedure) => lacks(system, procedure).is_none(),
+            Ingredient::Fault(Fault::StalledDisk) => !facts.in_memory,
+            Ingredient::Fault(fault)
+                if fault.kind().is_some_and(|kind| kind.nature().needs_peers) =>
             {
                 self.node_count() > 1
             }
@@ -135,11 +149,14 @@ impl Scenario {
 
     /// What is drawn: of the harsh faults only those that the file declares, and that of `by`.
     pub(crate) fn menu(&self) -> Option<Menu> {
-        let (mut menu, rounds, system) =
-            (self.possible()?, self.rounds()?, self.system.described()?);
+        let (mut menu, rounds, system) = (
+            self.possible()?,
+            self.random_rounds()?,
+            self.system.described()?,
+        );
         menu.0.retain(|one| {
             let is_allowed = kind_of(one)
-                .filter(|kind| HARSH.contains(kind) && *kind != rounds.by.kind())
+                .filter(|kind| HARSH.contains(kind) && Some(*kind) != rounds.by().kind())
                 .is_none_or(|kind| match one {
                     Ingredient::Fault(_) if self.data_count() > 1 => {
                         system.survives_on_one(kind.row().name)
@@ -164,7 +181,7 @@ impl Scenario {
     pub(crate) fn draw_rounds(&mut self, rng: &mut ChaCha8Rng) {
         if let Some((mut menu, rounds)) = self
             .menu()
-            .zip(self.rounds_mut())
+            .zip(self.random_rounds_mut())
             .filter(|(_, rounds)| rounds.round.is_empty())
         {
             // The first round measures how long a failover takes, which times the faults of the others.
@@ -172,8 +189,8 @@ impl Scenario {
             for _ in 0..OF_ONE_CLUSTER {
                 let round = first.take().as_ref().unwrap_or(&menu).draw(rng);
                 // A new member has no past, so a cluster that replaced them all the time would never get old.
-                if round.procedure == Task::Replace {
-                    menu.0.remove(&Ingredient::Procedure(Task::Replace));
+                if round.procedure == Procedure::Replace {
+                    menu.0.remove(&Ingredient::Procedure(Procedure::Replace));
                 }
                 // It costs as much as five other rounds.
                 if round.missed == Missed::Thousands {
@@ -188,7 +205,7 @@ impl Scenario {
     pub(crate) fn has_only_untraced_rounds(&self) -> bool {
         let is_traced = |one: Ingredient| names(&one).iter().any(|name| TRACED.contains(&&**name));
         self.faults.len() == 1
-            && self.rounds().is_some_and(|all| {
+            && self.random_rounds().is_some_and(|all| {
                 !all.round
                     .iter()
                     .flat_map(|round| round.values())
@@ -208,7 +225,7 @@ impl Scenario {
     }
 
     pub(super) fn validate_rounds(&self) -> Result<(), String> {
-        let Some((menu, rounds)) = self.possible().zip(self.rounds()) else {
+        let Some((menu, rounds)) = self.possible().zip(self.random_rounds()) else {
             return Ok(());
         };
         if let Some(word) = rounds
@@ -227,40 +244,53 @@ impl Scenario {
 }
 
 fn all(system: &SystemFile) -> Vec<Ingredient> {
-    let tasks = [
-        Task::None,
-        Task::Replace,
-        Task::Backup,
-        Task::Promotion,
-        Task::Resize,
-        Task::Upgrade,
+    let procedures = [
+        Procedure::None,
+        Procedure::Replace,
+        Procedure::Backup,
+        Procedure::Promotion,
+        Procedure::Resize,
+        Procedure::Upgrade,
     ]
     .into_iter()
-    .chain(system.operations.actions.keys().cloned().map(Task::Action));
-    [
-        &Vec::from_iter(tasks.map(Ingredient::Procedure))[..],
-        &[false, true].map(Ingredient::Thrice),
-        &[false, true].map(Ingredient::Spread),
-        &Pressure::ALL.map(Ingredient::Load),
-        &Who::ALL.map(Ingredient::Victim),
-        &Missed::ALL.map(Ingredient::Missed),
-        &Who::ALL.map(Ingredient::On),
-        &Blow::ALL.map(Ingredient::Fault),
-        &When::ALL.map(Ingredient::Moment),
-        &Length::ALL.map(Ingredient::Length),
-        &Aftermath::ALL.map(Ingredient::Aftermath),
-    ]
-    .concat()
+    .chain(
+        system
+            .operations
+            .actions
+            .keys()
+            .cloned()
+            .map(Procedure::Action),
+    );
+    let loads = [
+        Load::Steady,
+        Load::Burst,
+        Load::Trickle,
+        Load::Quiet,
+        Load::Large,
+        Load::Drain,
+    ];
+    (procedures.map(Ingredient::Procedure))
+        .chain([false, true].map(Ingredient::Thrice))
+        .chain([false, true].map(Ingredient::Spread))
+        .chain(loads.map(Ingredient::Load))
+        .chain(NodeRole::DRAWN.iter().copied().map(Ingredient::Victim))
+        .chain(Missed::DRAWN.iter().copied().map(Ingredient::Missed))
+        .chain(NodeRole::DRAWN.iter().copied().map(Ingredient::On))
+        .chain(Fault::DRAWN.iter().copied().map(Ingredient::Fault))
+        .chain(Moment::DRAWN.iter().copied().map(Ingredient::Moment))
+        .chain(Length::DRAWN.iter().copied().map(Ingredient::Length))
+        .chain(Aftermath::DRAWN.iter().copied().map(Ingredient::Aftermath))
+        .collect()
 }
 
 /// The fault that it brings.
 fn kind_of(one: &Ingredient) -> Option<Kind> {
     match one {
-        Ingredient::Fault(blow) => blow.kind(),
-        Ingredient::Moment(When::Start)
+        Ingredient::Fault(fault) => fault.kind(),
+        Ingredient::Moment(Moment::Start)
         | Ingredient::Missed(Missed::Election | Missed::Everything)
         | Ingredient::Aftermath(Aftermath::RestartVictim | Aftermath::KillAll) => Some(Kind::Kill),
-        Ingredient::Moment(When::Election)
+        Ingredient::Moment(Moment::Election)
         | Ingredient::Missed(Missed::Writes | Missed::Snapshot | Missed::Thousands)
         | Ingredient::Aftermath(Aftermath::VictimServes) => Some(Kind::Partition),
         Ingredient::Aftermath(Aftermath::StopAll) => Some(Kind::Stop),
@@ -271,12 +301,12 @@ fn kind_of(one: &Ingredient) -> Option<Kind> {
 
 fn names(one: &Ingredient) -> Vec<String> {
     let groups: &[&str] = match one {
-        Ingredient::Procedure(Task::None) => return Vec::new(),
+        Ingredient::Procedure(Procedure::None) => return Vec::new(),
         Ingredient::Spread(true) => &["spread"],
-        Ingredient::Procedure(Task::Action(_)) => &["operations", "actions", "action"],
+        Ingredient::Procedure(Procedure::Action(_)) => &["operations", "actions", "action"],
         Ingredient::Procedure(_) => &["operations"],
         Ingredient::Missed(Missed::Election | Missed::Everything) => &["partition"],
-        Ingredient::Fault(blow) if blow.is_at_call() => &["crashes"],
+        Ingredient::Fault(fault) if fault.is_at_call() => &["crashes"],
         _ => &[],
     };
     groups

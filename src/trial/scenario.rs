@@ -240,7 +240,7 @@ impl Scenario {
             Subject::Described(system) => {
                 let (data, spare) = (
                     self.data_count(),
-                    self.operations().map_or(0, |all| all.spare()),
+                    self.rounds().map_or(0, |all| all.spare()),
                 );
                 directory.roster.spare.set(spare);
                 directory
@@ -256,7 +256,7 @@ impl Scenario {
                     directory,
                 )?;
                 if let Some((all, processes)) = self
-                    .operations()
+                    .rounds()
                     .filter(|all| all.upgrades())
                     .zip(built.db.processes())
                 {

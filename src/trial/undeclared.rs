@@ -6,9 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::Scenario;
 use super::situation::Situation;
-use crate::nemesis::effects::crashes::{Harm, Moment};
-use crate::nemesis::effects::operations::Procedure;
-use crate::nemesis::effects::rounds::Aftermath;
 use crate::nemesis::effects::{Effect, Kind};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::target::Target;
@@ -77,16 +74,16 @@ impl Scenario {
         let system = self.system.described().filter(|_| policy.is_chosen())?;
         let is_new = |size: &u8| {
             policy.is_of_set
-                && match self.operations() {
-                    Some(_) => *size == 1 && system.nodes != Some(1),
-                    None => *size == 5 && system.nodes.unwrap_or(3) < 5,
+                && match self.runs_procedures() {
+                    true => *size == 1 && system.nodes != Some(1),
+                    false => *size == 5 && system.nodes.unwrap_or(3) < 5,
                 }
                 && !system.explore.nodes.contains(size)
                 && system.roles.is_empty()
         };
         let fault = self.faults.iter().find(|fault| self.is_undeclared(fault));
         fault
-            .map(|fault| Unpromised::Fault(fault.effect.harm()))
+            .map(|fault| Unpromised::Fault(fault.effect.harshest()))
             .or(self
                 .lab_size()
                 .filter(|_| self.can_resize())
@@ -95,7 +92,7 @@ impl Scenario {
     }
 
     fn is_undeclared(&self, fault: &Fault) -> bool {
-        let kind = fault.effect.harm();
+        let kind = fault.effect.harshest();
         let hits_one = self.data_count() > 1
             && matches!(
                 fault.target,
@@ -123,50 +120,25 @@ impl Scenario {
     /// The same run with a mild fault in place of each of these harsh ones.
     pub(crate) fn milder(&self, is_replaced: impl Fn(&Fault) -> bool) -> Self {
         let mut control = self.clone();
-        for fault in &mut control.faults {
-            match &mut fault.effect.clone() {
-                _ if !is_replaced(fault) => {}
-                Effect::Clock(clock) => fault.effect = Effect::Clock(clock.right()),
-                Effect::Operations(all) => {
-                    replace(&mut all.procedures, Procedure::Damage, Procedure::Restart);
-                    fault.effect = Effect::Operations(all.clone());
-                }
-                Effect::Rounds(rounds) => {
-                    let by = std::mem::take(&mut rounds.0.by);
-                    for round in &mut rounds.0.round {
-                        if round.fault.harm() == Some(by) {
-                            round.fault = round.fault.as_kill();
-                        }
-                        if by == Harm::PowerLoss && round.aftermath == Aftermath::PowerOffAll {
-                            round.aftermath = Aftermath::KillAll;
-                        }
-                    }
-                    fault.effect = Effect::Rounds(rounds.clone());
-                }
-                Effect::Crashes(crashes) => {
-                    crashes.by = Harm::Kill;
-                    replace(&mut crashes.during, Moment::TornWrite, Moment::Load);
-                    fault.effect = Effect::Crashes(crashes.clone());
-                }
-                _ => {
-                    fault.effect = Effect::Kill(Default::default());
-                    if self.services().all.len() > self.node_count() {
-                        fault.effect.default_to(ALL);
-                    }
+        for fault in control.faults.iter_mut().filter(|fault| is_replaced(fault)) {
+            if let Some(rounds) = fault.effect.rounds_mut() {
+                rounds.soften();
+            } else if let Effect::Clock(clock) = &fault.effect {
+                fault.effect = Effect::Clock(clock.right());
+            } else {
+                fault.effect = Effect::Kill(Default::default());
+                if self.services().all.len() > self.node_count() {
+                    fault.effect.default_to(ALL);
                 }
             }
         }
-        replace(
-            &mut control.reach,
-            Situation::PowerLoss,
-            Situation::AllKilled,
-        );
+        for situation in control
+            .reach
+            .iter_mut()
+            .filter(|one| **one == Situation::PowerLoss)
+        {
+            *situation = Situation::AllKilled;
+        }
         control
-    }
-}
-
-fn replace<T: Copy + PartialEq>(list: &mut [T], old: T, new: T) {
-    for one in list.iter_mut().filter(|one| **one == old) {
-        *one = new;
     }
 }

@@ -210,8 +210,18 @@ fn a_kill_of_all_members_is_one_of_all_nodes_while_a_node_has_left() {
         "recovery = '8s', claims = ['no-lost-writes'], except-after.no-lost-writes = 'kill:all',";
     let mut changes = with_members(forgets).to_vec();
     changes.extend([("> 2000", "> 1e9"), ("recovery = '8s',", excepts)]);
-    let parts = ["OBSERVED", "after a kill of all nodes"];
-    run(STORE, &changes, "--only replace-members", 0, &parts);
+    let place = run(STORE, &changes, "--plan --only replace-members", 0, &[]);
+    // The store also forgets after a kill of one node, which its file does not allow.
+    let settings = "system = 'system.toml'\nexpect.no-lost-writes = 'held'\nload = { workload = 'register', rate = 60, writes-per-key = 2, time = '5m', until-recovered = true }";
+    let fault = "kind = 'operations', target = 'random', at = '1s', procedures = ['replace'], under = ['outage'], quorum = false, time = '1s'";
+    place.file(
+        "t.toml",
+        &crate::support::program::trial(settings, &[fault]),
+    );
+    let said =
+        crate::support::program::output(0, place.command("run t.toml").envs(std::env::vars()));
+    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    crate::support::program::has(&said, &["OBSERVED", "after a kill of all nodes"]);
 }
 
 #[test]

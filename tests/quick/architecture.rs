@@ -329,3 +329,43 @@ fn only_the_question_and_what_comes_with_schism_give_consent() {
     ];
     assert_eq!(files, allowed.map(|file| root().join(file)));
 }
+
+#[test]
+fn verdicts_and_accounts_import_no_renderer() {
+    let mut files = vec![root().join("src/report/verdict.rs")];
+    for folder in ["verdict", "account"] {
+        rust_files(&root().join("src/report").join(folder), &mut files);
+    }
+    for file in files {
+        let text = code(&file);
+        let imports = [named(&text, "crate::report", 1), named(&text, "super", 1)];
+        for renderer in ["html", "terminal", "markdown", "junit", "csv"] {
+            let uses = imports.iter().any(|all| all.contains(renderer));
+            assert!(!uses, "{} imports {renderer}", file.display());
+        }
+    }
+}
+
+#[test]
+fn no_function_of_the_rounds_exceeds_70_lines_and_no_source_touches_a_host() {
+    let mut files = Vec::new();
+    rust_files(&root().join("src/nemesis/rounds"), &mut files);
+    for file in files {
+        let text = fs::read_to_string(&file).unwrap();
+        let lines = Vec::from_iter(text.lines());
+        let is_head = |line: &str| line.split(' ').any(|word| word == "fn") && !line.ends_with(';');
+        for (at, head) in lines.iter().enumerate().filter(|(_, line)| is_head(line)) {
+            let end = format!("{}}}", &head[..head.len() - head.trim_start().len()]);
+            let length = lines[at..].iter().take_while(|line| **line != end).count() + 1;
+            assert!(length <= 70, "{}: {head}", file.display());
+        }
+        let is_source = file
+            .parent()
+            .is_some_and(|folder| folder.ends_with("sources"));
+        assert!(
+            !(is_source && (text.contains("async") || text.contains("crate::hosts"))),
+            "{}",
+            file.display()
+        );
+    }
+}

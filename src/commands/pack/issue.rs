@@ -1,7 +1,7 @@
 //! The bug report of an archive, in Markdown. What a server or a user wrote stands in code blocks.
 
 use crate::hosts::disks::DISKS;
-use crate::nemesis::effects::operations::Procedure;
+use crate::nemesis::rounds::Procedure;
 use crate::report::account::Account;
 use crate::report::escape::one_line;
 use crate::report::recorded::Recorded;
@@ -126,7 +126,10 @@ fn counterexample(run: &Recorded) -> String {
 
 /// All that an operator did, and the commands. An earlier step may be the cause.
 fn procedures(run: &Recorded, plan: &Scenario) -> Option<String> {
-    let (operations, system) = plan.operations().zip(plan.system.described())?;
+    let (operations, system) = plan
+        .rounds()
+        .filter(|_| plan.runs_procedures())
+        .zip(plan.system.described())?;
     let tally = Observed::of(&run.calls)?.seen.at_points?;
     let told = tally.story.iter().map(|one| {
         let seconds = one.at_ms as f64 / 1e3;
@@ -146,7 +149,7 @@ fn procedures(run: &Recorded, plan: &Scenario) -> Option<String> {
                 .map(|command| format!("The step `{name}`:\n\n{}", block(command))),
         );
     }
-    if operations.has(Procedure::Actions) {
+    if operations.has(&Procedure::Actions) {
         for (name, command) in &system.operations.actions {
             text += &(prose(&format!("The action {name}:")) + &block(command));
         }
@@ -172,12 +175,7 @@ fn set_up(run: &Recorded, plan: &Scenario) -> String {
     );
     text.extend(plan.faults.iter().take(6).map(|fault| {
         let mut keys = settings::to_data(fault);
-        // The procedures show which crashes there were.
-        let noise = match fault.effect.operations() {
-            Some(_) => "by",
-            None => "tried",
-        };
-        keys.as_object_mut().map(|keys| keys.remove(noise));
+        keys.as_object_mut().map(|keys| keys.remove("tried"));
         format!("fault: {keys}\n")
     }));
     let roles = plan

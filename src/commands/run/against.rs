@@ -153,10 +153,7 @@ pub(super) fn run(
     let mut plans = [plan.clone(), plan];
     options::choose(&args.against, &mut plans[1])?;
     check_sides(&plans, console)?;
-    let point = verdict
-        .exposure()
-        .crash
-        .and_then(|crash| Some(crash.during.name(&crash.at?.point, 1)));
+    let point = verdict.exposure().crash.and_then(|crash| crash.covered());
     let deadline = Instant::now() + args.time.unwrap_or(TIME);
     image::equip_clients(&mut plans, &args.images, console.consent()?, console.stderr)?;
     let mut rates = [Rate::default(); 2];

@@ -80,7 +80,7 @@ pub(super) fn run(directory: &Path, args: &RunArgs, console: &Console) -> Result
         )));
     };
     // After an upgrade the new version is to read them.
-    let options = plans[0].operations().map(|all| all.options.clone());
+    let options = plans[0].rounds().map(|all| all.options.clone());
     plans[0]
         .choose(options.unwrap_or_default())
         .map_err(Refused::usage)?;

@@ -130,7 +130,7 @@ pub(super) fn all(
             };
             let time = Duration::from_millis(whole.total(Metric::LoadMs).unsigned_abs());
             let mut shrunk = None;
-            if is_search || plan.rounds().is_some() {
+            if is_search || plan.random_rounds().is_some() {
                 (causes.smallest, shrunk) = shrink(
                     repeater,
                     plan,
@@ -143,7 +143,7 @@ pub(super) fn all(
             // A whole cluster's rounds would not end in time.
             let plan = shrunk
                 .as_ref()
-                .filter(|_| plan.rounds().is_some())
+                .filter(|_| plan.random_rounds().is_some())
                 .unwrap_or(plan);
             causes.variants = measure(repeater, (plan, time), (&signature, &place), deadline)?;
             let boot = format!(

@@ -2,20 +2,19 @@
 
 pub(crate) mod clock;
 pub(crate) mod command;
-pub(crate) mod crashes;
 pub(crate) mod damage;
 pub(crate) mod disk;
 mod failover;
 mod hold;
 pub(crate) mod network;
-pub(crate) mod operations;
 pub(crate) mod process;
-pub(crate) mod rounds;
+mod rounds;
 mod script;
 
 use checkers::faults::{FAULTS, FaultKind};
 use checkers::history::Value;
 use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::backend::Proof;
@@ -24,10 +23,15 @@ use crate::settings;
 use crate::systems::description::Permission;
 
 /// A kind of fault.
-trait Injection {
+trait Injection: DeserializeOwned {
     /// Its name, what the history calls its end, and its line in `schism list faults`.
     const ROW: &'static Row;
     const NATURE: Nature;
+
+    /// Returns the keys of a `[[fault]]` that are its own.
+    fn keys() -> &'static [&'static str] {
+        settings::keys::<Self>()
+    }
 
     /// Checks its parameters.
     fn validate(&self) -> Result<(), String> {
@@ -176,7 +180,7 @@ macro_rules! effects {
 
             /// The keys of a `[[fault]]` that are its own.
             pub(crate) fn keys(self) -> &'static [&'static str] {
-                match self { $(Self::$name => settings::keys::<$kind>(),)* }
+                match self { $(Self::$name => <$kind>::keys(),)* }
             }
         }
 
@@ -208,7 +212,7 @@ effects! {
     Action(command::Action),
     Clock(clock::Clock),
     Command(command::Command),
-    Crashes(crashes::Crashes),
+    Crashes(rounds::CrashPoints),
     Damage(damage::Damage),
     DiskError(disk::Error),
     DiskFull(disk::Full),
@@ -220,13 +224,13 @@ effects! {
     Kill(process::Kill),
     Leave(process::Leave),
     Loss(network::Loss),
-    Operations(operations::Operations),
+    Operations(rounds::Procedures),
     Pause(process::Pause),
     Partition(network::Partition),
     PowerLoss(disk::PowerLoss),
     Repeat(network::Repeat),
     Reset(network::Reset),
-    Rounds(rounds::Rounds),
+    Rounds(rounds::Random),
     Slow(network::Delay),
     Stop(process::Stop),
     Throttle(network::Throttle),

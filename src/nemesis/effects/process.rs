@@ -212,10 +212,10 @@ impl Effect {
     pub(crate) fn options(&self) -> Options {
         match self {
             Self::Kill(Kill { options, .. }) | Self::Stop(Stop { options, .. }) => options.clone(),
-            Self::Operations(operations) | Self::Rounds(super::rounds::Rounds(operations)) => {
-                operations.options.clone()
-            }
-            _ => Options::new(),
+            _ => self
+                .rounds()
+                .map(|all| all.options.clone())
+                .unwrap_or_default(),
         }
     }
 }

@@ -14,8 +14,8 @@ use crate::hosts::remote::on_all;
 use crate::nemesis::addresses;
 use crate::nemesis::backend::{Failure, Partition, Spot};
 use crate::nemesis::effects::Effect;
-use crate::nemesis::effects::crashes::Tally;
 use crate::nemesis::net::Cut;
+use crate::nemesis::rounds::Tally;
 use crate::nemesis::servers::Servers;
 
 impl Servers for OnHosts {
@@ -135,7 +135,7 @@ impl Servers for OnHosts {
     }
 
     async fn may_exit(&self, spot: Spot<'_>) {
-        let site = self.site(Some(&Effect::Crashes(Default::default())), spot);
+        let site = self.site(Some(&Effect::PowerLoss(Default::default())), spot);
         site.excuse().await;
         ask_all(&site.parts, |part| self.witness.note_fatal_line(*part)).await;
         site.excuse_for_good();

@@ -63,7 +63,7 @@ impl<B: Backend> Life<'_, B> {
 
     /// The groups among whose nodes the target is chosen.
     fn groups(&self, target: &Target) -> Vec<Vec<usize>> {
-        let (layout, fault) = (&self.shared.layout, self.fault);
+        let (layout, fault) = (&self.shared.layout, &self.fault);
         if let Some(nodes) = self.other_role().and_then(|role| layout.role(role)) {
             return vec![nodes.to_vec()];
         }

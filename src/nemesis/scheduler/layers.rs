@@ -15,33 +15,23 @@ use crate::nemesis::effects::network::{self, Direction};
 use crate::nemesis::effects::{Effect, Outage, Overlap};
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::partition::{Grudge, sides};
+use crate::nemesis::rounds::{Load, play_all};
 use crate::nemesis::servers::Servers;
 use crate::nemesis::target::Target;
 
 impl<B: Backend> Life<'_, B> {
     pub(super) async fn inject(&self) -> Result<Record, Failure> {
-        if let Some(crashes) = self.fault.effect.crashes() {
-            return Box::pin(self.crashes(crashes)).await;
+        if let Some(settings) = self.fault.effect.rounds() {
+            return Box::pin(play_all(self, settings)).await;
         }
-        if let Some(operations) = self.fault.effect.operations() {
-            return Box::pin(self.operations(operations)).await;
-        }
-        let steering = &self.shared.directory.steering;
-        if matches!(self.fault.effect, Effect::Partition(_)) && steering.cut_off_only_reads.is_on()
+        let directory = &self.shared.directory;
+        let mut _rest = None;
+        if matches!(self.fault.effect, Effect::Partition(_)) && directory.cut_off_only_reads.is_on()
         {
             // No write is pending at the cut.
-            return steering
-                .rests
-                .during(async {
-                    self.board.sleep(self.shared.timeout / 3).await;
-                    Box::pin(self.inject_now()).await
-                })
-                .await;
+            _rest = Some(directory.steering.request(Load::Rest));
+            self.board.sleep(self.shared.timeout / 3).await;
         }
-        self.inject_now().await
-    }
-
-    async fn inject_now(&self) -> Result<Record, Failure> {
         let (target, chosen) = self.choose().await?;
         let effect = &self.fault.effect;
         let reboots = self.board.change(|state| {

@@ -1,5 +1,6 @@
 //! One occurrence of a fault, from its start to its end.
 
+use std::borrow::Cow;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,20 +23,20 @@ use crate::nemesis::timetable::{Occurrence, Step};
 /// A fault on hosts that starts within this time of its plan also ends as planned.
 const ON_TIME: Duration = Duration::from_millis(100);
 
-pub(super) struct Life<'a, B> {
+pub(in crate::nemesis) struct Life<'a, B> {
     pub shared: &'a Shared,
     pub board: &'a Board,
     pub backend: &'a B,
-    pub fault: &'a Fault,
+    pub fault: Cow<'a, Fault>,
     pub id: usize,
     pub entry: usize,
-    pub fired: Option<Fired>,
+    pub(super) fired: Option<Fired>,
     /// The nodes that it hit.
     pub nodes: RefCell<Vec<usize>>,
     /// When `heal-when` ended it.
     pub paced_end: Cell<Option<Duration>>,
     /// Whether a node that does not start again is left to the fault that this one is a part of.
-    pub may_stay_down: bool,
+    pub(super) may_stay_down: bool,
     pub has_stayed_down: Cell<bool>,
     pub has_missed: Cell<bool>,
     at: Duration,
@@ -68,7 +69,7 @@ impl<'a, B: Backend> Life<'a, B> {
             shared,
             board,
             backend,
-            fault,
+            fault: Cow::Borrowed(fault),
             id,
             entry,
             fired,
@@ -79,6 +80,38 @@ impl<'a, B: Backend> Life<'a, B> {
             has_missed: Cell::default(),
             at,
         }
+    }
+
+    /// Injects a fault that is a part of this one, on these nodes and at once. `entry` is the position of its template.
+    pub(in crate::nemesis) async fn begin_part(
+        &self,
+        (entry, fault): (usize, Fault),
+        nodes: Vec<usize>,
+        by: String,
+    ) -> Self {
+        let (id, at) = (self.shared.last_id.get() + 1, self.board.now());
+        self.shared.last_id.set(id);
+        let fired = Some(Fired { at, nodes, by });
+        let part = Self {
+            may_stay_down: fault.effect.nature().outage == Outage::Down,
+            fault: Cow::Owned(fault),
+            ..Self::new(
+                self.shared,
+                self.backend,
+                Occurrence { id, entry, at },
+                fired,
+            )
+        };
+        Box::pin(part.take(Step::Start, at)).await;
+        part
+    }
+
+    /// Undoes a fault that is a part of another one.
+    pub(in crate::nemesis) async fn end_part(&self) {
+        let now = self.board.now();
+        self.paced_end.set(Some(now));
+        Box::pin(self.take(Step::End, now)).await;
+        Box::pin(self.finish()).await;
     }
 
     pub(super) async fn run(&self) {
@@ -349,14 +382,14 @@ impl<'a, B: Backend> Life<'a, B> {
         }
     }
 
-    pub(super) fn names(&self, nodes: &[usize]) -> Vec<Arc<str>> {
+    pub(in crate::nemesis) fn names(&self, nodes: &[usize]) -> Vec<Arc<str>> {
         nodes
             .iter()
             .map(|node| Arc::clone(&self.backend.names()[*node]))
             .collect()
     }
 
-    pub(super) fn spot(&self, node: usize, role: Role) -> Spot<'a> {
+    pub(in crate::nemesis) fn spot(&self, node: usize, role: Role) -> Spot<'a> {
         Spot {
             board: self.board,
             id: self.id,
@@ -400,7 +433,7 @@ impl<'a, B: Backend> Life<'a, B> {
     }
 
     /// A time of the load, in milliseconds since the run began.
-    pub(super) fn stamp(&self, time: Duration) -> u64 {
+    pub(in crate::nemesis) fn stamp(&self, time: Duration) -> u64 {
         u64::try_from(self.shared.origin.get().saturating_add(time).as_millis()).unwrap_or(u64::MAX)
     }
 }

@@ -40,7 +40,6 @@
 //! 9. Faults never wait for each other in a cycle, so the load and the healing end.
 
 mod choice;
-pub(crate) mod crashes;
 mod layers;
 mod life;
 mod pacing;
@@ -65,7 +64,8 @@ use rand::rngs::ChaCha8Rng;
 use tokio::sync::Notify;
 use workloads::generator::Invocation;
 
-use self::life::Life;
+pub(super) use self::life::Life;
+pub(super) use self::pacing::WRITES;
 use self::record::Record;
 use self::warm_up::WarmUp;
 use super::NemesisError;
@@ -73,6 +73,7 @@ use super::backend::{Backend, Failure};
 use super::board::Board;
 use super::effects::Effect;
 use super::fault::Fault;
+use super::rounds;
 use super::timetable::{self, Occurrence};
 use crate::systems::layout::Layout;
 use crate::systems::routing::Directory;
@@ -126,44 +127,43 @@ pub(crate) struct Stepped {
 }
 
 /// What the tasks know.
-struct Shared {
-    board: Board,
-    layout: Layout,
-    faults: Vec<Fault>,
+pub(super) struct Shared {
+    pub board: Board,
+    pub layout: Layout,
+    pub faults: Vec<Fault>,
     occurrences: Vec<Occurrence>,
     /// When the times of the plan begin, on the run's clock. A warm-up moves it.
     origin: Cell<Duration>,
-    survives_power_loss: bool,
-    clock: Clock,
-    majority_bound: Option<Duration>,
-    load: Duration,
+    pub survives_power_loss: bool,
+    pub clock: Clock,
+    pub majority_bound: Option<Duration>,
+    pub load: Duration,
     may_overrun: bool,
-    replicas_agree: bool,
+    pub replicas_agree: bool,
     deadline: Duration,
     ends_after_faults: bool,
-    recovery: Duration,
-    timeout: Duration,
+    pub recovery: Duration,
+    pub timeout: Duration,
     /// Whether a fault waits until the nodes have recovered from those planned to end before it.
     awaits_recovery: bool,
-    rng: RefCell<ChaCha8Rng>,
+    pub rng: RefCell<ChaCha8Rng>,
     /// The last node whose turn it was.
     turn: Cell<Option<usize>>,
-    last_id: Cell<usize>,
+    pub last_id: Cell<usize>,
     /// How many triggers may still fire.
     armed: Cell<usize>,
     /// Whether a promotion, or a fault at a step, is under way. There is one at a time.
     is_operating: Cell<bool>,
-    directory: Arc<Directory>,
-    audit: Arc<crashes::Audit>,
+    pub directory: Arc<Directory>,
     /// Whether a node has refused to start after a crash.
-    has_lost_node: Cell<bool>,
+    pub has_lost_node: Cell<bool>,
     stepped: RefCell<Stepped>,
     /// What was healed after the load, by the name of its end.
     healed: RefCell<BTreeMap<&'static str, Healed>>,
 }
 
 impl Shared {
-    fn limit(&self) -> Duration {
+    pub(super) fn limit(&self) -> Duration {
         let failovers = self.faults.iter().filter_map(|fault| match &fault.effect {
             Effect::Failover(failover) => Some(failover.timeout() + OVERRUN / 4),
             _ => None,
@@ -272,10 +272,9 @@ impl Scheduler {
             is_operating: Cell::default(),
             stepped: RefCell::default(),
             healed: RefCell::default(),
-            faults: [&faults[..], &crashes::parts(&faults, load)].concat(),
+            faults: [&faults[..], &rounds::templates(&faults, load + OVERRUN)].concat(),
             occurrences,
             directory,
-            audit: Arc::default(),
             has_lost_node: Cell::default(),
         });
         let tasks = triggered.into_iter().map(|entry| -> Task {
@@ -329,9 +328,9 @@ impl Scheduler {
         let cut_off = state.cut_off();
         shared.directory.cut_off(&cut_off);
         if stepped.has_ordered {
-            shared.directory.steering.has_news.set(true);
+            shared.directory.steering.event.set(true);
         }
-        shared.directory.steering.has_faults.set(
+        shared.directory.has_faults.set(
             state.faults.values().any(|live| live.partition.is_some())
                 || state.nodes.iter().any(|node| !node.layers.is_empty())
                 || shared.directory.roster.is_changing(),
@@ -352,10 +351,6 @@ impl Scheduler {
             state.alarm.unwrap_or(Duration::MAX)
         };
         stepped
-    }
-
-    pub(crate) fn audit(&self) -> Arc<crashes::Audit> {
-        Arc::clone(&self.shared.audit)
     }
 
     pub(crate) fn has_lost_node(&self) -> bool {

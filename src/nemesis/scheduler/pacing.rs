@@ -14,7 +14,7 @@ use crate::nemesis::effects::{Effect, Outage};
 use crate::nemesis::fault::{Fault, Trigger};
 
 /// The number of acknowledged writes that shows that a cluster works.
-pub(super) const WRITES: usize = 10;
+pub(in crate::nemesis) const WRITES: usize = 10;
 /// How long a load that ends after its faults waits for the trigger of the last one.
 const IDLE: Duration = Duration::from_secs(1);
 /// How long clients may take to find the new primary after a failover. Drivers look for it every 10 s.
@@ -30,7 +30,7 @@ impl Scheduler {
             triggers.any(|trigger| {
                 matches!(trigger, Trigger::WritesDuring(_) | Trigger::WritesAfter(_))
             }) || matches!(fault.effect, Effect::Failover(_))
-                || fault.effect.is_directed()
+                || fault.effect.rounds().is_some()
         };
         self.warm_up.is_some()
             || self.shared.ends_after_faults
@@ -69,7 +69,7 @@ impl Scheduler {
 
 impl State {
     /// How many writes other nodes have acknowledged. Under multi-leader replication a partitioned node takes writes too.
-    pub(super) fn missed_by(&self, nodes: &[usize]) -> usize {
+    pub(in crate::nemesis) fn missed_by(&self, nodes: &[usize]) -> usize {
         self.acknowledged
             - nodes
                 .iter()
@@ -94,12 +94,22 @@ impl State {
     }
 
     /// Whether each of these shards has acknowledged writes since the given time, at nodes other than the given ones.
-    pub(super) fn has_writes(&self, shards: &[usize], since: Duration, except: &[usize]) -> bool {
+    pub(in crate::nemesis) fn has_writes(
+        &self,
+        shards: &[usize],
+        since: Duration,
+        except: &[usize],
+    ) -> bool {
         (shards.iter()).all(|shard| self.writes_since(*shard, since, except) >= WRITES)
     }
 
     /// It counts at most [`WRITES`] of each node.
-    pub(super) fn writes_since(&self, wanted: usize, since: Duration, except: &[usize]) -> usize {
+    pub(in crate::nemesis) fn writes_since(
+        &self,
+        wanted: usize,
+        since: Duration,
+        except: &[usize],
+    ) -> usize {
         let others = self.writes.iter().filter(|((shard, node), _)| {
             *shard == wanted && node.is_none_or(|node| !except.contains(&node))
         });

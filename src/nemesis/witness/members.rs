@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{SILENCE, Seen, Witness, held};
 use crate::hosts::remote::ask_all;
-use crate::nemesis::effects::operations::Results;
+use crate::nemesis::rounds::Results;
 
 impl Witness {
     /// Begins to observe a node that has just joined.

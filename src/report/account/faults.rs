@@ -8,14 +8,14 @@ use super::Step;
 use super::cause::{Cause, Group, Kind};
 use super::operations::Operation;
 use super::shape::Shape;
-use crate::nemesis::effects::crashes::Crash;
+use crate::nemesis::rounds::Crash;
 use crate::trial::evidence::Observed;
 
 use crate::nemesis::narration::narrate;
-use crate::report::html::leaders::{Lead, leads};
-use crate::report::html::windows::{Window, single_faults};
+use crate::report::leaders::{Lead, leads};
 use crate::report::recorded::{Recorded, nodes};
 use crate::report::verdict::RunVerdict;
+use crate::report::windows::{Window, single_faults};
 use crate::systems::clients::ANY_NODE;
 use crate::systems::layout::Layout;
 
@@ -158,7 +158,6 @@ impl<'r> Faults<'r> {
         let between = first.began / MS..=last.ended / MS;
         tally.is_some_and(|tally| {
             tally.coverage.elections.is_some()
-                && tally.operations.is_none()
                 && tally.story.iter().any(|step| between.contains(&step.at_ms))
         })
     }

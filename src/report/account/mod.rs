@@ -18,7 +18,7 @@ use self::faults::Faults;
 use self::operations::Operation;
 use self::shape::Shape;
 use self::story::{RECENT, Story};
-use super::html::leaders::Lead;
+use super::leaders::Lead;
 use super::recorded::Recorded;
 use super::verdict::{Finding, RunVerdict, refusals};
 use super::words::capital;

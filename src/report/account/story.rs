@@ -8,7 +8,7 @@ use super::cause::Cause;
 use super::faults::{Faults, MS, began};
 use super::shape::Shape;
 use super::{Step, crashed, failed_starts, logs};
-use crate::nemesis::effects::crashes::Told;
+use crate::nemesis::rounds::Told;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::Finding;
 use crate::trial::claim::Claim;

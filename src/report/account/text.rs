@@ -2,8 +2,8 @@
 
 use super::Account;
 use crate::report::escape::one_line;
+use crate::report::lines::fold;
 use crate::report::recorded::Recorded;
-use crate::report::terminal::fold;
 
 /// One line of at most that width.
 fn cut(text: &str, width: usize) -> String {

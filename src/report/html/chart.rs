@@ -2,7 +2,7 @@
 
 use super::data::Bin;
 use super::markup::Markup;
-use super::windows::Window;
+use crate::report::windows::Window;
 use crate::report::words::{micros, seconds};
 
 const LEFT: f64 = 64.0;

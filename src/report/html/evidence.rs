@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use super::data::{self, Bin};
 use super::markup::{Cell, Markup, code, number, table, text};
-use super::windows::is_fault;
 use super::{Story, chart};
 use crate::report::recorded::number as figure;
 use crate::report::table::thousands;
+use crate::report::windows::is_fault;
 use crate::report::words::{capital, micros, millis, permille, seconds, share};
 
 /// Rows of one table.

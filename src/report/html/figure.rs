@@ -6,11 +6,11 @@ use checkers::calls::Calls;
 use checkers::history::{Kind, Nanos, Value};
 
 use super::markup::Markup;
-use super::windows::Window;
 use crate::report::escape::is_hidden;
 use crate::report::isolation::is_level;
 use crate::report::timeline::{Layout, words};
 use crate::report::verdict::Finding;
+use crate::report::windows::Window;
 use crate::report::words::exact;
 
 /// So many operations are drawn.

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::Story;
 use super::markup::{Long, Markup, Prose, code, table};
-use super::windows::is_fault;
 use crate::report::table::thousands;
+use crate::report::windows::is_fault;
 use crate::report::words::{many, spaced};
 use crate::trial::claim::Claim;
 

@@ -18,7 +18,6 @@ mod evidence;
 mod figure;
 mod findings;
 pub(crate) mod grid;
-pub(super) mod leaders;
 mod ledger;
 pub(crate) mod levels;
 mod markup;
@@ -31,22 +30,19 @@ pub(crate) mod set;
 mod staleness;
 mod transactions;
 pub(crate) mod verdict_of_ci;
-pub(super) mod windows;
 
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
 use self::data::Bin;
-use self::leaders::Lead;
 use self::markup::Markup;
-use self::windows::{Window, single_faults};
 use super::recorded::Recorded;
 use super::verdict::Finding;
 use super::{anomaly, isolation};
+use crate::report::leaders::Lead;
+use crate::report::windows::{Window, single_faults};
 use crate::store::{self, StoreError};
-
-pub(crate) use self::windows::{is_fault, windows};
 
 /// The page's name in the run's directory.
 pub const REPORT: &str = "report.html";
@@ -97,7 +93,7 @@ impl<'r> Story<'r> {
             marks: marks.collect(),
             length,
             bins: data::whole(calls, length + 1),
-            leads: leaders::leads(calls),
+            leads: super::leaders::leads(calls),
             account: super::account::Account::lead(recorded),
         }
     }

@@ -6,13 +6,13 @@ use checkers::Verdict;
 
 use super::Story;
 use super::markup::{Cell, Long, Markup, Prose, table, text};
-use super::windows::is_fault;
 use crate::report::describe::{self, checked, counts};
 use crate::report::isolation;
 use crate::report::metric::Metric;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{ClaimVerdict, Outcomes, RunVerdict, Status};
+use crate::report::windows::is_fault;
 use crate::report::words::{capital, many, seconds, share, spaced};
 use crate::trial::claim::{Claim, Expected};
 

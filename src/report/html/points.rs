@@ -16,10 +16,7 @@ pub(super) fn points_table(runs: &[RunVerdict]) -> Option<Markup> {
                 .is_some_and(|own| own.hit.contains(point))
         }));
         let results = hits.iter().map(|(run, exposure)| {
-            let suspect = exposure
-                .blamed()
-                .as_ref()
-                .and_then(|crash| Some(crash.during.name(&crash.at.as_ref()?.point, 1)));
+            let suspect = exposure.blamed().and_then(|crash| crash.covered());
             match run.word().passes() && !run.has_symptoms() {
                 _ if suspect.as_ref() == Some(point) => (0, "a violation followed"),
                 false => (1, "hit in a trial that did not hold"),

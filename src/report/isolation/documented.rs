@@ -3,8 +3,8 @@
 use checkers::Verdict;
 
 use crate::databases::Documented;
-use crate::report::html::is_fault;
 use crate::report::verdict::RunVerdict;
+use crate::report::windows::is_fault;
 use crate::report::words::spaced;
 
 /// The assessment where no documented level can be compared with the verdict.

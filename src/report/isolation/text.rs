@@ -3,8 +3,8 @@
 use super::transactions::{MAX_TRANSACTIONS, Transaction};
 use crate::report::describe::named;
 use crate::report::escape::one_line;
+use crate::report::lines::fold;
 use crate::report::table::{Charset, plain, render_within};
-use crate::report::terminal::fold;
 use crate::report::timeline::Bar;
 use crate::report::verdict::{Finding, RunVerdict};
 

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::outcome::Symptom;
 use super::{Finding, RunVerdict};
 use crate::nemesis::effects::Kind;
-use crate::nemesis::effects::crashes::Harm;
+use crate::nemesis::rounds::Fault;
 use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::witness::Seen;
 use crate::systems::description::SystemFile;
@@ -278,7 +278,10 @@ impl Run<'_> {
         let tally = self.seen.at_points.as_ref()?;
         tally.first_error_ms.or_else(|| {
             // 0.3.0 recorded only the crash, which followed within a second.
-            let crash = tally.crashes.iter().find(|one| one.by == Harm::DiskError)?;
+            let crash = tally
+                .crashes
+                .iter()
+                .find(|one| one.by == Fault::DiskError)?;
             let id = i64::try_from(crash.fault_id).ok();
             let event = self.faults.iter().find(|fault| fault.id() == id)?;
             Some((event.began / MS).saturating_sub(1000))
@@ -290,7 +293,7 @@ impl Run<'_> {
         tally.filter_map(|all| all.crashes.last()).any(|crash| {
             let id = i64::try_from(crash.fault_id).ok();
             symptom.claim == Claim::NO_CRASH
-                && crash.by == Harm::PowerLoss
+                && crash.by == Fault::PowerLoss
                 && symptom.node.as_ref() == Some(&crash.node)
                 && self.before(symptom).any(|fault| fault.id() == id)
         })

@@ -3,28 +3,27 @@
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use checkers::history::{F, Kind, Op, Value};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use workloads::generator::{Context, Generator, Invocation, Next};
 
-use crate::nemesis::scheduler::crashes::Audit;
+use crate::systems::steering::ReadBack;
 
 /// An audit reads this many of the keys that were changed last, and then older ones, each a sixth older than the one before.
 const NEWEST: usize = 16;
 /// A thorough one also reads this many keys whose last write timed out, out of this many recent ones. Then it reads those that
 /// were found again: a write that one leader has shown must not be missing at the next.
 const TIMED_OUT: (usize, usize) = (24, 128);
-/// After one crash in this many, the keys are written again later, so that short episodes have overwrites too.
-const REOPENED: usize = 4;
+/// After one crash in this many, the keys are written again later, so that short rounds have overwrites too.
+const REOPENED: u32 = 4;
 pub(super) const MOST_SKIPPED: usize = 200;
 
 pub(super) fn sometimes(
     workload: Box<dyn Generator>,
     percent: u8,
-    audit: Arc<Audit>,
+    audit: Arc<ReadBack>,
 ) -> Box<dyn Generator> {
     match percent {
         0 => workload,
@@ -52,9 +51,9 @@ struct Revisit {
     written: Keys,
     /// Those with a write that was not acknowledged, and deleted ones. They get half of the reads.
     doubtful: Keys,
-    audit: Arc<Audit>,
+    audit: Arc<ReadBack>,
     /// The number of the last audit that has begun, and the keys that it has yet to read.
-    audited: usize,
+    audited: u32,
     unread: VecDeque<Value>,
     newest: VecDeque<Value>,
     /// The newest keys at the last crash. They get no writes, which would hide a loss.
@@ -70,7 +69,7 @@ struct Revisit {
 impl Revisit {
     /// The next key of an audit. Some writes go on, since a new leader may need one before it serves reads.
     fn audited_key(&mut self, ctx: &mut Context<'_>) -> Option<Value> {
-        let asked = self.audit.asked.load(Ordering::Relaxed);
+        let asked = self.audit.asked.get();
         if std::mem::replace(&mut self.audited, asked) < asked {
             let ages = std::iter::successors(Some(NEWEST / 2), |age| {
                 Some(age + age / 6 + ctx.rng.random_range(0..2))
@@ -82,15 +81,15 @@ impl Revisit {
                 self.retired.extend(changed.cloned());
             }
             self.unread = self.newest.iter().chain(older).cloned().collect();
-            if self.audit.is_thorough.load(Ordering::Relaxed) {
+            if self.audit.is_thorough.is_on() {
                 let some = (self.timed_out.make_contiguous()).sample(ctx.rng, TIMED_OUT.0);
                 self.unread.extend(self.found.iter().chain(some).cloned());
                 self.unread.make_contiguous().shuffle(ctx.rng);
             }
         }
-        (self.audit.is_reading).store(!self.unread.is_empty(), Ordering::Relaxed);
+        (self.audit.is_reading).set(!self.unread.is_empty());
         if self.unread.is_empty() {
-            self.audit.done.store(asked, Ordering::Relaxed);
+            self.audit.done.set(asked);
             return None;
         }
         let key = self
@@ -203,7 +202,7 @@ mod tests {
     #[test]
     fn keys_written_just_before_a_crash_stay_unwritten_after_three_crashes_of_four() {
         let (audit, rng) = (
-            Arc::new(Audit::default()),
+            Arc::new(ReadBack::default()),
             &mut ChaCha8Rng::seed_from_u64(1),
         );
         let writes = (0..40)
@@ -238,7 +237,7 @@ mod tests {
             if op.f == "write" {
                 written.extend(op.key.and_then(|key| key.as_int()));
                 if written.len() <= 40 && written.len() % 5 == 0 {
-                    audit.asked.fetch_add(1, Ordering::Relaxed);
+                    audit.ask();
                 }
             }
         }
@@ -249,7 +248,7 @@ mod tests {
     #[test]
     fn a_thorough_audit_reads_writes_that_timed_out_and_the_next_reads_those_that_it_found() {
         let (audit, rng) = (
-            Arc::new(Audit::default()),
+            Arc::new(ReadBack::default()),
             &mut ChaCha8Rng::seed_from_u64(1),
         );
         let mut load = sometimes(
@@ -279,12 +278,9 @@ mod tests {
             load.update(ctx, &op(Kind::Info, "write", Some(Value::Int(key))));
         }
         let mut read = |is_thorough| {
-            audit.is_thorough.store(is_thorough, Ordering::Relaxed);
-            let (asked, mut keys) = (
-                audit.asked.fetch_add(1, Ordering::Relaxed) + 1,
-                HashSet::new(),
-            );
-            while audit.done.load(Ordering::Relaxed) < asked {
+            audit.is_thorough.set(is_thorough);
+            let (asked, mut keys) = (audit.ask(), HashSet::new());
+            while audit.done.get() < asked {
                 if let Next::Invoke(_, read) = load.next(ctx) {
                     keys.insert(read.key.clone());
                     load.update(ctx, &op(Kind::Ok, "read", read.key));

@@ -2,16 +2,13 @@
 
 use rand::RngExt;
 
-use std::sync::atomic::Ordering;
-
 use checkers::history::{F, Kind, Nanos, Op};
 use workloads::generator::{Context, Generator, Invocation, Next};
 
 use super::controller::Controller;
 use super::revisit::MOST_SKIPPED;
-use crate::nemesis::effects::operations::Procedure;
-use crate::nemesis::scheduler::crashes::Audit;
-use crate::systems::steering::Steering;
+use crate::systems::routing::Directory;
+use crate::systems::steering::Load;
 use crate::trial::Scenario;
 use crate::trial::load::CasKeys;
 use crate::trial::situation::Situation;
@@ -19,18 +16,17 @@ use crate::trial::situation::Situation;
 const SECOND: Nanos = 1_000_000_000;
 /// Operations a second in a surge. More would only make the history long.
 const SURGE: u32 = 2_000;
-/// An audit may raise a lower rate to this. Its reads are cheap, and a slow server would spend most of an episode on them.
+/// An audit may raise a lower rate to this. Its reads are cheap, and a slow server would spend most of a round on them.
 const AUDIT: u32 = 100;
 /// No event tells of the end of a rest.
 const REST_POLL: Nanos = SECOND / 100;
 
-/// In rounds the rate applies for this long after each event, and then falls by this factor.
+/// In a sparse load the rate applies for this long after each event, and then falls by this factor.
 const EVENTFUL: (Nanos, u32) = (SECOND / 3, 10);
 
 pub(super) struct Steered<'s, G> {
     operations: G,
-    steering: &'s Steering,
-    audit: &'s Audit,
+    directory: &'s Directory,
     controller: &'s mut Controller,
     rate: Option<u32>,
     /// For how long missed operations are made up for. Those of a whole outage would overload a server that has just started.
@@ -40,71 +36,58 @@ pub(super) struct Steered<'s, G> {
     last_rate: Option<u32>,
     /// Whether a key may get both plain and conditional writes.
     may_mix: bool,
-    /// How many operations are invoked together. Evenly spaced ones never overlap on a server that responds quickly.
-    volley: u64,
+    /// Whether operations are invoked in volleys. Evenly spaced ones never overlap on a server that responds quickly.
+    contends: bool,
     /// When a trickle has its next operation.
     next_drop: Nanos,
-    /// Only in rounds and membership changes, which mostly wait: when the load begins to idle.
-    busy_until: Option<Nanos>,
+    /// When a sparse load begins to idle.
+    busy_until: Nanos,
 }
 
 impl<'s, G> Steered<'s, G> {
     pub(super) fn new(
         plan: &Scenario,
-        steering: &'s Steering,
-        audit: &'s Audit,
+        directory: &'s Directory,
         controller: &'s mut Controller,
         operations: G,
     ) -> Self {
         Self {
             operations,
-            steering,
+            directory,
             controller,
-            audit,
             rate: plan.load.rate,
             backlog: if plan.warms_up() { SECOND } else { Nanos::MAX },
             counted: None,
-            volley: if plan.rounds().is_some()
-                || plan.warms_up() && plan.reach.contains(&Situation::Contention)
-            {
-                4
-            } else {
-                1
-            },
+            contends: plan.warms_up() && plan.reach.contains(&Situation::Contention),
             next_drop: 0,
-            busy_until: (plan.rounds().is_some()
-                || plan.warms_up()
-                    && plan.operations().is_some_and(|all| {
-                        matches!(all.procedures[..], [Procedure::Replace | Procedure::Resize])
-                    }))
-            .then_some(Nanos::MAX),
+            busy_until: 0,
             last_rate: None,
             may_mix: plan.load.has_registers() && plan.load.cas_keys != CasKeys::Own,
         }
     }
 
     fn due(&mut self, now: Nanos) -> Option<Nanos> {
-        let (factor, most) = match self.audit.is_reading.load(Ordering::Relaxed) {
-            _ if self.steering.surges.is_on() => (8, SURGE),
+        let steering = &self.directory.steering;
+        let (factor, most) = match steering.read_back.is_reading.is_on() {
+            _ if steering.has(Load::Burst) => (8, SURGE),
             true => (4, AUDIT),
             false => (1, 0),
         };
-        let steering = self.steering;
-        if let Some(until) = &mut self.busy_until {
-            if steering.has_news.is_on() {
-                steering.has_news.set(false);
-                *until = now + EVENTFUL.0;
-            }
-            steering.idles.set(
-                now > *until
-                    && factor == 1
-                    && !steering.grows.is_on()
-                    && !steering.drains.is_on()
-                    && !steering.is_awaited(),
-            );
+        if steering.event.is_on() {
+            steering.event.set(false);
+            self.busy_until = now + EVENTFUL.0;
         }
+        let is_sparse = steering.has(Load::Sparse);
+        let is_needed = factor > 1
+            || [Load::Large, Load::Drain, Load::Awaited]
+                .into_iter()
+                .any(|load| steering.has(load));
+        self.directory
+            .is_idle
+            .set(is_sparse && now > self.busy_until && !is_needed);
+        let volley = if is_sparse || self.contends { 4 } else { 1 };
         let rate = (self.rate).map(|rate| {
-            let rate = if steering.idles.is_on() {
+            let rate = if self.directory.is_idle.is_on() {
                 (rate / EVENTFUL.1).max(rate.min(4))
             } else {
                 rate
@@ -115,8 +98,7 @@ impl<'s, G> Steered<'s, G> {
         self.counted.take_if(|_| rate != self.last_rate);
         self.last_rate = rate;
         let (rate, (from, count)) = rate.zip(self.counted.as_mut())?;
-        let offset =
-            u128::from(*count / self.volley * self.volley) * u128::from(SECOND) / u128::from(rate);
+        let offset = u128::from(*count / volley * volley) * u128::from(SECOND) / u128::from(rate);
         let due = from.saturating_add(offset.try_into().unwrap_or(Nanos::MAX));
         *from += now.saturating_sub(due).saturating_sub(self.backlog);
         Some(due)
@@ -126,18 +108,18 @@ impl<'s, G> Steered<'s, G> {
 impl<G: Generator> Generator for Steered<'_, G> {
     fn next(&mut self, ctx: &mut Context<'_>) -> Next {
         let until = self.due(ctx.now).filter(|due| ctx.now < *due);
-        let steering = self.steering;
+        let steering = &self.directory.steering;
         let until = until.map(|due| {
-            if steering.idles.is_on() {
+            if self.directory.is_idle.is_on() {
                 due.min(ctx.now + REST_POLL * 4)
             } else {
                 due
             }
         });
-        let is_thin = steering.is_quiet.is_on()
-            || steering.trickles.is_on()
+        let is_thin = steering.has(Load::Quiet)
+            || steering.has(Load::Trickle)
                 && (ctx.free.len() < ctx.total || ctx.now < self.next_drop);
-        let rests = steering.rests.is_on() || is_thin && !steering.is_awaited();
+        let rests = steering.has(Load::Rest) || is_thin && !steering.has(Load::Awaited);
         // A burst after it would overflow the server's queue of connections.
         self.counted.take_if(|_| rests);
         let until = until.or(rests.then_some(ctx.now + REST_POLL));
@@ -147,8 +129,8 @@ impl<G: Generator> Generator for Steered<'_, G> {
         let mut next = self.operations.next(ctx);
         for _ in 0..MOST_SKIPPED {
             let is = |f: &str| matches!(&next, Next::Invoke(_, op) if op.f == f);
-            if !(is("read") && steering.only_writes.is_on()
-                || is("enqueue") && steering.drains.is_on() && ctx.rng.random_ratio(19, 20))
+            if !(is("read") && steering.has(Load::OnlyWrites)
+                || is("enqueue") && steering.has(Load::Drain) && ctx.rng.random_ratio(19, 20))
             {
                 break;
             }
@@ -158,7 +140,7 @@ impl<G: Generator> Generator for Steered<'_, G> {
             self.next_drop = ctx.now + SECOND / 10;
             self.counted.get_or_insert((ctx.now, 0)).1 += 1;
             if self.may_mix
-                && self.steering.is_plain.is_on()
+                && steering.has(Load::BlindWrites)
                 && op.f == "cas"
                 && let Some([_, new]) = op.value.as_list()
             {
@@ -169,10 +151,10 @@ impl<G: Generator> Generator for Steered<'_, G> {
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {
-        let steering = self.steering;
+        let steering = &self.directory.steering;
         // So thin a load overloads nothing.
-        if op.kind == Kind::Ok || !(steering.idles.is_on() || steering.trickles.is_on()) {
-            self.controller.take(op, steering.has_faults.is_on());
+        if op.kind == Kind::Ok || !(self.directory.is_idle.is_on() || steering.has(Load::Trickle)) {
+            self.controller.take(op, self.directory.has_faults.is_on());
         }
         self.operations.update(ctx, op);
     }

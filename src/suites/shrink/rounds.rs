@@ -1,12 +1,12 @@
 //! Smaller trials of rounds.
 
 use super::changed;
-use crate::nemesis::effects::rounds::{Ingredient, Round};
+use crate::nemesis::rounds::{Ingredient, Round};
 use crate::trial::Scenario;
 
 fn with(plan: &Scenario, all: Vec<Round>) -> Scenario {
     changed(plan, |smaller| {
-        if let Some(rounds) = smaller.rounds_mut() {
+        if let Some(rounds) = smaller.random_rounds_mut() {
             rounds.round = all;
         }
     })
@@ -14,7 +14,7 @@ fn with(plan: &Scenario, all: Vec<Round>) -> Scenario {
 
 /// The last rounds first, though often an earlier one is the cause. Then all but a half, a quarter and so on.
 pub(super) fn fewer(plan: &Scenario, place: usize) -> Option<Scenario> {
-    let all = &plan.rounds()?.round;
+    let all = &plan.random_rounds()?.round;
     let sizes = std::iter::successors(Some(all.len() / 2), |size| Some(size / 2))
         .take_while(|size| *size > 0);
     let gaps = sizes.flat_map(|size| {
@@ -33,15 +33,15 @@ pub(super) fn fewer(plan: &Scenario, place: usize) -> Option<Scenario> {
 
 /// One dimension gets its default, or a crash becomes a kill.
 pub(super) fn plainer(plan: &Scenario, place: usize) -> Option<Scenario> {
-    let mut all = plan.rounds()?.round.clone();
+    let mut all = plan.random_rounds()?.round.clone();
     let (at, round) = all
         .iter()
         .enumerate()
         .flat_map(|(at, round)| {
             let kill = round
                 .fault
-                .harm()
-                .map(|_| Ingredient::Fault(round.fault.as_kill()));
+                .is_crash()
+                .then(|| Ingredient::Fault(round.fault.as_kill()));
             let others = Round::default()
                 .values()
                 .into_iter()

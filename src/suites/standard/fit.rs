@@ -123,17 +123,8 @@ pub(super) fn faults(trial: &mut Scenario) {
             // No other node can take the writes that would end it.
             super::parts::brief(fault);
         }
-        match &mut fault.effect {
-            // Without a failover, the victim and the minority would only wait.
-            Effect::Crashes(crashes)
-                if facts.needs_majority || is_fixed || trial.system.is_promoted() =>
-            {
-                crashes.quorum = Some(false)
-            }
-            Effect::Kill(_) if facts.in_memory && fault.role.is_none() => {
-                fault.effect = Effect::Pause(Default::default())
-            }
-            _ => {}
+        if matches!(fault.effect, Effect::Kill(_)) && facts.in_memory && fault.role.is_none() {
+            fault.effect = Effect::Pause(Default::default());
         }
         if !trial.system.has_leader()
             && fault.role.is_none()
@@ -143,7 +134,7 @@ pub(super) fn faults(trial: &mut Scenario) {
         }
     }
     // Requests then wait at nodes that start or campaign, and at those that forward them and get no reply.
-    if (trial.is_directed() || trial.has_fault(Kind::Slow))
+    if (trial.has_rounds() || trial.has_fault(Kind::Slow))
         && trial
             .system
             .is(|system| system.client.forwards || system.equals && !trial.system.has_leader())
@@ -157,18 +148,6 @@ pub(super) fn faults(trial: &mut Scenario) {
                 .is(|system| system.promises.except_after.contains_key("fails-over")))
     {
         trial.faults.truncate(1);
-    }
-    if trial.is_directed() {
-        // Later episodes would only blur which crash it was.
-        trial.load.stop_on_first = trial.promises_linearizability();
-        // A snapshot would replace a log that an election has left wrong.
-        if trial.faults[0]
-            .effect
-            .crashes()
-            .is_some_and(|crashes| !crashes.cuts_elections())
-        {
-            lower_thresholds(trial);
-        }
     }
 }
 
@@ -195,7 +174,7 @@ pub(super) fn unasked(trial: &Scenario) -> Option<String> {
     if system.has_late_effects()
         && trial.has_fault(Kind::Crashes)
         && (system.extends.is_some() || system.is_on_recognized())
-        && trial.faults[0].effect.harm() != Kind::DiskError
+        && trial.faults[0].effect.harshest() != Kind::DiskError
     {
         return Some("that tests the database, and not the application".to_owned());
     }
@@ -210,7 +189,7 @@ pub(super) fn unasked(trial: &Scenario) -> Option<String> {
         );
     }
     system.promises.survives.as_ref()?;
-    let mut harms = trial.faults.iter().map(|fault| fault.effect.harm());
+    let mut harms = trial.faults.iter().map(|fault| fault.effect.harshest());
     let kind =
         harms.find(|kind| HARSH.contains(kind) && !system.survives_on_one(kind.row().name))?;
     Some(format!(
@@ -221,7 +200,7 @@ pub(super) fn unasked(trial: &Scenario) -> Option<String> {
 
 /// Why a system's file rules a trial out.
 pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
-    let mut harms = trial.faults.iter().map(|fault| fault.effect.harm());
+    let mut harms = trial.faults.iter().map(|fault| fault.effect.harshest());
     let Some(system) = trial.system.described() else {
         return harms
             .find(|kind| HARSH.contains(kind))
@@ -236,10 +215,8 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
         return Some("the system file says promises.in-memory".to_owned());
     }
     let lags = trial
-        .faults
-        .iter()
-        .filter_map(|fault| fault.effect.crashes())
-        .find(|crashes| crashes.behind.is_some() || crashes.cuts_elections());
+        .rounds()
+        .filter(|crashes| crashes.behind.is_some() || crashes.cuts_elections());
     if lags.is_some_and(|crashes| crashes.cuts_elections()) && !trial.system.has_leader() {
         return Some("no leader is known".to_owned());
     }
@@ -277,7 +254,7 @@ pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<String> {
     (trial.data_count() > base.data_count()
         && !may_grow
         // Its steps say how any node joins.
-        && !(trial.operations().is_some() && system.explore.nodes.is_empty() && base.data_count() == 3 && system.localhost.is_empty())
+        && !(trial.runs_procedures() && system.explore.nodes.is_empty() && base.data_count() == 3 && system.localhost.is_empty())
         && trial
             .lab_size()
             .is_none_or(|size| !system.explore.nodes.contains(&size)))

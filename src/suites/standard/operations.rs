@@ -1,8 +1,6 @@
-//! Fits the standard trials of an operator's procedures to what a system file describes.
+//! Fits the rounds of a standard trial to what a system file describes.
 
-use crate::nemesis::effects::Effect;
-use crate::nemesis::effects::crashes::Harm;
-use crate::nemesis::effects::operations::{Condition, Procedure};
+use crate::nemesis::rounds::{Condition, Fault, Procedure, Source};
 use crate::systems::description::SystemFile;
 use crate::systems::description::survival::ROLLBACK;
 use crate::trial::Scenario;
@@ -10,7 +8,7 @@ use crate::trial::operations::lacks;
 
 /// What a system's file would need for this trial.
 pub(super) fn undescribed(file: &Scenario, system: &SystemFile) -> Option<&'static str> {
-    match *file.operations()?.procedures.last()? {
+    match file.rounds()?.procedures.last()? {
         last if last.changes_version() => (system.old_version().is_empty()
             && system.operations.upgrade.is_empty())
         .then_some("operations.upgrade-from"),
@@ -26,7 +24,7 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
         .system
         .described()
         .cloned()
-        .zip(trial.operations().cloned())
+        .zip(trial.rounds().cloned())
     else {
         return;
     };
@@ -43,11 +41,11 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
         (fitted.old, fitted.options) = (system.old_version(), system.operations.upgrade.clone());
         let replaces = trial.data_count() >= 3 && !system.steps.changes_by_restart();
         fitted.procedures.retain(|one| {
-            lacks(&system, *one).is_none() && (*one != Procedure::Replace || replaces)
+            lacks(&system, one).is_none() && (*one != Procedure::Replace || replaces)
         });
-        if fitted.has(Procedure::RollingUpgrade) && system.survives(ROLLBACK) {
+        if fitted.has(&Procedure::RollingUpgrade) && system.survives(ROLLBACK) {
             fitted.procedures.push(Procedure::Rollback);
-        } else if fitted.has(Procedure::FullUpgrade)
+        } else if fitted.has(&Procedure::FullUpgrade)
             && system.survives_on_one(ROLLBACK)
             && system.mixes_versions()
             && trial.data_count() > 1
@@ -55,57 +53,58 @@ pub(super) fn fit(trial: &mut Scenario, file: &Scenario) {
             fitted.procedures.insert(0, Procedure::PartialRollback);
         }
     }
-    if system.survives("power-loss") {
-        fitted.by = Harm::PowerLoss;
+    // Later rounds would only blur which one it was.
+    trial.load.stop_on_first = trial.promises_linearizability();
+    // Without a failover, a victim and a partitioned minority would only wait.
+    if facts.needs_majority || trial.has_fixed_primary() || trial.system.is_promoted() {
+        fitted.quorum = Some(false);
     }
-    fitted.quorum =
-        (facts.needs_majority || trial.has_fixed_primary() || trial.system.is_promoted())
-            .then_some(false);
-    if facts.needs_majority {
-        fitted.under = vec![Condition::Nothing];
-    } else if facts.in_memory {
-        fitted.under = vec![
-            Condition::Nothing,
-            Condition::Partition,
-            Condition::Failover,
-        ];
+    if fitted.source == Source::Procedures {
+        fitted.by = system.survives("power-loss").then_some(Fault::PowerLoss);
+        if facts.needs_majority {
+            fitted.under = vec![Condition::Nothing];
+        } else if facts.in_memory {
+            fitted.under = vec![
+                Condition::Nothing,
+                Condition::Partition,
+                Condition::Failover,
+            ];
+        }
     }
     // These trials are short, and a copy of the data must have deletes to lose.
-    if (fitted.has(Procedure::Backup) || fitted.upgrades()) && trial.load.delete_percent > 0 {
+    if (fitted.has(&Procedure::Backup) || fitted.upgrades()) && trial.load.delete_percent > 0 {
         trial.load.delete_percent = 12;
     }
-    // Frequent snapshots reach some bugs and hide others, so the other trials keep the makers' settings.
+    // Frequent snapshots reach some bugs and hide others, such as a log that an election has left wrong.
     if [Procedure::FullUpgrade, Procedure::Resize, Procedure::Damage]
-        .into_iter()
+        .iter()
         .any(|one| fitted.has(one))
+        || fitted.source == Source::CrashPoints && !fitted.cuts_elections()
     {
         super::fit::lower_thresholds(trial);
     } else if fitted.procedures == [Procedure::Actions] {
         // Maintenance takes time only with much data.
         super::fit::choose_varied(trial, <[_]>::last);
     }
-    match trial.rounds_mut() {
-        Some(rounds) => rounds.quorum = fitted.quorum,
-        None => trial.faults[0].effect = Effect::Operations(fitted),
-    }
+    *trial.rounds_mut().expect("it has rounds") = fitted;
 }
 
 /// Why a system's file rules such a trial out.
 pub(super) fn ruled_out(trial: &Scenario, base: &Scenario) -> Option<&'static str> {
-    let (operations, system) = (trial.operations()?, trial.system.described()?);
-    if system.promises.in_memory && (operations.upgrades() || operations.has(Procedure::Damage)) {
+    let (operations, system) = (trial.rounds()?, trial.system.described()?);
+    if system.promises.in_memory && (operations.upgrades() || operations.has(&Procedure::Damage)) {
         return Some("the system file says promises.in-memory");
     }
     if !system.mixes_versions()
-        && operations.has(Procedure::RollingUpgrade)
+        && operations.has(&Procedure::RollingUpgrade)
         && trial.data_count() > 1
     {
         return Some("the system file says rolling-upgrades = false");
     }
-    if operations.has(Procedure::Promotion) && base.data_count() == 1 {
+    if operations.has(&Procedure::Promotion) && base.data_count() == 1 {
         return Some("there is only one node");
     }
-    if system.promises.needs_majority && operations.has(Procedure::FullUpgrade) {
+    if system.promises.needs_majority && operations.has(&Procedure::FullUpgrade) {
         return Some("the system file says promises.needs-majority");
     }
     (trial.data_count() < base.data_count()

@@ -1,7 +1,7 @@
 //! The clusters on which the default run plays rounds.
 
-use crate::nemesis::effects::crashes::Harm;
-use crate::nemesis::effects::operations::Procedure;
+use crate::nemesis::rounds::Fault;
+use crate::nemesis::rounds::Procedure;
 use crate::systems::client::Route;
 use crate::systems::description::survival::After;
 use crate::trial::Scenario;
@@ -24,7 +24,7 @@ pub(super) fn all(trial: &Scenario, special: Vec<(String, Scenario)>) -> Vec<(St
 pub(super) fn apart(trial: &Scenario) -> Option<(String, Scenario)> {
     let (_, mut cluster) = clusters(trial).into_iter().next()?;
     cluster
-        .rounds_mut()?
+        .random_rounds_mut()?
         .without
         .push(crate::trial::rounds::THOUSANDS.to_owned());
     Some((format!("{ALL}-{}", trial.load.workload), cluster))
@@ -67,18 +67,16 @@ fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
         if at % 4 == 2 && system.followers_refuse_reads() {
             cluster.load.clients_ask = Route::Random;
         }
-        let rounds = cluster.rounds_mut().expect("it is their trial");
+        let rounds = cluster.random_rounds_mut().expect("it is their trial");
         // An excuse would cover much of a cluster's life, so what has one gets clusters of its own.
         let may_have_excuse = at % 4 == 3;
-        let is_undeclared = |harm: &Harm| {
-            may_have_excuse
-                && system.promises.survives.is_none()
-                && !system.promises.in_memory
-                && !system.survives_on_one(harm.kind().row().name)
-        };
-        rounds.by = Some([Harm::PowerLoss, Harm::DiskError][at / 4 % 2])
-            .filter(is_undeclared)
-            .unwrap_or_default();
+        let harsh = [Fault::PowerLoss, Fault::DiskError][at / 4 % 2];
+        let is_undeclared = system.promises.survives.is_none()
+            && !system.promises.in_memory
+            && harsh
+                .kind()
+                .is_some_and(|kind| !system.survives_on_one(kind.row().name));
+        rounds.by = (may_have_excuse && is_undeclared).then_some(harsh);
         let excused = system
             .exceptions()
             .filter(|_| !may_have_excuse)
@@ -90,7 +88,7 @@ fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
         // Half of the clusters run untraced. The others leave them the faults of links, to have more of their own.
         let of_others: &[&str] = match (at + at / 4) % 2 {
             _ if count == CLUSTERS.0 || system.promises.in_memory => &[],
-            1 if rounds.by == Harm::Kill => &crate::trial::rounds::TRACED,
+            1 if rounds.by.is_none() => &crate::trial::rounds::TRACED,
             _ => &["lost-replies", "hold", "slow", "loss", "reset"],
         };
         rounds.without = std::collections::BTreeSet::from_iter(excused.chain(of_others))
@@ -107,15 +105,13 @@ fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
 
 /// A cluster that is in the middle of the upgrade or the resizing of `scripted` during its rounds.
 pub(super) fn changing(trial: &Scenario, scripted: &Scenario) -> Option<(String, Scenario)> {
-    let all = scripted
-        .operations()
-        .filter(|_| scripted.data_count() > 1)?;
+    let all = scripted.rounds().filter(|_| scripted.data_count() > 1)?;
     let (procedure, name) = [
         (Procedure::RollingUpgrade, "upgrade"),
         (Procedure::Resize, "resize"),
     ]
     .into_iter()
-    .find(|(procedure, _)| all.has(*procedure))?;
+    .find(|(procedure, _)| all.has(procedure))?;
     let (_, mut cluster) = clusters(trial).into_iter().next()?;
     if let Some(size) = scripted
         .lab_size()
@@ -123,7 +119,7 @@ pub(super) fn changing(trial: &Scenario, scripted: &Scenario) -> Option<(String,
     {
         cluster.resize(size);
     }
-    let rounds = cluster.rounds_mut()?;
+    let rounds = cluster.random_rounds_mut()?;
     (rounds.procedures, rounds.old, rounds.options) =
         (vec![procedure], all.old.clone(), all.options.clone());
     Some((format!("{ALL}-{name}"), cluster))

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use super::{Standard, system};
 use crate::consent::Consent;
-use crate::nemesis::effects::Effect;
 use crate::report::campaign::CampaignVerdict;
 use crate::run::budget::{Budget, DEFAULT_TIME};
 use crate::run::campaign::Campaign;
@@ -46,7 +45,7 @@ fn seeds() -> std::ops::RangeInclusive<u64> {
 
 fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran {
     let is_taken = |trial: &mut Scenario| {
-        trial.rounds().is_none() || ["rounds-1", "rounds-2"].contains(&trial.short_name())
+        trial.random_rounds().is_none() || ["rounds-1", "rounds-2"].contains(&trial.short_name())
     };
     run_some(profile, seed, time, width, is_taken)
 }
@@ -91,10 +90,8 @@ fn run_some(
     // A simulated client cannot hang up, and 10,000 writes would be most of the work.
     set.trials
         .retain_mut(|trial| trial.load.abandon_percent == 0 && is_taken(trial));
-    for fault in set.trials.iter_mut().flat_map(|trial| &mut trial.faults) {
-        if let Effect::Crashes(crashes) = &mut fault.effect {
-            crashes.behind = crashes.behind.map(|_| 200);
-        }
+    for rounds in set.trials.iter_mut().filter_map(Scenario::rounds_mut) {
+        rounds.behind = rounds.behind.map(|_| 200);
     }
     set.checklist.write_to(place.path()).unwrap();
     let pace = Measured {
@@ -409,7 +406,7 @@ fn an_evicted_member_that_needs_all_peers() {
 #[test]
 fn a_default_run_ends_early_when_its_rounds_cover_nothing_new() {
     let narrow = |trial: &mut Scenario| {
-        let Some(all) = trial.rounds_mut() else {
+        let Some(all) = trial.random_rounds_mut() else {
             return false;
         };
         all.round = vec![Default::default()];

@@ -36,7 +36,11 @@ fn each_workload_with_a_promise_meets_rounds() {
     let base = system(Path::new("etcd"), None).unwrap().unwrap();
     let speaks = ["read", "write", "add", "remove", "read-set", "txn", "scan"];
     let trials = Standard::of(&base, &speaks, &[]).unwrap().trials;
-    let clusters = Vec::from_iter(trials.iter().filter(|trial| trial.rounds().is_some()));
+    let clusters = Vec::from_iter(
+        trials
+            .iter()
+            .filter(|trial| trial.random_rounds().is_some()),
+    );
     let met = std::collections::BTreeSet::from_iter(
         clusters.iter().flat_map(|trial| trial.load.workloads()),
     );
@@ -54,25 +58,25 @@ fn each_workload_with_a_promise_meets_rounds() {
 
 #[test]
 fn a_cluster_begins_with_a_failover_and_every_drawn_round_is_valid() {
-    use crate::nemesis::effects::rounds::{Length, When, Who};
+    use crate::nemesis::rounds::{Length, Moment, NodeRole};
     for (name, elects) in [("etcd", true), ("postgresql", false)] {
         let base = system(Path::new(name), None).unwrap().unwrap();
         let set = Standard::of(&base, &["read", "write"], &["rounds".to_owned()]).unwrap();
         let clusters = Vec::from_iter(set.trials.iter().map(|trial| {
             let drawn = crate::run::with_rounds(trial);
             drawn.validate().unwrap();
-            drawn.rounds().unwrap().round.clone()
+            drawn.random_rounds().unwrap().round.clone()
         }));
         assert_eq!(
             clusters
                 .iter()
-                .all(|all| (all[0].victim, all[0].length) == (Who::Leader, Length::Noticed)),
+                .all(|all| (all[0].victim, all[0].length) == (NodeRole::Leader, Length::Noticed)),
             elects
         );
         let all = clusters.concat();
         assert!(
             all.iter()
-                .any(|one| (one.victim, one.moment) == (Who::Leader, When::PeerCatchUp)),
+                .any(|one| (one.victim, one.moment) == (NodeRole::Leader, Moment::PeerCatchUp)),
             "{name}"
         );
         assert_eq!(all.iter().any(|one| one.spread), name == "etcd");
@@ -133,7 +137,7 @@ fn on_one_node_each_further_workload_meets_a_kill() {
     assert!(
         set.trials
             .iter()
-            .any(|trial| trial.rounds().is_some() && trial.load.beside == ["set"])
+            .any(|trial| trial.random_rounds().is_some() && trial.load.beside == ["set"])
     );
     let named = Standard::of(
         &base,

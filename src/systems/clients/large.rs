@@ -9,6 +9,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::{Answer, Shared};
 use crate::systems::routing::Directory;
+use crate::systems::steering::Load;
 use crate::wait::Clock;
 
 /// The operations that can carry one.
@@ -37,11 +38,11 @@ impl Shared {
             return;
         };
         let (steering, mut link) = (&directory.steering, self.fresh_link(None));
-        let (kb, written) = (steering.large_kb.get(), &steering.large_written);
+        let (kb, written) = (directory.large_kb.get(), &directory.large_written);
         let values = Vec::from_iter((0..16).map(|seed| value(kb, seed)));
         let (mut failures, mut slow) = (0, 0);
         for value in values.iter().cycle().take((MOST_KB / kb) as usize) {
-            while !steering.grows.is_on() {
+            while !steering.has(Load::Large) {
                 tokio::time::sleep(PAUSE).await;
             }
             let node = self

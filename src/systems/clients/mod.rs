@@ -404,7 +404,7 @@ impl Client for OwnClient {
             node = self.router.divert_write(node);
         }
         let (waiting, target) = (self.router.waits_at(node), proxy.unwrap_or(node));
-        let percent = self.directory.steering.abandon_percent.get();
+        let percent = self.directory.abandon_percent.get();
         let answer = match self
             .abandoner
             .ask(percent, &self.link.shared, target, &request, timeout)

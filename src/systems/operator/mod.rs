@@ -348,9 +348,8 @@ impl Operator {
                     tokio::time::sleep(every.max(took)).await;
                     for _ in 0..3 {
                         // While no fault is in force, the leader's own answer is enough.
-                        let steering = &directory.steering;
-                        let is_calm = !is_attached && !led && !steering.has_faults.is_on();
-                        if (is_calm || steering.idles.is_on()) && group.iter().any(is_leader) {
+                        let is_calm = !is_attached && !led && !directory.has_faults.is_on();
+                        if (is_calm || directory.is_idle.is_on()) && group.iter().any(is_leader) {
                             tokio::time::sleep(EVERY).await;
                         }
                     }
@@ -478,7 +477,7 @@ impl Db for Operator {
             self.save_outputs(&nodes[0]).await?;
             self.watch(nodes);
             self.write_first().await;
-            if self.directory.steering.large_kb.get() > 0 {
+            if self.directory.large_kb.get() > 0 {
                 let large = Arc::clone(&self.shared).write_large(Arc::clone(&self.directory));
                 held(&self.watches).push(tokio::spawn(large));
             }

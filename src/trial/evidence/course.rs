@@ -256,7 +256,7 @@ impl<'a> Run<'a> {
         // Crashes wait for writes themselves, and a delay takes none away.
         let (start, one) = faults
             .filter(|one| {
-                !one.fault.effect.is_directed() && !matches!(one.fault.effect, Effect::Slow(_))
+                one.fault.effect.rounds().is_none() && !matches!(one.fault.effect, Effect::Slow(_))
             })
             .filter_map(|one| Some((one.start?.index, one)))
             .min_by_key(|(start, _)| *start)?;

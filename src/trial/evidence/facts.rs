@@ -49,8 +49,8 @@ impl<'a> Facts<'a> {
         let run = Run::new(plan, layout, calls, events);
         let asks_followers = plan.load.clients_ask != Route::Leader
             && plan.system.is(SystemFile::followers_refuse_reads);
-        let lacks_nodes =
-            plan.operations().is_some_and(|all| all.takes_nodes_out()) || plan.rounds().is_some();
+        let lacks_nodes = plan.rounds().is_some_and(|all| all.takes_nodes_out())
+            || plan.random_rounds().is_some();
         let times = run.warm_load_times();
         let load = Outcomes::of(calls, events, times, (asks_followers, lacks_nodes));
         // Simulations run by the thousand, and a drill answers other questions.

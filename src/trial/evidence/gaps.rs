@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::facts::Facts;
 use super::{Doubt, Severity};
 use crate::nemesis::effects::Kind;
-use crate::nemesis::effects::crashes::Moment;
 use crate::nemesis::effects::disk::UNTESTED;
+use crate::nemesis::rounds::Moment;
 use crate::trial::situation::{Occurrence, Reach};
 
 pub(super) const NO_CUT: &str = "no election could be cut at a voter's write to a file";
@@ -66,8 +66,8 @@ pub(super) fn of(facts: &Facts<'_>, doubt: Option<&Doubt>) -> Option<Gap> {
 }
 
 fn inapplicable(facts: &Facts<'_>) -> Option<String> {
-    let plan = Some(facts.plan).filter(|plan| plan.operations().is_none())?;
-    if let Some(crashes) = plan.faults.iter().find_map(|one| one.effect.crashes()) {
+    let plan = Some(facts.plan).filter(|plan| !plan.runs_procedures())?;
+    if let Some(crashes) = plan.rounds() {
         let coverage = &facts.seen()?.at_points.as_ref()?.coverage;
         let has_quorums = crashes.quorum != Some(false)
             && facts.layout.groups().iter().all(|group| group.len() >= 3);

@@ -36,7 +36,7 @@ use self::facts::Facts;
 pub(crate) use self::gaps::{Gap, GapKind};
 use self::replicas::Replicas;
 pub(crate) use self::rules::{Cause, Doubt, Severity};
-use crate::nemesis::effects::operations::Procedure;
+use crate::nemesis::rounds::Procedure;
 use crate::nemesis::witness::Seen;
 use crate::settings;
 use crate::systems::client::Route;
@@ -368,8 +368,7 @@ impl Scenario {
     }
 
     pub(crate) fn takes_backups(&self) -> bool {
-        self.operations()
-            .is_some_and(|all| all.has(Procedure::Backup))
+        self.rounds().is_some_and(|all| all.has(&Procedure::Backup))
     }
 
     pub(crate) fn checks_lost_appends(&self) -> bool {

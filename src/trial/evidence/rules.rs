@@ -126,7 +126,7 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
     let mut entries = facts.calls.nemesis().iter();
     let said = entries.find_map(|op| op.value.get("untested")?.as_str());
     let tally = facts.seen().and_then(|seen| seen.at_points.as_ref());
-    let no_files = tally.filter(|tally| tally.coverage.saw_no_files() && tally.operations.is_none()).map(
+    let no_files = tally.filter(|tally| tally.coverage.saw_no_files() && facts.plan.has_rounds() && !facts.plan.runs_procedures()).map(
         |_| "no server was seen to change a file; if it has none, write promises.in-memory = true",
     );
     let is_abandoned = |(_, error)| ErrorKind::parse(error) == ErrorKind::Abandoned;

@@ -11,8 +11,8 @@ use checkers::faults::{Event, Meaning};
 use checkers::history::{Kind, Nanos, Value};
 
 pub(super) use self::absences::absences;
-use crate::nemesis::effects::crashes::Coverage;
 use crate::nemesis::fault::Trigger;
+use crate::nemesis::rounds::Coverage;
 use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::witness::Undone;
 use crate::systems::description::process::ALL;
@@ -267,7 +267,7 @@ impl<'c> Course<'c> {
         match situation {
             Situation::CutFromRole | Situation::RoleDown => layout.roles.len() > 1,
             Situation::CrashPoint => {
-                self.coverage.is_some() && self.plan.rounds().is_none()
+                self.coverage.is_some() && self.plan.random_rounds().is_none()
                     || self.plan.reach.contains(&situation)
             }
             Situation::ProcessDown => self.plan.services().all.len() > layout.nodes.len(),

@@ -177,7 +177,7 @@ fn a_quorum_through_the_victim_shows_what_one_replica_has_lost() {
 fn a_node_far_behind_crashes_at_each_point_of_one_catch_up() {
     let place = walstore("");
     crashes(&place, "during = ['catch-up'], behind = 600, time = '1ms'");
-    has(&run(&place, 0, "t.toml"), &["HELD", "in 1 episode"]);
+    has(&run(&place, 0, "t.toml"), &["HELD", "in 2 rounds"]);
     let hit = &verdict(&place)["figures"]["exposure"]["coverage"]["hit"];
     assert!(hit.as_array().unwrap().len() >= 3, "{hit}");
 }

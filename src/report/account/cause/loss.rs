@@ -4,8 +4,8 @@ use checkers::history::Nanos;
 
 use super::super::faults::{JUST_AFTER, began, ended};
 use super::{Act, Cause, Group, Kind, absence, hits, separates, takes_away};
-use crate::report::html::leaders::Lead;
-use crate::report::html::windows::Window;
+use crate::report::leaders::Lead;
+use crate::report::windows::Window;
 use crate::report::words::micros;
 
 /// Whether a fault was in force for the whole write. One that began later may have let it through.

@@ -12,9 +12,9 @@ use checkers::history::Nanos;
 use super::Step;
 use super::faults::{JUST_AFTER, began, ended, restarts, words};
 use crate::databases::Event;
-use crate::report::html::leaders::Lead;
-use crate::report::html::windows::Window;
+use crate::report::leaders::Lead;
 use crate::report::remedy::FENCE;
+use crate::report::windows::Window;
 
 /// Leaders are polled a little more often.
 const POLL: Nanos = JUST_AFTER / 4;

@@ -2,7 +2,7 @@
 
 use super::super::faults::{JUST_AFTER, began, ended};
 use super::{Act, Cause, Group, Kind, POLL, absence, hits, separates, takes_away};
-use crate::report::html::windows::Window;
+use crate::report::windows::Window;
 
 impl<'a> Group<'a> {
     /// `read` missed what `newer` had written or returned.

@@ -19,7 +19,7 @@ impl<T: Observable> Phases<'_, T> {
         roles: &Settling,
     ) -> Result<Option<FailingAction>, RunError> {
         let restarts = |fault: &Fault| {
-            fault.effect.is_directed() || fault.effect.nature().outage == Outage::Down
+            fault.effect.rounds().is_some() || fault.effect.nature().outage == Outage::Down
         };
         let is_due = self.plan.faults.iter().any(restarts);
         let all = (self.testbed.steps())

@@ -71,7 +71,7 @@ impl Scenario {
     /// Whether each member must recover, and not only the cluster. After a promotion, only the step `rejoin` brings the old leader back.
     fn audits_members(&self) -> bool {
         let is_asked = self.expect.get(&Claim::RECOVERS) == Some(&Expected::Held);
-        (self.policy().is_chosen() || is_asked || self.operations().is_some())
+        (self.policy().is_chosen() || is_asked || self.runs_procedures())
             && self.system.described().is_some()
             && !self.is_attached()
             && !self.faults.is_empty()

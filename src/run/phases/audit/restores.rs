@@ -5,7 +5,7 @@ use checkers::history::{Nanos, Op, Value};
 use super::probes::Probe;
 use super::rest::{Goal, Rest};
 use super::{Audit, Observable, Phases, RunError};
-use crate::nemesis::effects::operations::{Backup, Breach, Flaw, Results};
+use crate::nemesis::rounds::{Backup, Breach, Flaw, Results};
 use crate::report::words::many;
 use crate::run::interpreter::Interpreter;
 use crate::trial::evidence::snapshots::{Held, Write, Writes};
@@ -103,7 +103,10 @@ impl<T: Observable> Phases<'_, T> {
             return Ok(());
         }
         // Rounds take many, and each restore costs a new cluster.
-        let skipped = self.plan.rounds().map_or(0, |_| results.backups.len() - 1);
+        let skipped = self
+            .plan
+            .random_rounds()
+            .map_or(0, |_| results.backups.len() - 1);
         for (at, backup) in results.backups.iter().copied().enumerate().skip(skipped) {
             let (result, under) = (
                 self.restore(interpreter, audit, (at, backup), &source)
@@ -136,7 +139,7 @@ impl<T: Observable> Phases<'_, T> {
             return Ok(());
         }
         results.proved.push(match source.total {
-            _ if self.plan.rounds().is_some() => "restored the last backup".to_owned(),
+            _ if self.plan.random_rounds().is_some() => "restored the last backup".to_owned(),
             Some(_) => "restored each, with the right total".to_owned(),
             None => format!(
                 "restored each, and none of {} was missing",

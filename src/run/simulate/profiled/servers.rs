@@ -17,8 +17,8 @@ use crate::hosts::agent::files::{Call, Hit, Point, Site, Trap, Visited, Watched}
 use crate::hosts::procedures::Procedures;
 use crate::hosts::remote::scripted::Scripted;
 use crate::nemesis::backend::{AtStep, Backend, Failure, Partition, Proof, Spot};
-use crate::nemesis::effects::crashes::Tally;
 use crate::nemesis::effects::{Effect, Kind, Outage};
+use crate::nemesis::rounds::Tally;
 use crate::nemesis::servers::Servers;
 use crate::run::simulate::Nodes;
 use crate::trial::evidence::SIMULATED;

@@ -122,9 +122,9 @@ impl Course<'_> {
                 && other.nodes != outage.nodes
                 && (other.from.saturating_sub(SECOND)..other.to).contains(&outage.from)
         };
-        let mut faults = self.plan.faults.iter();
         outage.how == How::Isolated
-            && faults.any(|fault| fault.effect.crashes().is_some())
+            && self.plan.has_rounds()
+            && !self.plan.runs_procedures()
             && self.outages.iter().any(is_victim)
     }
 
