@@ -3,6 +3,7 @@
 //! Each file of `trials/standard` takes one class of replication bugs. Here it gets the system, a workload that the
 //! client has, and the claims that the system promises.
 
+mod builder;
 pub(super) mod fit;
 pub(super) mod operations;
 mod parts;
@@ -12,27 +13,18 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use super::promises::Promises;
+use self::builder::Builder;
 use super::selection::modes;
 use crate::consent::Consent;
 use crate::nemesis::effects::Kind;
-use crate::nemesis::fault::Trigger;
 use crate::nemesis::rounds::Procedure;
 use crate::nemesis::target::Target;
 use crate::suggest;
-use crate::systems::reference;
-use crate::systems::workload::{Objects, Properties, Suite};
-use crate::trial::catalog::built_in;
 use crate::trial::checklist::{Checklist, State, Topic};
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::file::SystemWord;
-use crate::trial::load::Load;
-use crate::trial::scenario::{Purpose, Subject};
 use crate::trial::situation::Situation;
 use crate::trial::{Label, Scenario, SystemName, read};
-
-/// The delay before a promotion. Leases have run out by then.
-const PROMOTE_AFTER: Duration = Duration::from_secs(1);
 
 /// The trials of a system.
 #[derive(Default)]
@@ -139,180 +131,11 @@ fn mode(name: &str, system: Option<SystemName>) -> Option<Scenario> {
 impl Standard {
     /// `speaks` has the operations of the system's client. `only` selects trials by name.
     pub(crate) fn of(base: &Scenario, speaks: &[&str], only: &[String]) -> Result<Self, String> {
-        let promises = Promises::of(base)?.with_invariants(base);
-        let form = if base.system.has_leader() {
-            "standard/leader/"
-        } else {
-            "standard/leaderless/"
-        };
-        let of = |directory| built_in(directory).into_iter().map(|trial| trial.plan);
-        let (mut of_lab, mut lacking) = (Vec::new(), Vec::new());
-        if let Some(system) = base.system.described() {
-            of_lab.extend(of("standard/lab/"));
-            of_lab
-                .extend(of("standard/declared/").filter(|file| system.survives_on_one(&file.name)));
-            for file in of("standard/operations/") {
-                match operations::undescribed(&file, system) {
-                    _ if only.contains(&file.name) => of_lab.push(file),
-                    None if base.data_count() == 1 && file.data_count() == 1 => {}
-                    None => of_lab.push(file),
-                    // Few systems have an operator choose the leader.
-                    Some(_) if file.system.is_promoted() => {}
-                    Some(what) => lacking.push(what),
-                }
-            }
-        }
-        let files = Vec::from_iter(
-            of(form)
-                .chain(of_lab.clone())
-                .chain(of("standard/any/"))
-                .chain(parts::files(base)),
+        let (builder, checklist) = (
+            Builder::new(base, speaks, only)?,
+            Checklist::of_promises(base),
         );
-        let fit = |file: &Scenario, workload: &str| fitted(file, base, workload, speaks, &promises);
-        let speaks_all = |workload: &&str| Properties::of(workload).runs_with(speaks);
-        let deletes = |workload: &str| Objects::of(workload) == Objects::Deletable;
-        let checks = |workload: &&str| {
-            let claims = fit(&files[0], workload).expect;
-            claims.iter().any(|(claim, expected)| {
-                *expected == Expected::Held && (*claim != Claim::CONVERGENCE || deletes(workload))
-            })
-        };
-        let has_siblings =
-            matches!(&base.system, Subject::Reference(mode) if reference::has_siblings(mode));
-        let mut spoken = Suite::Standard
-            .workloads()
-            .filter(speaks_all)
-            .filter(|workload| !(has_siblings && Objects::of(workload) == Objects::Registers));
-        let useful = Vec::from_iter(spoken.clone().filter(checks));
-        let main = useful.iter().copied().find(|workload| !deletes(workload)).or(spoken.next()).ok_or_else(|| {
-            format!(
-                "the client of {} does {}, and no standard trial has a workload for that; give it read and write, or add and read-set",
-                base.name,
-                if speaks.is_empty() { "nothing".to_owned() } else { speaks.join(", ") }
-            )
-        })?;
-        let mut trials = Vec::from_iter(
-            files
-                .iter()
-                .map(|file| (file.name.clone(), fit(file, main))),
-        );
-        // Transactions would keep the load to one shard.
-        let may_join = |workload: &&str| {
-            *workload != main
-                && trials[0].1.load.takes_others()
-                && !(Properties::of(workload).has_transactions()
-                    && base.system.is(|system| system.steps.shard.is_some()))
-        };
-        let beside = Vec::from_iter(
-            Suite::Beside
-                .workloads()
-                .filter(speaks_all)
-                .filter(checks)
-                .filter(may_join)
-                .filter(|_| base.can_watch_files()),
-        );
-        for file in of("standard/rounds/").filter(|_| base.can_watch_files()) {
-            let trial = fit(&file, main);
-            let scripted = files.iter().zip(&trials).filter(|(file, (_, one))| {
-                one.runs_procedures()
-                    && wrong_size(file, base).is_none()
-                    && obstacle(one, base, true, true).is_none()
-            });
-            let changing = scripted.filter_map(|(_, (_, one))| rounds::changing(&trial, one));
-            let apart = Suite::Apart
-                .workloads()
-                .filter(speaks_all)
-                .filter(checks)
-                .filter(|workload| *workload != main)
-                .filter_map(|workload| rounds::apart(&fit(&file, workload)));
-            let special = changing.chain(apart).collect();
-            trials.extend(rounds::all(&trial, special));
-        }
-        for (_, trial) in trials
-            .iter_mut()
-            .filter(|(_, trial)| trial.load.workload == main && trial.has_rounds())
-        {
-            trial.load.beside = beside.iter().map(|name| (*name).to_owned()).collect();
-            trial.load.clients += trial.load.clients_beside();
-            let compares = trial.expect.contains_key(&Claim::CONVERGENCE)
-                || trial.data_count() == base.data_count();
-            promises.expect(trial);
-            trial
-                .expect
-                .retain(|claim, _| compares || *claim != Claim::CONVERGENCE);
-        }
-        let contention = files
-            .iter()
-            .rfind(|file| file.faults.is_empty())
-            .expect("one trial has no fault");
-        let contended = Suite::Contended
-            .workloads()
-            .filter(speaks_all)
-            .filter(checks)
-            .map(|workload| (contention, workload));
-        // Only transactions show a torn backup.
-        let backups = files
-            .iter()
-            .find(|file| file.rounds().is_some_and(|all| all.has(&Procedure::Backup)));
-        let of_transactions = backups.zip(
-            ["append", "bank"]
-                .into_iter()
-                .filter(speaks_all)
-                .find(checks),
-        );
-        // One node has no failover.
-        let first = files.iter().find(|file| {
-            base.node_count() == 1
-                && !base.is_attached()
-                && file.reach.contains(&Situation::AllKilled)
-        });
-        let others = useful
-            .iter()
-            .map(|workload| (first.unwrap_or(&files[0]), *workload))
-            .chain(contended)
-            .chain(of_transactions)
-            .filter(|(_, workload)| *workload != main);
-        // Rounds cover these, so they run only by name.
-        let is_named =
-            |file: &Scenario, workload: &str| only.contains(&format!("{}-{workload}", file.name));
-        let others = others.filter(|(file, workload)| {
-            file.faults.is_empty() || !beside.contains(workload) || is_named(file, workload)
-        });
-        trials
-            .extend(others.map(|(file, workload)| {
-                (format!("{}-{workload}", file.name), fit(file, workload))
-            }));
-        // A stated claim that none of these workloads checks gets one that does.
-        let mut checklist = Checklist::of_promises(base);
-        for workload in workloads::WORKLOADS
-            .iter()
-            .map(|about| about.name)
-            .filter(speaks_all)
-            .filter(|_| !base.is_attached())
-        {
-            let file = first.unwrap_or(&files[0]);
-            let trial = fit(file, workload);
-            let is_stated = |claim: &Claim| {
-                checklist
-                    .entries
-                    .iter()
-                    .any(|entry| entry.item == Topic::Claim.named(claim))
-                    || base.system.described().is_some()
-                        && base.expect.get(claim) == Some(&Expected::Held)
-            };
-            let is_new = |claim: &Claim| {
-                trials
-                    .iter()
-                    .all(|(_, other)| !other.expect.contains_key(claim))
-            };
-            if trial
-                .expect
-                .keys()
-                .any(|claim| is_stated(claim) && is_new(claim))
-            {
-                trials.push((format!("{}-{workload}", file.name), trial));
-            }
-        }
+        let trials = builder.trials(&checklist);
         let clusters = trials
             .iter()
             .filter(|(_, trial)| trial.random_rounds().is_some())
@@ -323,17 +146,42 @@ impl Standard {
                 false => vec![word.clone()],
             }
         }));
+        let names = trials.iter().map(|(name, _)| name.as_str());
         if let Some(word) = only
             .iter()
-            .find(|word| trials.iter().all(|(name, _)| name != *word))
+            .find(|word| names.clone().all(|name| name != *word))
         {
             return Err(suggest::unknown(
                 "standard trial of this system",
                 word,
-                trials.iter().map(|(name, _)| name.as_str()),
+                names,
             ));
         }
-        let (mut set, mut unselected, mut ruled_out) = (Self::default(), Vec::new(), Vec::new());
+        let mut set = Self {
+            checklist,
+            ..Self::default()
+        };
+        set.select(trials, &builder, only);
+        if only.is_empty() && base.can_watch_files() && !builder.lacking.is_empty() {
+            set.left_out.push(format!(
+                "more operations would be tested with: {}",
+                builder.lacking.join("; ")
+            ));
+        }
+        let unused = fit::unused(&set.trials, speaks);
+        if only.is_empty() && base.system.described().is_some() && !unused.is_empty() {
+            set.left_out.push(format!(
+                "no standard trial uses these operations of the client: {}",
+                unused.join(", ")
+            ));
+        }
+        Ok(set)
+    }
+
+    /// Keeps the trials that can run and are asked for, and tells the checklist why the others do not run.
+    fn select(&mut self, trials: Vec<(String, Scenario)>, builder: &Builder<'_>, only: &[String]) {
+        let (base, checklist) = (builder.base, &mut self.checklist);
+        let (mut unselected, mut ruled_out) = (Vec::new(), Vec::new());
         let mut left_out: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (name, mut trial) in trials {
             trial.name = format!("{}-{}", base.name, name.replace('_', "-"));
@@ -343,16 +191,14 @@ impl Standard {
             });
             let needs_lab = trial.has_fault(Kind::PowerLoss)
                 || trial.has_rounds()
-                || of_lab.iter().any(|file| file.name == name);
-            let (is_named, is_file) = (
+                || builder.of_lab.contains(&name);
+            let (is_named, file) = (
                 only.contains(&name),
-                files.iter().any(|file| file.name == name),
+                builder.files.iter().find(|file| file.name == name),
             );
-            let obstacle = files
-                .iter()
-                .find(|file| file.name == name)
+            let obstacle = file
                 .and_then(|file| wrong_size(file, base))
-                .or_else(|| obstacle(&trial, base, needs_lab, is_file && !is_named));
+                .or_else(|| obstacle(&trial, base, needs_lab, file.is_some() && !is_named));
             let why = obstacle
                 .as_ref()
                 .map(|(Obstacle::Key(why) | Obstacle::Limit(why))| why.clone());
@@ -365,7 +211,7 @@ impl Standard {
                     if trial.has_fixed_primary() {
                         trial.do_without_failover();
                     }
-                    set.trials.push(trial)
+                    self.trials.push(trial)
                 }
                 None => unselected.push(trial),
                 Some(why)
@@ -382,37 +228,18 @@ impl Standard {
                 !entry.planned && items.contains(&entry.item)
             });
         }
-        waive_foreign(&mut checklist, base);
+        waive_foreign(checklist, base);
         unselected
             .iter()
             .for_each(|trial| checklist.leave_out(trial, "--only"));
         checklist.mark(State::Waived, "--only", |entry| {
             !only.is_empty() && !entry.planned
         });
-        set.checklist = checklist;
-        set.left_out
+        self.left_out
             .extend(left_out.into_iter().map(|(why, names)| {
-                format!(
-                    "{} {} left out: {why}",
-                    names.join(", "),
-                    if names.len() == 1 { "is" } else { "are" }
-                )
+                let verb = if names.len() == 1 { "is" } else { "are" };
+                format!("{} {verb} left out: {why}", names.join(", "))
             }));
-        lacking.dedup();
-        if only.is_empty() && base.can_watch_files() && !lacking.is_empty() {
-            set.left_out.push(format!(
-                "more operations would be tested with: {}",
-                lacking.join("; ")
-            ));
-        }
-        let unused = fit::unused(&set.trials, speaks);
-        if only.is_empty() && base.system.described().is_some() && !unused.is_empty() {
-            set.left_out.push(format!(
-                "no standard trial uses these operations of the client: {}",
-                unused.join(", ")
-            ));
-        }
-        Ok(set)
     }
 }
 
@@ -485,113 +312,6 @@ fn waive_foreign(checklist: &mut Checklist, base: &Scenario) {
             && entry.item.kind != Topic::Fault
             && !facts.claims.contains(&entry.item.name)
     });
-}
-
-/// A standard trial for this system and workload.
-fn fitted(
-    file: &Scenario,
-    base: &Scenario,
-    workload: &str,
-    speaks: &[&str],
-    promises: &Promises,
-) -> Scenario {
-    let mut load = Load {
-        workload: workload.to_owned(),
-        recovery: base.load.recovery,
-        clients_ask: base.load.clients_ask,
-        ..file.load.clone()
-    };
-    if base.is_attached() {
-        load.rate = load.rate.min(base.load.rate).or(base.load.rate);
-    }
-    if !load.has_registers() {
-        (load.revisit_percent, load.read_percent, load.writes_per_key) =
-            (0, None, Load::default().writes_per_key);
-    }
-    let mut trial = Scenario {
-        load,
-        faults: file.faults.clone(),
-        reach: file.reach.clone(),
-        purpose: Purpose::Standard,
-        ..base.clone()
-    };
-    trial.expect = BTreeMap::from_iter(
-        base.expect
-            .clone()
-            .into_iter()
-            .filter(|(claim, _)| *claim == Claim::CONVERGENCE),
-    );
-    promises.expect(&mut trial);
-    fit::operations(&mut trial, speaks);
-    fit::faults(&mut trial);
-    if let Some(size) = file
-        .lab_size()
-        .filter(|size| *size > 3 && Some(*size) > base.lab_size() && base.can_resize())
-    {
-        trial.resize(size);
-        // Random minorities may all miss the leader. These have every node once.
-        let names = &trial.node_names()[..trial.data_count()];
-        if trial
-            .system
-            .is(|system| system.roles.is_empty() && system.steps.shard.is_none())
-            && !trial.has_rounds()
-        {
-            let mut names = names.iter().cycle().cloned();
-            for fault in &mut trial.faults {
-                fault.target = Some(Target::Nodes(names.by_ref().take(2).collect()));
-                fault.reaction.except = None;
-            }
-        }
-    }
-    operations::fit(&mut trial, file);
-    if trial.data_count() == 1 && base.data_count() > 1 {
-        trial.expect.remove(&Claim::CONVERGENCE);
-    }
-    parts::hit_whole_nodes(&mut trial);
-    trial.wait_for_failovers();
-    // Faults that take each node in turn do so for any number of nodes.
-    while trial.reach.contains(&Situation::EachNodeCutOff)
-        && trial.faults.len() < trial.data_count()
-    {
-        let mut next = trial.faults.last().expect("it has faults").clone();
-        let name = format!("turn-{}", trial.faults.len() + 1);
-        next.reaction.when = next
-            .reaction
-            .name
-            .replace(name.clone())
-            .map(Trigger::WritesAfter);
-        next.reaction.heal_when = Some(Trigger::WritesDuring(name));
-        trial.load.time += next.lasts;
-        trial.faults.push(next);
-    }
-    if base.system.is_promoted() {
-        let of_leader = |fault: &&mut crate::nemesis::fault::Fault| {
-            fault.reaction.heal_when.is_some()
-                && fault.effect.kind() != Kind::Clock
-                && fault.effect.senders().is_empty()
-                && matches!(fault.target, None | Some(Target::Leader | Target::OneWay))
-        };
-        trial
-            .faults
-            .iter_mut()
-            .filter(of_leader)
-            .for_each(|fault| fault.promote_after = Some(PROMOTE_AFTER));
-        spare_old_leader(&mut trial);
-    }
-    trial
-}
-
-/// After a promotion the old leader is no follower: it rejoins only after the load.
-fn spare_old_leader(trial: &mut Scenario) {
-    if trial.system.described().is_none() || trial.data_count() < 3 {
-        return;
-    }
-    let mut faults = trial.faults.iter_mut();
-    let deposing = faults.find(|fault| fault.promote_after.is_some());
-    let name = deposing.and_then(|fault| fault.reaction.name.clone());
-    for fault in faults.filter(|fault| fault.target == Some(Target::Follower)) {
-        fault.reaction.except.clone_from(&name);
-    }
 }
 
 fn impossible(trial: &Scenario) -> Option<&'static str> {

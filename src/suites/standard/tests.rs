@@ -6,6 +6,7 @@ use crate::report::table::Charset;
 use crate::report::terminal;
 use crate::report::verdict::{RunVerdict, Status};
 use crate::run::simulate::{in_memory, verdict};
+use crate::suites::promises::Promises;
 use crate::suites::selftest;
 
 fn set_of(base: &Scenario) -> Vec<Scenario> {
