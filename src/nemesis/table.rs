@@ -118,7 +118,7 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"`: what the victim of each round is doing, in turn. It takes writes (`load`), starts after a crash
     /// (`recovery`), returns after it has missed many writes (`catch-up`), or has just lost its leader (`election`). Default: these four.
     /// With `torn-write`, a power loss tears a write across two blocks. With `compaction`, the victim takes large values or many
-    /// overwrites until it rolls or compacts its files. `vote` interrupts elections, and goes with no other moment.
+    /// overwrites until it rolls or compacts its log. `vote` interrupts elections, and goes with no other moment.
     #[serde(
         default,
         skip_serializing_if = "Vec::is_empty",

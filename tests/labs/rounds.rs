@@ -108,3 +108,27 @@ fn an_upgrade_before_the_rounds_takes_effect() {
         &["n1 ran", "then"],
     );
 }
+
+#[test]
+fn a_round_kills_the_leader_inside_each_step_of_a_replacement() {
+    let place = Place::new("rounds");
+    place.file("t.toml", "name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nload = { workload = 'register', clients = 6, rate = 50, time = '3m', until-recovered = true }\n\
+         fault = [{ kind = 'rounds', target = 'random', at = '1s', round = [{ procedure = 'replace', victim = 'leader', fault = 'kill', moment = 'inside-procedure' }] }]");
+    output(
+        0,
+        place
+            .command("run t.toml --into out")
+            .envs(std::env::vars()),
+    );
+    let verdict = std::fs::read(place.0.join("out/t-s1/verdict.json")).unwrap();
+    let verdict: serde_json::Value = serde_json::from_slice(&verdict).unwrap();
+    let faults = verdict["faults"].as_array().unwrap().iter();
+    assert!(
+        faults.filter(|one| one["fault"] == "kill").count() >= 2,
+        "{verdict}"
+    );
+    assert_eq!(
+        verdict["figures"]["exposure"]["played"]["rounds"][0]["procedure"],
+        "replace"
+    );
+}

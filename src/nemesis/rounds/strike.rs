@@ -357,21 +357,14 @@ impl<'a, B: Backend> Cluster<'a, B> {
         Ok(())
     }
 
-    /// Injects a fault that leaves the victim's processes alive, and undoes it.
-    async fn disturb(
+    async fn begin_disturbance(
         &self,
-        round: &Round,
+        fault: Fault,
         victim: usize,
-        lasts: Duration,
+        words: String,
         step: Option<&Step>,
-    ) -> Result<(), End> {
-        let (fault, begun, is_ahead) = (round.fault, self.now(), self.rng().random());
-        let (words, end) = narrate(
-            &Ingredient::Fault(fault).words().1,
-            self.name(victim),
-            "was",
-        );
-        self.tell(words.clone());
+    ) -> Life<'a, B> {
+        let is_ahead = self.rng().random();
         // A node that is no member stays with the victim, so that its request reaches a leader that cannot commit it.
         let outsider = step
             .map(|step| step.node)
@@ -387,7 +380,26 @@ impl<'a, B: Backend> Cluster<'a, B> {
                 self.timeout() * 5
             };
         };
-        let life = self.inject(fault, nodes, words, adjust).await;
+        self.inject(fault, nodes, words, adjust).await
+    }
+
+    /// Injects a fault that leaves the victim's processes alive, and undoes it.
+    async fn disturb(
+        &self,
+        round: &Round,
+        victim: usize,
+        lasts: Duration,
+        step: Option<&Step>,
+    ) -> Result<(), End> {
+        let (fault, begun) = (round.fault, self.now());
+        let (words, end) = narrate(
+            &Ingredient::Fault(fault).words().1,
+            self.name(victim),
+            "was",
+        );
+        self.tell(words.clone());
+        let leads = self.leader.get() == Some(victim);
+        let life = self.begin_disturbance(fault, victim, words, step).await;
         let deposes = matches!(fault, Fault::Pause | Fault::Partition)
             && round.length == Length::Noticed
             && leads
@@ -412,7 +424,9 @@ impl<'a, B: Backend> Cluster<'a, B> {
             ) {
                 self.failover.set(Some(self.now() - begun));
             }
-            self.pause(self.up_to(self.failover() * 2)).await;
+            // Leases and sessions get time to expire. A step only needs the failover.
+            self.pause(self.up_to(self.failover() * 2 * u32::from(step.is_none())))
+                .await;
         } else {
             self.pause(lasts).await;
             let step = step.filter(|step| step.waits_for_fault && fault != Fault::StalledDisk);
@@ -425,7 +439,8 @@ impl<'a, B: Backend> Cluster<'a, B> {
             self.tell(end);
         }
         life.end_part().await;
-        self.pause(POLL * 3 * u32::from(deposes)).await;
+        self.pause(POLL * 3 * u32::from(deposes && step.is_none()))
+            .await;
         self.goes_on()
     }
 }

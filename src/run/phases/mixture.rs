@@ -1,12 +1,18 @@
-//! Runs several workloads at once. Each process stays with one of them, and the main one gets half of the invocations.
+//! Runs several workloads at once. Each process stays with one of them, and the main one gets at least half of the invocations.
 
 use std::collections::{HashMap, VecDeque};
 
-use checkers::history::{Kind, Op, Process};
+use checkers::history::{Kind, Nanos, Op, Process};
 use rand::RngExt;
 use workloads::generator::{Context, Generator, Next};
 
 use crate::trial::load::Load;
+
+/// The other workloads together get at most this part of the trial's rate, in operations a second. Their operations cost more, and a
+/// high rate is meant for the writes of the main one.
+const BESIDE: u32 = 25;
+/// While the main workload waits for its clients, the others get a new chance after this time.
+const RETRY: Nanos = 20_000_000;
 
 struct Lane {
     workload: Box<dyn Generator>,
@@ -15,6 +21,8 @@ struct Lane {
 
 struct Mixture {
     lanes: Vec<Lane>,
+    /// The share of the invocations that the other workloads get.
+    share: f64,
     seated: HashMap<Process, usize>,
     /// The lanes of the next processes. A lane has adjacent slots, and so clients at each node.
     vacant: VecDeque<usize>,
@@ -43,6 +51,7 @@ pub(super) fn with_others(
             .flat_map(|(at, lane)| vec![at; lane.seats])
             .collect(),
         lanes,
+        share: (f64::from(BESIDE) / f64::from(load.rate.unwrap_or(0))).min(0.5),
         seated: HashMap::new(),
     })
 }
@@ -60,12 +69,12 @@ impl Generator for Mixture {
             self.seated
                 .insert(*process, self.vacant.pop_front().unwrap_or(0));
         }
-        let first = if ctx.rng.random() {
-            0
-        } else {
-            ctx.rng.random_range(1..lanes.len())
+        let (first, count) = match ctx.rng.random_bool(self.share) {
+            true => (ctx.rng.random_range(1..lanes.len()), lanes.len()),
+            false if self.share < 0.5 => (0, 1),
+            false => (0, lanes.len()),
         };
-        for at in (first..lanes.len()).chain(0..first) {
+        for at in (first..lanes.len()).chain(0..first).take(count) {
             let free = Vec::from_iter(
                 ctx.free
                     .iter()
@@ -84,7 +93,9 @@ impl Generator for Mixture {
                 return next;
             }
         }
-        Next::Wait { until: None }
+        Next::Wait {
+            until: (count < lanes.len()).then_some(ctx.now + RETRY),
+        }
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {

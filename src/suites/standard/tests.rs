@@ -50,6 +50,14 @@ fn each_workload_with_a_promise_meets_rounds() {
         ["append", "convergence", "ranges", "register", "set"]
     );
     assert_eq!(clusters.len(), 21);
+    for name in ["crash-points", "interrupted-elections", "replace-members"] {
+        let trial = trials.iter().find(|trial| trial.short_name() == name);
+        assert_eq!(
+            trial.unwrap().load.beside,
+            clusters[0].load.beside,
+            "{name}"
+        );
+    }
     assert!(
         trials
             .iter()
