@@ -21,7 +21,7 @@ use crate::report::table::{Charset, plain};
 use crate::report::verdict::decision::{Decision, Terms};
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{Finding, RunVerdict, Status};
-use crate::report::{ci, conditions, describe, fingerprint, terminal, timeline};
+use crate::report::{ci, conditions, describe, terminal, timeline};
 use crate::store;
 use crate::trial::checklist::{Checklist, State};
 use crate::trial::expect::Wanted;
@@ -89,6 +89,10 @@ pub(crate) fn run(
     let mut context = context(args)?;
     let (mut text, mut summary, mut failing) = (String::new(), String::new(), Vec::new());
     let mut warnings = Vec::new();
+    for warning in context.known.migrate(&runs) {
+        text += &format!("warning: {warning}\n");
+        warnings.push(("known bugs".to_owned(), warning));
+    }
     let (mut worst, mut fine, mut findings) = (0, 0, 0);
     // The status of the run that decides the exit code.
     let mut decisive = None;
@@ -114,8 +118,7 @@ pub(crate) fn run(
     let mut rows: Vec<RunVerdict> = Vec::with_capacity(runs.len());
     for run in &runs {
         let mut run = Recorded::read(run);
-        context.workload = run.planned("load.workload").unwrap_or_default();
-        run.verdict.apply(terms(args, &run.verdict, &context));
+        run.verdict.apply(terms(args, &context));
         let verdict = &run.verdict;
         let decision = verdict.decision();
         let is_notable = decision.word == Word::Skipped
@@ -143,7 +146,7 @@ pub(crate) fn run(
             text += &format!("  {title}: {sentence}\n");
         }
         failing.extend(sentences);
-        for warning in warning.into_iter().chain(context.too_broad(verdict)) {
+        if let Some(warning) = warning {
             text += &format!("  warning: {warning}\n");
             warnings.push((verdict.name.clone(), warning));
         }
@@ -203,6 +206,9 @@ pub(crate) fn run(
         );
         verdict_of_ci::put(&directory, &result).map_err(Refused::failed)?;
     }
+    let of_known = warnings.iter().filter(|(title, _)| title == "known bugs");
+    summary
+        .extend(of_known.map(|(_, warning)| format!("\nWarning: {}\n", markdown::line(warning))));
     let below_title = summary.find('\n').unwrap_or(0);
     summary.insert_str(below_title, &format!("\n\n**{}**", markdown::line(&result)));
     let junit = suites.into_text();
@@ -272,16 +278,11 @@ fn context(args: &CiArgs) -> Result<Context, Refused> {
         None => None,
         Some(previous) => {
             let runs = runs_in(&run_directory(previous, &args.runs)?).into_iter();
-            let fingerprints = runs.flat_map(|run| {
-                let run = Recorded::read(&run);
-                let workload = run.planned("load.workload").unwrap_or_default();
-                fingerprint::kinds(&run.verdict, &workload).into_keys()
-            });
-            Some(fingerprints.collect())
+            let bugs = runs.flat_map(|run| Recorded::read(&run).verdict.bugs());
+            Some(bugs.map(|bug| bug.fingerprint).collect())
         }
     };
     Ok(Context {
-        workload: String::new(),
         known: known
             .transpose()
             .map_err(Refused::usage)?
@@ -291,42 +292,44 @@ fn context(args: &CiArgs) -> Result<Context, Refused> {
     })
 }
 
-fn terms(args: &CiArgs, verdict: &RunVerdict, context: &Context) -> Terms {
+fn terms(args: &CiArgs, context: &Context) -> Terms {
     Terms {
-        known: context.known_bugs(verdict),
+        known: context.known.current(&context.today),
         passes_undecided: args.undecided == OnUndecided::Pass,
         ..Terms::expecting(&args.expect)
     }
 }
 
-/// Why a run fails: titles and sentences, one for each kind of finding.
+/// Why a run fails: titles and sentences, one for each bug.
 fn reasons(
     verdict: &RunVerdict,
     decision: &Decision<'_>,
     context: &Context,
 ) -> Vec<(String, String)> {
-    let kinds = fingerprint::kinds(verdict, &context.workload);
-    let mut reasons = Vec::new();
+    let (mut bugs, mut reasons) = (verdict.bugs(), Vec::new());
     for test in decision.failing() {
         if test.findings.is_empty() {
             reasons.push((verdict.name.clone(), test.why.clone()));
         }
-        for (print, kind) in &kinds {
-            let mut findings = test.findings.iter();
-            if let Some(first) =
-                findings.find(|one| one.claim == kind.claim && one.bug() == kind.bug)
-            {
-                let (last, state) = (
-                    first
-                        .argument
-                        .last()
-                        .map_or("", |last| last.trim_end_matches('.')),
-                    context.state(print, kind),
-                );
-                let title = format!("{}: {}", test.name, kind.bug);
-                reasons.push((title, format!("{last}, fingerprint {print}{state}")));
-            }
-        }
+        bugs.retain(|bug| {
+            let Some(first) = test
+                .findings
+                .iter()
+                .find(|one| bug.findings.contains(&one.id))
+            else {
+                return true;
+            };
+            let (print, state) = (&bug.fingerprint, context.state(&bug.fingerprint));
+            let last = first
+                .argument
+                .last()
+                .map_or("", |last| last.trim_end_matches('.'));
+            reasons.push((
+                format!("{}: {}", test.name, bug.name()),
+                format!("{last}, fingerprint {print}{state}"),
+            ));
+            false
+        });
     }
     let steps = conditions::settling_steps(verdict).into_iter();
     reasons.extend(steps.map(|(title, step)| (title.to_owned(), step)));

@@ -96,6 +96,9 @@ pub(crate) struct RunArgs {
     /// End with the first violation, and leave out the other runs.
     #[arg(long)]
     fail_fast: bool,
+    /// A file of known bugs, as for `schism ci`. They are reported, but do not fail the run or end it early.
+    #[arg(long, value_name = "FILE")]
+    known: Option<PathBuf>,
     /// The limit of the whole run. Without it, the standard trials take ten minutes, or until all promises are tested. Trials that do
     /// not fit are named. Time that is left goes to new seeds, unless --only names the trials. With --part, each part has seeds of its own.
     #[arg(long, value_parser = humantime_serde::re::humantime::parse_duration)]
@@ -240,6 +243,14 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         .unzip();
     let seed = args.seed.or(last_seed.map(|last| last.wrapping_add(1)));
 
+    let known = args
+        .known
+        .as_deref()
+        .map(crate::report::known::KnownFile::load);
+    let known = known
+        .transpose()
+        .map_err(Refused::usage)?
+        .unwrap_or_default();
     let (mut plans, mut own_hosts) = (Vec::new(), String::new());
     let mut sources = Vec::new();
     let (images, mut doubts) = (&args.images, Vec::new());
@@ -365,6 +376,7 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
                 args.jobs
             },
             fails_fast: args.fail_fast,
+            known,
             doubts,
             follow_up: args.follow_up,
             images: args.images.clone(),

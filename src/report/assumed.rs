@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use checkers::Verdict;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
@@ -31,26 +30,15 @@ impl Assumed {
     }
 }
 
-/// The sentence that these runs or rows assumed their claims, and the line of the system file that changes them.
-/// The line leaves out what was violated, unless data was lost or nothing would remain.
+/// The sentence that these runs or rows assumed their claims, and the line of the system file that states them.
 pub(crate) fn notice(runs: &[RunVerdict]) -> Option<(String, String)> {
     let assumed = runs.iter().filter_map(RunVerdict::section::<Assumed>);
     let all = Vec::from_iter(BTreeSet::from_iter(
         assumed.flat_map(|assumed| assumed.claims),
     ));
-    let is_violated = |name: &String| {
-        runs.iter()
-            .flat_map(|run| &run.claims)
-            .any(|of| of.claim == *name && of.verdict == Verdict::Violated)
-    };
-    let mut kept = all.clone();
-    kept.retain(|name| super::promise::DURABILITY.contains(&name.as_str()) || !is_violated(name));
-    let line = format!(
-        "promises.claims = {:?}",
-        if kept.is_empty() { &all } else { &kept }
-    );
+    let line = format!("promises.claims = {all:?}");
     let sentence = format!(
-        "The system file states no claims, so these were assumed: {}. To choose others:",
+        "The system file states no claims, so these were assumed: {}. To state them:",
         all.join(", ")
     );
     (!all.is_empty()).then_some((sentence, line))

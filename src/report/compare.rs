@@ -6,7 +6,6 @@ use checkers::Verdict;
 use serde_json::Value;
 
 use super::document::{Document, Table};
-use super::fingerprint;
 use super::recorded::Recorded;
 use super::table::thousands;
 use super::words::{micros, permille, spaced};
@@ -70,18 +69,26 @@ fn verdicts(run: &Recorded) -> BTreeMap<String, String> {
 
 fn findings(before: &Recorded, now: &Recorded) -> Vec<Vec<String>> {
     let [was, is] = [before, now].map(|run| {
-        let workload = run.planned("load.workload").unwrap_or_default();
-        fingerprint::kinds(&run.verdict, &workload)
+        BTreeMap::from_iter(
+            run.verdict
+                .bugs()
+                .into_iter()
+                .map(|bug| (bug.fingerprint.clone(), bug)),
+        )
     });
     let prints: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
     let rows = prints.into_iter().filter_map(|print| {
-        let (state, kind, count) = match (was.get(print), is.get(print)) {
-            (None, Some(now)) => (0, now, now.count.to_string()),
-            (Some(was), None) => (1, was, format!("was {}", was.count)),
-            (Some(was), Some(now)) => (2, now, format!("{} (was {})", now.count, was.count)),
+        let (state, bug, count) = match (was.get(print), is.get(print)) {
+            (None, Some(now)) => (0, now, now.findings.len().to_string()),
+            (Some(was), None) => (1, was, format!("was {}", was.findings.len())),
+            (Some(was), Some(now)) => (
+                2,
+                now,
+                format!("{} (was {})", now.findings.len(), was.findings.len()),
+            ),
             (None, None) => return None,
         };
-        let what = format!("{}  {} against {}", kind.first, kind.anomaly, kind.claim);
+        let what = format!("{}  {}", bug.findings.first()?, bug.name());
         Some((state, what, count, print.clone()))
     });
     let mut rows: Vec<_> = rows.collect();

@@ -6,18 +6,13 @@ use checkers::faults::events_of;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
-use crate::hosts::agent::files::{Call, Point};
-use crate::hosts::uncaught::is_filler;
 use crate::nemesis::effects::Kind;
-use crate::nemesis::rounds::{Coverage, Crash, Moment};
+use crate::nemesis::rounds::{Coverage, Crash};
 use crate::settings::is_default;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::evidence::Observed;
 use crate::trial::undeclared::Unpromised;
-
-/// The number of lines at the end of a log that are searched for a file name.
-const LAST_WORDS: usize = 2;
 
 /// It is `figures.exposure` of the verdict.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -25,12 +20,9 @@ const LAST_WORDS: usize = 2;
 pub(crate) struct Exposure {
     #[serde(skip_serializing_if = "is_default")]
     pub coverage: Option<Coverage>,
-    /// The crash after which the first violation showed. It is a hint, and no proof.
+    /// The crash after which the first violation showed. `at-point.toml` repeats it, and no report blames it.
     #[serde(skip_serializing_if = "is_default")]
     pub crash: Option<Crash>,
-    /// Whether the violation's cause does not need `crash`. Then no report blames it.
-    #[serde(skip_serializing_if = "is_default")]
-    pub is_cleared: bool,
     /// Crashes at other points, which the history cannot rule out.
     #[serde(skip_serializing_if = "is_default")]
     pub rivals: Vec<Crash>,
@@ -62,11 +54,6 @@ pub(crate) struct Exposure {
 }
 
 impl Exposure {
-    /// The crash that reports name.
-    pub(crate) fn blamed(&self) -> Option<Crash> {
-        self.crash.clone().filter(|_| !self.is_cleared)
-    }
-
     /// None if there is nothing to say.
     pub(super) fn of(plan: &Scenario, calls: &Calls, verdict: &RunVerdict) -> Option<Self> {
         let tally = plan
@@ -108,11 +95,6 @@ impl Exposure {
             .as_ref()
             .filter(|_| !of_life.is_empty() || !spans.is_empty())
             .and_then(|tally| {
-                if let Some(down) = seen.crashes.first().filter(|_| spans.is_empty())
-                    && let Some(crash) = of_named_file(&tally.crashes, &down.node, &down.log)
-                {
-                    return Some(crash.clone());
-                }
                 let events = events_of(calls.nemesis());
                 let index = |crash: &Crash| {
                     Some(
@@ -158,9 +140,6 @@ impl Exposure {
                 let coverage = &seen.at_points.as_ref()?.coverage;
                 (!coverage.points.is_empty()).then(|| coverage.clone())
             }),
-            is_cleared: crash
-                .as_ref()
-                .is_some_and(|crash| super::account::clears(verdict, calls, &crash.node)),
             crash,
             rivals,
             lost_keys: std::collections::BTreeSet::from_iter(lost().map(|row| row.key())).len(),
@@ -184,36 +163,6 @@ impl Exposure {
         })
         .filter(|exposure| !is_default(exposure))
     }
-}
-
-/// The kind of file at a point. A rename has only its source, which is usually the target with a suffix.
-fn names(point: &Point) -> impl Iterator<Item = &str> {
-    let name = point.file.rsplit('/').next().unwrap_or_default();
-    let target = name.rsplit_once('.').filter(|_| point.call == Call::Rename);
-    [name].into_iter().chain(target.map(|(stem, _)| stem))
-}
-
-/// Of the node's last chain of crashes, the latest at a kind of file that the end of its log names.
-fn of_named_file<'c>(crashes: &'c [Crash], node: &str, log: &[String]) -> Option<&'c Crash> {
-    let messages = log.iter().rev().filter(|line| !is_filler(line));
-    let files = Vec::from_iter(
-        messages
-            .take(LAST_WORDS)
-            .flat_map(|line| line.split(|c: char| c.is_whitespace() || "\\\"'`,:()[]".contains(c)))
-            .filter_map(|word| Some(word.trim_end_matches('.').rsplit_once('/')?.1)),
-    );
-    let mut chain = crashes.iter().rev().take_while(|crash| {
-        crash.node == node && matches!(crash.during, Moment::Start | Moment::CatchUp)
-    });
-    chain.find(|crash| {
-        let kind = crash.at.iter().flat_map(|hit| names(&hit.point));
-        let mut kind = kind.filter(|kind| kind.contains(char::is_alphabetic));
-        kind.any(|kind| {
-            let pattern = regex_lite::escape(kind).replace(r"\*", ".*");
-            regex_lite::Regex::new(&format!("^{pattern}$"))
-                .is_ok_and(|kind| files.iter().any(|file| kind.is_match(file)))
-        })
-    })
 }
 
 /// `spans` has the first and the last event of each finding, and `crashes` the event of each crash.
@@ -317,45 +266,7 @@ pub(crate) const NOT_TESTED: &str =
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nemesis::rounds::Fault;
-
-    #[test]
-    fn in_a_chain_the_suspect_is_the_crash_at_the_file_that_the_server_complains_of() {
-        let chain = ["log/Log-*.log", "data/*.db", "lock"].map(|file| {
-            serde_json::from_value::<Crash>(serde_json::json!({
-                "fault-id": 1, "node": "n1", "was-leader": false, "by": "kill", "during": "recovery",
-                "at": {"side": "after", "point": {"call": "truncate", "file": file}},
-            }))
-            .unwrap()
-        });
-        for (node, words, blamed) in [
-            ("n1", "no header in /a/log/Log-7-17.log.", Some(&chain[0])),
-            ("n1", "cannot lock the log", None),
-            ("n2", "no header in /a/log/Log-7-17.log", None),
-        ] {
-            assert_eq!(of_named_file(&chain, node, &[words.into()]), blamed);
-        }
-    }
-
-    #[test]
-    fn the_rename_to_a_named_file_is_blamed_and_the_dump_of_the_failed_start_is_not() {
-        let points = [("rename", "raft/meta.dets.TMP"), ("write", "erl.dump")];
-        let chain = points.map(|(call, file)| {
-            serde_json::from_value::<Crash>(serde_json::json!({
-                "fault-id": 1, "node": "n1", "was-leader": false, "by": "power-loss", "during": "recovery",
-                "at": {"side": "after", "point": {"call": call, "file": file}},
-            }))
-            .unwrap()
-        });
-        let log = [
-            r#"Kernel pid terminated ("{bad_format,\"/a/raft/meta.dets\"}")"#,
-            "Crash dump is being written to: /a/erl.dump",
-        ];
-        assert_eq!(
-            of_named_file(&chain, "n1", &log.map(String::from)),
-            Some(&chain[0])
-        );
-    }
+    use crate::nemesis::rounds::{Fault, Moment};
 
     #[test]
     fn a_late_read_rules_out_no_crash_since_the_newest_lost_write() {

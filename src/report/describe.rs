@@ -25,11 +25,7 @@ pub(crate) fn headline(verdict: &RunVerdict) -> String {
 
 /// Sentences that no headline may leave out, each after a blank.
 pub(crate) fn caveats(verdict: &RunVerdict) -> String {
-    let crash = verdict
-        .exposure()
-        .blamed()
-        .map(|crash| format!(" It showed after {crash}."));
-    let mut text = crash.unwrap_or_default();
+    let mut text = String::new();
     text.extend(super::assertions::unreached([verdict]).map(|sentence| format!(" {sentence}")));
     text.extend(verdict.uncaught().map(|uncaught| format!(" {uncaught}")));
     if let Some(condition) = verdict.guesses().condition() {
@@ -103,7 +99,7 @@ pub(crate) fn next_steps(
         Some(_) => Vec::new(),
         None => [
             conditions::settling_steps(verdict),
-            measurements(verdict),
+            measurements(verdict, account),
             super::remedy::answers(verdict, account.and_then(|one| one.cause)),
             Luck::of(verdict).map(Luck::steps).unwrap_or_default(),
         ]
@@ -112,10 +108,12 @@ pub(crate) fn next_steps(
 }
 
 /// What repeats and the tracer have shown of a cause, each with its label.
-pub(super) fn measurements(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
+fn measurements(verdict: &RunVerdict, account: Option<&Account>) -> Vec<(&'static str, String)> {
     let rates = verdict.causes().rates();
     let measured = rates.map(|rates| ("measured", format!("{}: {rates}", verdict.name)));
-    Vec::from_iter(measured.into_iter().chain(super::unsynced::hints(verdict)))
+    let unsynced =
+        super::unsynced::hints(verdict).filter(|_| account.is_none_or(|one| one.may_be_unsynced));
+    Vec::from_iter(measured.into_iter().chain(unsynced))
 }
 
 /// What these violations come to. One loss is told once.

@@ -1,9 +1,10 @@
 //! Known findings: a file that names them by fingerprint, with an owner and a day on which the
 //! entry expires.
 
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
-use super::fingerprint::Kind;
+use super::recorded::Recorded;
 use crate::settings;
 use serde::Deserialize;
 
@@ -68,16 +69,66 @@ impl KnownFile {
         Ok(file)
     }
 
-    /// The status of a kind of finding. Its own entry comes before a broad one.
-    pub(crate) fn status_of(&self, fingerprint: &str, kind: &Kind, today: &str) -> IssueStatus<'_> {
-        match self.status(fingerprint, today) {
-            IssueStatus::Unknown => self.status(&kind.broad, today),
-            own => own,
+    /// Returns the fingerprints that are known on this day.
+    pub(crate) fn current(&self, today: &str) -> Vec<String> {
+        let current = self
+            .known
+            .iter()
+            .filter(|known| known.expires.as_str() >= today);
+        current.map(|known| known.fingerprint.clone()).collect()
+    }
+
+    /// Gives each entry of 0.5.0 or earlier the fingerprint of the bug that it matches in these runs. One that matches several bugs
+    /// excuses none, since it cannot say which was meant. Returns a warning for each such entry.
+    pub(crate) fn migrate(&mut self, runs: &[PathBuf]) -> Vec<String> {
+        let mut matches = BTreeMap::<String, BTreeMap<String, String>>::new();
+        let mut present = BTreeSet::new();
+        for run in runs.iter().filter(|_| !self.known.is_empty()) {
+            let run = Recorded::read(run);
+            let workload = run.planned("load.workload").unwrap_or_default();
+            for verdict in run.verdict.outcome().attempts.iter().chain([&run.verdict]) {
+                for bug in verdict.bugs() {
+                    let findings = bug.findings.iter().filter_map(|id| verdict.finding(id));
+                    for old in findings
+                        .flat_map(|finding| verdict.earlier_fingerprints(finding, &workload))
+                    {
+                        matches
+                            .entry(old)
+                            .or_default()
+                            .insert(bug.fingerprint.clone(), bug.name());
+                    }
+                    present.insert(bug.fingerprint);
+                }
+            }
         }
+        let mut warnings = Vec::new();
+        for entry in self
+            .known
+            .iter_mut()
+            .filter(|entry| !present.contains(&entry.fingerprint))
+        {
+            let (old, bugs) = (
+                &entry.fingerprint,
+                matches.get(&entry.fingerprint).into_iter().flatten(),
+            );
+            let named = Vec::from_iter(
+                bugs.clone()
+                    .map(|(print, name)| format!("{print} for \"{name}\"")),
+            );
+            match Vec::from_iter(bugs)[..] {
+                [] => {}
+                [(only, _)] => {
+                    warnings.push(format!("the known fingerprint {old} is from an earlier release; replace it with {}", named[0]));
+                    entry.fingerprint.clone_from(only);
+                }
+                _ => warnings.push(format!("the known fingerprint {old} matches several bugs, so it excuses none; replace it with {}", named.join(", or "))),
+            }
+        }
+        warnings
     }
 
     /// The status of a fingerprint on a day, given as 2026-12-31.
-    fn status(&self, fingerprint: &str, today: &str) -> IssueStatus<'_> {
+    pub(crate) fn status(&self, fingerprint: &str, today: &str) -> IssueStatus<'_> {
         let entries = self
             .known
             .iter()

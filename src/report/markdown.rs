@@ -1,7 +1,6 @@
 //! A verdict in Markdown, for the summaries of build servers.
 
 use super::describe::{CLAIMS, claim_rows, headline};
-use super::fingerprint::{self, Kind};
 use super::known::{IssueStatus, KnownFile};
 use super::verdict::{Finding, RunVerdict};
 use crate::trial::checklist::Checklist;
@@ -14,8 +13,6 @@ const FINDINGS: usize = 20;
 /// What is known from other files.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Context {
-    /// The name of the workload.
-    pub workload: String,
     /// The known findings.
     pub known: KnownFile,
     /// Today, as 2026-12-31.
@@ -25,51 +22,13 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    /// The known findings of a run and its earlier attempts, each with its fingerprint and that of its entry.
-    fn entries(&self, verdict: &RunVerdict) -> Vec<(Kind, String, &str)> {
-        let attempts = verdict.outcome().attempts;
-        let kinds = attempts
-            .iter()
-            .chain([verdict])
-            .flat_map(|run| fingerprint::kinds(run, &self.workload));
-        Vec::from_iter(kinds.filter_map(|(print, kind)| {
-            match self.known.status_of(&print, &kind, &self.today) {
-                IssueStatus::Known(entry) => Some((kind, print, &*entry.fingerprint)),
-                IssueStatus::Unknown | IssueStatus::Expired(_) => None,
-            }
-        }))
-    }
-
-    /// The claim and the [bug](Finding::bug) of each known finding.
-    pub(crate) fn known_bugs(&self, verdict: &RunVerdict) -> Vec<(String, String)> {
-        let mut all = Vec::new();
-        for (kind, _, entry) in self.entries(verdict) {
-            // The attempts that 0.4.0 stored have no causes.
-            all.extend((kind.broad == entry).then(|| (kind.claim.clone(), kind.anomaly)));
-            all.push((kind.claim, kind.bug));
-        }
-        all
-    }
-
-    /// A warning for each finding that is known only by an entry which would excuse other bugs too.
-    pub(crate) fn too_broad(&self, verdict: &RunVerdict) -> std::collections::BTreeSet<String> {
-        let broad = self
-            .entries(verdict)
-            .into_iter()
-            .filter(|(_, print, entry)| print != entry);
-        let warnings = broad.map(|(kind, print, entry)| {
-            format!("the known fingerprint {entry} excuses every {} in such a trial; replace it with {print}, which is only \"{}\"", kind.anomaly, kind.bug)
-        });
-        warnings.collect()
-    }
-
-    /// Whether a kind of finding is new, ongoing or known; with a blank before it.
-    pub(crate) fn state(&self, fingerprint: &str, kind: &Kind) -> String {
+    /// Whether a bug is new, ongoing or known; with a blank before it.
+    pub(crate) fn state(&self, fingerprint: &str) -> String {
         let age = self.previous.as_ref().map(|previous| {
             let is_ongoing = previous.iter().any(|other| other == fingerprint);
             if is_ongoing { "ongoing" } else { "new" }.to_owned()
         });
-        let known = match self.known.status_of(fingerprint, kind, &self.today) {
+        let known = match self.known.status(fingerprint, &self.today) {
             IssueStatus::Unknown => None,
             IssueStatus::Known(known) => {
                 Some(format!("known until {}, {}", known.expires, known.owner))
@@ -107,29 +66,22 @@ pub(crate) fn run(
             .iter()
             .map(|(what, result)| format!("{what}: {}\n\n", line(result))),
     );
-    text.extend(
-        context
-            .too_broad(verdict)
-            .iter()
-            .map(|warning| format!("Warning: {}\n\n", line(warning))),
-    );
     if !verdict.claims.is_empty() {
         text += &table(&CLAIMS, &claim_rows(verdict), line);
     }
     text += "\n";
-    let kinds = fingerprint::kinds(verdict, &context.workload);
-    let mut ordered: Vec<_> = kinds.iter().collect();
-    ordered.sort_by_key(|(_, kind)| verdict.findings.iter().position(|f| f.id == kind.first));
-    for (fingerprint, kind) in ordered.into_iter().take(FINDINGS) {
-        let Some(finding) = verdict.finding(&kind.first) else {
+    let bugs = verdict.bugs();
+    for bug in bugs.iter().take(FINDINGS) {
+        let fingerprint = &bug.fingerprint;
+        let Some(finding) = bug.findings.first().and_then(|id| verdict.finding(id)) else {
             continue;
         };
         text += &format!(
             "<details><summary>{}  {}, {} of this kind{}</summary>\n\n{}\n",
             line(&finding.id),
-            line(&super::anomaly::label(finding)),
-            kind.count,
-            context.state(fingerprint, kind),
+            line(&bug.name()),
+            bug.findings.len(),
+            context.state(fingerprint),
             fenced("text", &describe(finding))
         );
         if !finding.cycle.is_empty() {
@@ -141,7 +93,7 @@ pub(crate) fn run(
         }
     }
     let previous = context.previous.iter().flatten();
-    let resolved = previous.filter(|print| !kinds.contains_key(*print));
+    let resolved = previous.filter(|print| bugs.iter().all(|bug| bug.fingerprint != **print));
     let resolved: Vec<String> = resolved.map(|print| format!("`{print}`")).collect();
     if !resolved.is_empty() {
         let resolved = resolved.join(", ");

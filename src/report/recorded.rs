@@ -100,6 +100,9 @@ impl Recorded {
             let base = directory.file_name().unwrap_or_default().to_string_lossy();
             verdict.name = named.map_or(base.into_owned(), str::to_owned);
         }
+        if !calls.is_empty() {
+            verdict.note_bugs(&calls);
+        }
         // A URL gives no logs.
         let has_hosts =
             !verdict.environment.hosts.is_empty() || verdict.environment.began.is_none();

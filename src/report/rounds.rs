@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 
+use super::bugs::Bug;
 use super::verdict::RunVerdict;
 use super::words::many;
 use crate::nemesis::rounds::{Ingredient, Menu, Round};
@@ -46,7 +47,30 @@ impl RunVerdict {
         Some(played.rounds.len().saturating_sub(later.count()))
     }
 
-    /// The same for its earliest violation. A trial without rounds has none.
+    /// Returns the rounds in which a bug occurred. A proof that spans more than two rounds belongs to none of them.
+    pub(super) fn rounds_showing(&self, bug: &Bug) -> Vec<Round> {
+        let played = self.rounds().unwrap_or_default();
+        let round = |index: &usize| {
+            played
+                .beginnings
+                .partition_point(|begun| begun <= index)
+                .checked_sub(1)
+        };
+        let places = bug.findings.iter().filter_map(|id| {
+            let ops = &self.finding(id)?.ops;
+            let (first, last) = (
+                round(ops.iter().min()?).unwrap_or(0),
+                round(ops.iter().max()?)?,
+            );
+            (last <= first + 1).then_some(last)
+        });
+        BTreeSet::from_iter(places)
+            .into_iter()
+            .filter_map(|at| played.rounds.get(at).cloned())
+            .collect()
+    }
+
+    /// Returns how many rounds had begun at its earliest violation. A trial without rounds has none.
     pub(crate) fn rounds_to_violation(&self) -> Option<usize> {
         let broken = self.violations().0.into_iter();
         broken
@@ -146,6 +170,49 @@ impl Played {
             .collect()
     }
 
+    /// Returns a sentence about what all rounds that showed a bug have in common. `example` is a run with that bug, and only runs with
+    /// its workloads count. Since every pair of values is a candidate, the test is corrected for their number (Bonferroni).
+    pub(super) fn cause(
+        runs: &[RunVerdict],
+        example: &RunVerdict,
+        showing: &[Round],
+    ) -> Option<String> {
+        let workloads = example.rounds()?.workloads;
+        let mut alike = runs.to_vec();
+        alike.retain(|run| run.rounds().is_some_and(|one| one.workloads == workloads));
+        let (all, shown) = (Self::of_all(&alike)?, showing.len());
+        let (first, total) = (showing.first()?.ingredients(), all.rounds.len());
+        let has = |round: &Round, values: &[&Ingredient]| {
+            values.iter().all(|one| round.ingredients().contains(one))
+        };
+        let pairs = first.iter().flat_map(|one| {
+            first
+                .iter()
+                .filter(move |later| one < *later)
+                .map(move |later| vec![one, later])
+        });
+        let candidates = first.iter().map(|one| vec![one]).chain(pairs);
+        let common = candidates.filter(|values| showing.iter().all(|round| has(round, values)));
+        let counted = common.map(|values| {
+            (
+                all.rounds
+                    .iter()
+                    .filter(|round| has(round, &values))
+                    .count(),
+                values,
+            )
+        });
+        let (count, values) = counted.min_by_key(|(count, _)| *count)?;
+        // This is the chance that as many rounds, drawn at random, all have these values.
+        let chance: f64 = (0..shown)
+            .map(|at| count.saturating_sub(at) as f64 / total.saturating_sub(at).max(1) as f64)
+            .product();
+        let values = Vec::from_iter(values.iter().map(ToString::to_string)).join(" and ");
+        (shown <= count && chance * all.pairs().len() as f64 <= 0.05).then(|| {
+            format!("It occurred in {shown} of the {count} rounds with {values}, and in none of the other {}.", total - count)
+        })
+    }
+
     /// How many of the possible pairs some round had.
     pub(crate) fn covered(&self) -> usize {
         self.pairs().values().filter(|count| **count > 0).count()
@@ -175,6 +242,38 @@ mod tests {
 
     use super::*;
     use crate::report::verdict::Finding;
+
+    #[test]
+    fn a_cause_is_stated_only_if_chance_cannot_explain_it() {
+        let faults = ["pause", "kill", "partition", "stop", "clock"];
+        let round = |at: usize| json!({"victim": if at % 4 == 0 { "leader" } else { "follower" }, "fault": faults[at % 5]});
+        let menu = faults
+            .map(|fault| json!({"fault": fault}))
+            .into_iter()
+            .chain(["leader", "follower"].map(|victim| json!({"victim": victim})));
+        let played =
+            json!({"rounds": Vec::from_iter((0..80).map(round)), "menu": Vec::from_iter(menu)});
+        let runs = [RunVerdict {
+            figures: serde_json::from_value(json!({"exposure": {"played": played}})).unwrap(),
+            ..RunVerdict::default()
+        }];
+        let all = runs[0].rounds().unwrap().rounds;
+        let cause = |showing: &[usize]| {
+            Played::cause(
+                &runs,
+                &runs[0],
+                &Vec::from_iter(showing.iter().map(|at| all[*at].clone())),
+            )
+        };
+        assert_eq!(
+            cause(&[0, 20, 60]).unwrap(),
+            "It occurred in 3 of the 4 rounds with victim=leader and fault=pause, and in none of the other 76."
+        );
+        assert_eq!(
+            [cause(&[]), cause(&[20]), cause(&[0, 21, 62])],
+            [None, None, None]
+        );
+    }
 
     #[test]
     fn rounds_after_the_first_proof_are_not_needed() {

@@ -500,6 +500,10 @@ impl RunVerdict {
             }));
         }
         verdict.exit_code = verdict.code();
+        // Simulations of the reference nodes run by the thousand, so theirs are sorted only when a run is read.
+        if plan.system.described().is_some() {
+            verdict.note_bugs(calls);
+        }
         verdict
     }
 
@@ -576,11 +580,18 @@ impl RunVerdict {
             self.unclear
                 .push("its outcome is not understood".to_owned());
         }
+        let mut bugs = self.section::<super::bugs::Bugs>();
+        let all = self.bugs();
+        let bug_of = |finding: &Finding| {
+            all.iter()
+                .position(|bug| bug.findings.contains(&finding.id))
+        };
         let mut findings: Vec<Finding> = Vec::new();
         for finding in std::mem::take(&mut self.findings) {
             let last: Vec<usize> = finding.ops.iter().max().copied().into_iter().collect();
             let is_same = |other: &&mut Finding| {
-                (&other.claim, other.bug()) == (&finding.claim, finding.bug())
+                (&other.claim, &other.anomaly, bug_of(other))
+                    == (&finding.claim, &finding.anomaly, bug_of(&finding))
             };
             match findings.iter_mut().find(is_same) {
                 Some(first) if first.ops <= last => {}
@@ -595,17 +606,10 @@ impl RunVerdict {
                 }),
             }
         }
-        for claim in &mut self.claims {
-            // A known bug must not stand for the others.
-            let first = claim.findings.first().cloned();
-            let is_named = |id: &String| {
-                findings
-                    .iter()
-                    .any(|one| one.id == *id && one.key.is_some())
-            };
-            claim
-                .findings
-                .retain(|id| Some(id) == first.as_ref() || is_named(id));
+        let lists = self.claims.iter_mut().map(|claim| &mut claim.findings);
+        let of_bugs = bugs.iter_mut().flat_map(|bugs| &mut bugs.all);
+        for ids in lists.chain(of_bugs.map(|bug| &mut bug.findings)) {
+            ids.retain(|id| findings.iter().any(|kept| kept.id == *id));
         }
         let (summary, situations) = (self.section::<Summary>(), self.situations());
         let exposure = self.section::<super::crashes::Exposure>();
@@ -628,6 +632,7 @@ impl RunVerdict {
         });
         self.add_section(outcome);
         self.add_section(terms);
+        self.add_section(bugs);
         self.add_section(uncaught);
         self.add_section(aims);
         self.add_section(causes);

@@ -273,7 +273,8 @@ impl<'a> Planner<'a> {
             (!self.campaign.budget.is_default || plan.random_rounds().is_some())
                 && !self.is_saturated(plan)
                 && self.fits(*at, now)
-                && runs.all(|run| run.word() == Word::Held)
+                // Random rounds go on after a violation, since one bug must not hide the others.
+&& runs.all(|run| run.word() == Word::Held || run.word() == Word::Violated && run.rounds().is_some())
         };
         let ended = self.verdicts.range(..self.campaign.plans.len());
         let candidates = ended.map(|(at, _)| *at).filter(is_worthwhile);

@@ -105,21 +105,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_promotion_clears_any_crash_point_and_a_restart_only_those_of_other_nodes() {
-        let cleared = |name: &str| {
-            let trial = trials().into_iter().find(|trial| trial.plan.name == name);
-            let plan = trial.unwrap().plan;
-            let calls = checkers::calls::Calls::of_columns(in_memory(&plan).history);
-            let verdict = simulate::verdict(&plan, in_memory(&plan));
-            ["n1", "other"].map(|node| crate::report::account::clears(&verdict, &calls, node))
-        };
-        assert_eq!(cleared("ack-before-replicate"), [true, true]);
-        assert_eq!(cleared("ack-before-fsync"), [false, true]);
-        // It has no cause.
-        assert_eq!(cleared("stale-cas"), [false, false]);
-    }
-
-    #[test]
     fn every_bug_has_a_trial_of_its_name() {
         let trials = trials();
         for bug in Bug::ALL {

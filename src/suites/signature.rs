@@ -10,7 +10,7 @@ use crate::trial::claim::{Claim, Expected};
 pub(crate) struct Signature {
     pub claim: Claim,
     pub anomaly: String,
-    /// Of a crash, the template of its fatal line. Of an assertion or an invariant, its name.
+    /// Of a crash, the words of its fatal line. Of an assertion or an invariant, its name.
     pub line: Option<String>,
     /// It is about recovery or convergence. Without a proof it is undecided until a repeat shows it too.
     pub is_suspect: bool,
@@ -24,18 +24,11 @@ impl Signature {
                 .iter()
                 .filter_map(|id| Some((of.claim.parse().ok()?, verdict.finding(id)?)))
         });
-        let mut all = Vec::from_iter(findings.map(|(claim, finding): (Claim, _)| {
-            let line = finding
-                .argument
-                .first()
-                .filter(|_| claim == Claim::NO_CRASH && finding.argument.len() == 2);
-            Self {
-                claim,
-                anomaly: finding.anomaly.clone(),
-                line: (line.and_then(|line| template(line)).map(str::to_owned))
-                    .or_else(|| finding.cause().filter(|_| claim != Claim::NO_CRASH)),
-                is_suspect: false,
-            }
+        let mut all = Vec::from_iter(findings.map(|(claim, finding): (Claim, _)| Self {
+            claim,
+            anomaly: finding.anomaly.clone(),
+            line: finding.cause().filter(|line| !line.is_empty()),
+            is_suspect: false,
         }));
         all.sort_by_key(|one| {
             (
@@ -106,26 +99,6 @@ impl Signature {
     }
 }
 
-/// The longest phrase of a line. It has only letters and spaces, so it is its own regular expression.
-fn template(line: &str) -> Option<&str> {
-    let phrases = line.split(|c: char| !c.is_ascii_alphanumeric() && c != ' ');
-    let phrases = phrases.flat_map(|phrase| {
-        let (mut runs, mut start, mut at) = (Vec::new(), 0, 0);
-        for word in phrase.split_inclusive(' ') {
-            if word.bytes().any(|byte| byte.is_ascii_digit()) {
-                runs.push(&phrase[start..at]);
-                start = at + word.len();
-            }
-            at += word.len();
-        }
-        runs.into_iter().chain([&phrase[start..]])
-    });
-    phrases
-        .map(str::trim)
-        .filter(|phrase| phrase.contains(' ') && (10..200).contains(&phrase.len()))
-        .max_by_key(|phrase| phrase.len())
-}
-
 impl fmt::Display for Signature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} violates {}", self.anomaly, self.claim)?;
@@ -174,16 +147,7 @@ impl fmt::Display for Rate {
 
 #[cfg(test)]
 mod tests {
-    use super::{Rate, template};
-
-    #[test]
-    fn a_template_has_no_identifier() {
-        assert_eq!(
-            template(r#"{"ts":1.5,"msg":"ab3f9e became candidate at term 7"}"#),
-            Some("became candidate at term")
-        );
-        assert_eq!(template("12:00 é 10.0.0.1 ok"), None);
-    }
+    use super::Rate;
 
     #[test]
     fn fisher_gives_the_values_of_the_tea_tasting() {

@@ -354,7 +354,8 @@ fn a_build_server_gets_a_report() {
     assert_eq!(summary, read(&place, "run/summary.md"));
     assert!(summary.starts_with("## ✗ VIOLATED"), "{summary}");
     // The text is that of the terminal.
-    let shown = place.run(0, "show run F1");
+    let id = summary.split_once("<summary>").unwrap().1.split(' ').next();
+    let shown = place.run(0, &format!("show run {}", id.unwrap()));
     has(&summary, &[shown.lines().next().expect("a line")]);
     let outputs = read(&place, "output");
     assert!(
@@ -389,14 +390,12 @@ fn two_runs_are_compared() {
     let place = Place::new("diff");
     runs::simulated(&place.0.join("a"), 1);
     runs::simulated(&place.0.join("b"), 2);
-    let text = read(&place, "b/verdict.json").replace("lost-write", "odd-write");
+    has(&place.run(0, "diff a b"), &["ongoing"]);
+    let text = read(&place, "b/verdict.json").replace("\"lost-", "\"odd-");
     place.file("b/verdict.json", &text);
     let text = place.run(0, "diff a b --page d.html");
-    has(
-        &text,
-        &["new", "resolved", "ongoing", "seed", "no-lost-writes"],
-    );
-    has(&read(&place, "d.html"), &["odd-write"]);
+    has(&text, &["new", "resolved", "seed", "no-lost-writes"]);
+    has(&read(&place, "d.html"), &["odd write"]);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use crate::commands::labs::{self, JobsArgs};
 use crate::commands::{Console, Format, Refused, image, merge};
 use crate::exit::INTERRUPTED;
 use crate::report::campaign::{RunList, directory_of, summarise, worse};
+use crate::report::known::KnownFile;
 use crate::report::set::{MOST_LISTED, Set};
 use crate::report::table::plain;
 use crate::report::verdict::decision::Terms;
@@ -42,6 +43,7 @@ pub(super) struct Job<'a> {
     pub jobs: JobsArgs,
     pub images: image::ImagesArgs,
     pub fails_fast: bool,
+    pub known: KnownFile,
     /// Its only file, which may be a trial of an earlier run, and the flags that change it.
     pub replayed: Option<(PathBuf, String)>,
     /// How long its violations are repeated. Only a default run does that without being asked.
@@ -197,7 +199,9 @@ fn run_campaign(
         .flatten();
     let mut bugs = HashSet::new();
     let mut has_shown = job.fails_fast && campaign.plans[0].policy().is_of_set;
-    let terms = Terms {
+    let today = &crate::store::utc_stamp(std::time::SystemTime::now())[..10];
+    let mut terms = Terms {
+        known: job.known.current(today),
         measures: job.observes,
         ..Terms::expecting(&common.output.expect)
     };
@@ -209,7 +213,7 @@ fn run_campaign(
             let runs = std::slice::from_ref(verdict);
             let set = has_failed.then(|| Set::of(campaign.directory, runs, word.code()));
             let found = set.into_iter().flatten().flat_map(|set| set.found);
-            bugs.extend(found.map(|found| found.name));
+            bugs.extend(found.map(|found| found.bug.fingerprint));
             (overview.done, overview.planned, overview.bugs) = (done, all, bugs.len());
         }
         if all > 1 && common.output.format == Format::Human {
@@ -259,6 +263,10 @@ fn run_campaign(
             None => code,
         });
     }
+    let mut known = job.known.clone();
+    let warnings = known.migrate(&crate::commands::runs_in(campaign.directory));
+    warnings.iter().for_each(|warning| console.warn(warning));
+    terms.known = known.current(today);
     if !is_interrupted
         && let Err(refused) =
             super::follow::all(campaign, &mut verdict.runs, follow_up, job, common, console)
@@ -280,7 +288,10 @@ fn run_campaign(
     }
     let (mut unmet, mut failed) = (Vec::new(), HashSet::new());
     for run in &verdict.runs {
-        let (own, sentences) = run.expecting(&common.output.expect);
+        let (own, sentences) = run.on_terms(&Terms {
+            measures: false,
+            ..terms.clone()
+        });
         code = worse(code, own);
         failed.extend((own != 0).then_some((&run.name, run.seed)));
         unmet.extend(

@@ -252,3 +252,18 @@ pub(crate) struct Backup {
     pub ended_ms: u64,
     pub under: Condition,
 }
+
+impl Told {
+    /// Whether it only repeats a fault, which the history has too. The other events are steps, and what a procedure does to a node.
+    pub(crate) fn is_fault(&self) -> bool {
+        let of_procedures = [
+            " ran ",
+            " started ",
+            "outcome is unknown",
+            "its old disk",
+            " was killed, and ",
+            "was replaced",
+        ];
+        !of_procedures.iter().any(|words| self.words.contains(words))
+    }
+}

@@ -14,7 +14,7 @@ use crate::trial::evidence::Observed;
 use crate::nemesis::narration::narrate;
 use crate::report::leaders::{Lead, leads};
 use crate::report::recorded::{Recorded, nodes};
-use crate::report::verdict::RunVerdict;
+use crate::report::verdict::{Finding, RunVerdict};
 use crate::report::windows::{Window, single_faults};
 use crate::systems::clients::ANY_NODE;
 use crate::systems::layout::Layout;
@@ -186,22 +186,6 @@ impl<'r> Faults<'r> {
         }
     }
 
-    /// Whether a finding's cause needs no crash point of this node.
-    pub(super) fn clears(&self, shape: &Shape, node: &str) -> bool {
-        match (self.cause(shape).map(|cause| cause.kind), shape) {
-            (Some(Kind::Promotion | Kind::SplitBrain | Kind::DeposedLeader), _) => true,
-            // An earlier crash may have prepared the loss, but only on a node that restarted again.
-            (
-                Some(Kind::Election | Kind::CatchUp | Kind::Restart),
-                Shape::Lost { write, miss, .. },
-            ) => self
-                .restarts_of(node, write.began, miss.ended)
-                .next()
-                .is_none(),
-            _ => false,
-        }
-    }
-
     /// The new leaders. One that was silent for a while is no news.
     pub(super) fn elections(&self) -> impl Iterator<Item = Step> {
         let mut all = Vec::from_iter(&self.leads);
@@ -209,9 +193,93 @@ impl<'r> Faults<'r> {
         all.into_iter().skip(1).map(Step::election)
     }
 
-    /// The starts of those that met this time, and the ends of a few.
-    pub(super) fn steps(&self, from: Nanos, to: Nanos) -> Vec<Step> {
-        let met = Vec::from_iter(self.windows.iter().filter(|window| window.meets(from, to)));
+    /// Returns the nodes that may have served an operation: the one that was asked, and the leaders to which that may have forwarded it.
+    pub(super) fn servers<'o>(&'o self, op: &'o Operation) -> Vec<&'o str> {
+        let near = |lead: &&Lead| {
+            (lead.from.saturating_sub(JUST_AFTER)..=lead.to + JUST_AFTER).contains(&op.ended)
+        };
+        op.node
+            .as_deref()
+            .into_iter()
+            .chain(self.leads.iter().filter(near).map(|lead| &*lead.node))
+            .collect()
+    }
+
+    /// Returns the faults in this time that touched one of the nodes. Without nodes it returns all.
+    fn touching<'s>(
+        &'s self,
+        nodes: &'s [&str],
+        from: Nanos,
+        to: Nanos,
+    ) -> impl Iterator<Item = &'s Window> {
+        let touches = |window: &Window| {
+            nodes.is_empty()
+                || window.nodes.is_empty()
+                || window.nodes.iter().any(|node| nodes.contains(&&**node))
+        };
+        self.windows
+            .iter()
+            .filter(move |window| window.meets(from, to) && touches(window))
+    }
+
+    pub(super) fn has_power_loss(&self, node: Option<&str>, from: Nanos, to: Nanos) -> bool {
+        self.touching(node.as_slice(), from, to)
+            .any(|window| window.fault == "power-loss")
+    }
+
+    /// Returns what the accused node had just been through, in the words of a bug's name. There are only a few such classes, since
+    /// one bug shows after a kill as after a clean stop, and after a pause as after a partition.
+    pub(super) fn been_through(&self, shape: &Shape, finding: &Finding) -> Option<&'static str> {
+        let is_cut_off = |window: &Window| {
+            ["partition", "pause", "hold", "unreachable"].contains(&&*window.fault)
+        };
+        let class = |window: &Window| match &*window.fault {
+            "power-loss" if matches!(shape, Shape::Lost { .. }) => Some((0, "after a power loss")),
+            "clock" => Some((1, "under a wrong clock")),
+            _ if restarts(window) => Some((2, "after a restart")),
+            _ => is_cut_off(window).then_some((3, "after a partition or a pause")),
+        };
+        let (from, to, nodes) = match (shape, super::crashed(finding)) {
+            (_, Some(node)) => {
+                return self
+                    .touching(
+                        &[node],
+                        0,
+                        finding.noticed(self.calls).unwrap_or(Nanos::MAX),
+                    )
+                    .last()
+                    .and_then(class)
+                    .map(|(_, words)| words);
+            }
+            (Shape::Uncommitted { write, .. }, _) if write.has_failed() => return None,
+            (Shape::Lost { write, miss, .. }, _) => (write.began, miss.ended, Vec::new()),
+            (
+                Shape::Stale { newer: first, read }
+                | Shape::Uncommitted {
+                    write: first, read, ..
+                },
+                _,
+            ) => (first.began, read.ended, self.servers(read)),
+            (Shape::Other(_), _) => return None,
+        };
+        // Polls may have missed the leader that served a forwarded read, but the trace of the write finds its restart.
+        if !nodes.is_empty()
+            && let Some(restart) = self.cause(shape).and_then(|cause| cause.restart)
+        {
+            return class(&restart).map(|(_, words)| words);
+        }
+        // A node that is cut off during a read could not have known better, whatever it has been through before.
+        let asked = &nodes[..nodes.len().min(1)];
+        let is_isolated = !asked.is_empty() && self.touching(asked, to, to).any(is_cut_off);
+        let classes = self
+            .touching(&nodes, from, to)
+            .filter(|window| !(is_isolated && restarts(window)));
+        classes.filter_map(class).min().map(|(_, words)| words)
+    }
+
+    /// Returns the starts of the faults in this time that touched one of the nodes, and the ends of a few.
+    pub(super) fn steps(&self, nodes: &[&str], from: Nanos, to: Nanos) -> Vec<Step> {
+        let met = Vec::from_iter(self.touching(nodes, from, to));
         let starts = met
             .iter()
             .map(|window| Step::meanwhile(began(window), self.words(window).0));
@@ -244,34 +312,23 @@ impl<'r> Faults<'r> {
         ))
     }
 
-    fn restarts_of(&self, node: &str, from: Nanos, to: Nanos) -> impl Iterator<Item = &Window> {
+    pub(super) fn restarts_of(
+        &self,
+        node: Option<&str>,
+        from: Nanos,
+        to: Nanos,
+    ) -> impl Iterator<Item = &Window> {
         self.windows.iter().filter(move |window| {
-            restarts(window) && window.meets(from, to) && window.nodes.iter().any(|one| one == node)
+            restarts(window)
+                && window.meets(from, to)
+                && node.is_none_or(|node| window.nodes.iter().any(|one| one == node))
         })
     }
 
-    /// The last restart of the accused node in that time, and the first of any node after a lost write.
-    pub(super) fn decisive_restarts(
-        &self,
-        shape: &Shape,
-        accused: Option<&str>,
-        from: Nanos,
-        to: Nanos,
-    ) -> Vec<&Window> {
-        let own = accused.and_then(|node| self.restarts_of(node, from, to).last());
-        let mut all = self.windows.iter();
-        let first = all.find(|window| restarts(window) && (from..=to).contains(&began(window)));
-        let first = first.filter(|_| matches!(shape, Shape::Lost { .. }));
-        own.into_iter().chain(first).collect()
-    }
-
-    /// The crashes at crash points, each with its window.
-    fn at_points(&self) -> Vec<(Crash, &Window)> {
+    /// Returns the crashes of the rounds, each with its window.
+    fn crashes(&self) -> Vec<(Crash, &Window)> {
         let tally = Observed::of(self.calls).and_then(|observed| observed.seen.at_points);
-        let crashes = tally
-            .into_iter()
-            .flat_map(|tally| tally.crashes)
-            .filter(|crash| crash.at.is_some());
+        let crashes = tally.into_iter().flat_map(|tally| tally.crashes);
         Vec::from_iter(crashes.filter_map(|crash| {
             let mut records = self.verdict.faults.iter();
             let at_ms = records
@@ -285,9 +342,24 @@ impl<'r> Faults<'r> {
         }))
     }
 
+    /// Returns the crash at a point whose damage this restart was meant to expose. A round may crash its victim twice for that.
+    pub(super) fn crash_before(&self, restart: &Window) -> Option<Step> {
+        let all = self.crashes();
+        let pair = all.windows(2).find(|pair| pair[1].1 == restart)?;
+        let ((first, window), (second, _)) = (&pair[0], &pair[1]);
+        let is_sequel = first.at.is_some()
+            && second.at.is_none()
+            && (&first.node, first.during) == (&second.node, second.during);
+        is_sequel.then(|| Step::meanwhile(began(window), first.to_string()))
+    }
+
     /// Names the crash point of each of these steps that has one.
     pub(super) fn name_points(&self, steps: &mut [Step]) {
-        for (crash, window) in self.at_points() {
+        for (crash, window) in self
+            .crashes()
+            .into_iter()
+            .filter(|(crash, _)| crash.at.is_some())
+        {
             if let Some(step) = steps
                 .iter_mut()
                 .find(|step| step.at == began(window) && step.text == self.words(window).0)
@@ -321,42 +393,6 @@ impl<'r> Faults<'r> {
             "partition" => Some("just after its partition"),
             "pause" => Some("as it resumed from a pause"),
             _ => restarts(window).then_some("just after its restart"),
-        }
-    }
-
-    /// Which fault exposed a finding of that time, in a sentence.
-    pub(super) fn suspect(&self, shape: &Shape, from: Nanos, to: Nanos) -> Option<String> {
-        if let Some(mut crash) = self.verdict.exposure().crash {
-            // The run's suspect may belong to another loss.
-            if let Shape::Lost { write, miss, .. } = shape {
-                let mut within = self.at_points();
-                within.retain(|(_, window)| window.meets(write.began, miss.ended));
-                if within.iter().all(|(one, _)| one.fault_id != crash.fault_id)
-                    && let Some((last, _)) = within.pop()
-                {
-                    crash = last;
-                }
-            }
-            return (!self.clears(shape, &crash.node)).then(|| format!("It showed after {crash}."));
-        }
-        let (from, to) = match (shape, shape.culprit()) {
-            (Shape::Lost { write, miss, .. }, _) => (write.ended, miss.ended),
-            (_, Some(op)) => (op.began, op.ended),
-            (_, None) => (from, to),
-        };
-        let mut met = Vec::from_iter(self.windows.iter().filter(|window| window.meets(from, to)));
-        if met.is_empty() {
-            met.extend(self.windows.iter().rfind(|window| began(window) <= to));
-        }
-        let mut starts = Vec::from_iter(
-            met[met.len().saturating_sub(2)..]
-                .iter()
-                .map(|window| self.words(window).0),
-        );
-        starts.dedup();
-        match starts.is_empty() {
-            true => self.is_run.then(|| "It needed no fault.".to_owned()),
-            false => Some(format!("It showed after {}.", starts.join(" and "))),
         }
     }
 }

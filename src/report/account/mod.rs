@@ -4,6 +4,7 @@
 
 pub(crate) mod cause;
 mod faults;
+mod grouping;
 pub(crate) mod logs;
 mod operations;
 pub(crate) mod responses;
@@ -15,6 +16,7 @@ use checkers::calls::Calls;
 use checkers::history::Nanos;
 
 use self::faults::Faults;
+pub(super) use self::grouping::bugs;
 use self::operations::Operation;
 use self::shape::Shape;
 use self::story::{RECENT, Story};
@@ -41,8 +43,8 @@ pub(crate) struct Account {
     pub steps: Vec<Step>,
     /// What the proof assumes, or all its steps if it has no operations.
     pub reasons: Vec<String>,
-    /// Which fault exposed it, as far as the times suggest.
-    pub hint: Option<String>,
+    /// Whether a power loss in its story can explain it.
+    pub may_be_unsynced: bool,
     /// When it happened; first the moments that matter most.
     moments: Vec<Nanos>,
     key: Option<String>,
@@ -155,25 +157,25 @@ fn candidates(verdict: &RunVerdict) -> impl Iterator<Item = &Finding> {
 /// The finding that says most. Anomalies of isolation have a form of their own.
 fn leading<'v>(verdict: &'v RunVerdict, calls: &Calls, faults: &Faults<'_>) -> Option<&'v Finding> {
     let findings = candidates(verdict).filter(|finding| !isolation::is_level(&finding.claim));
-    findings.min_by_key(|finding| {
-        let shape = Shape::of(calls, finding);
-        let (is_delete, distance) = shape.distance();
-        let is_obscure = faults.cause(&shape).is_none();
-        // A garbage read fails a run in which stale reads are allowed, so it comes before them.
-        let kind = if finding.is_garbage() {
-            1
-        } else {
-            shape.rank()
-        };
-        (rank(finding), kind, is_delete, is_obscure, distance)
-    })
+    findings.min_by_key(|finding| gravity(finding, &Shape::of(calls, finding), faults))
 }
 
-/// Whether the cause of a run's leading finding clears a crash of this node.
-pub(crate) fn clears(verdict: &RunVerdict, calls: &Calls, node: &str) -> bool {
-    let faults = Faults::new(verdict, calls, true);
-    leading(verdict, calls, &faults)
-        .is_some_and(|finding| faults.clears(&Shape::of(calls, finding), node))
+/// The finding with the lowest value is the gravest, and has the fewest possible causes.
+fn gravity(finding: &Finding, shape: &Shape, faults: &Faults<'_>) -> impl Ord + use<> {
+    let (is_delete, distance) = shape.distance();
+    // A garbage read fails a run in which stale reads are allowed, so it comes before them.
+    let kind = if finding.is_garbage() {
+        1
+    } else {
+        shape.rank()
+    };
+    (
+        rank(finding),
+        kind,
+        is_delete,
+        faults.cause(shape).is_none(),
+        distance,
+    )
 }
 
 impl Account {
@@ -198,7 +200,6 @@ impl Account {
             moments,
             bounds: (from, to),
             cause,
-            has_chain,
             is_decided,
         } = Story::of(run, finding, &shape, &faults);
         let (conclusion, reasons) = finding
@@ -235,19 +236,9 @@ impl Account {
             } else {
                 refusals(finding, &run.calls)
             },
-            hint: faults
-                .suspect(&shape, from, to)
-                .filter(|hint| {
-                    finding.claim != Claim::NO_CRASH
-                        || steps
-                            .last()
-                            .is_none_or(|last| !hint.ends_with(&format!("{}.", last.text)))
-                })
-                // It can still add the crash point.
-                .filter(|_| sentences.is_none() || run.verdict.exposure().crash.is_some())
-                // The SDKs do not record when an assertion failed.
-                .filter(|_| finding.claim != Claim::ASSERTIONS)
-                .filter(|_| finding.claim != Claim::FAILS_OVER && !has_chain),
+            may_be_unsynced: !matches!(shape, Shape::Stale { .. })
+                && !shape.culprit().is_some_and(Operation::has_failed)
+                && faults.has_power_loss(crashed(finding), from, to),
             steps,
             moments,
             key: key.map(str::to_owned),

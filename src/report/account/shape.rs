@@ -170,6 +170,25 @@ impl Shape {
         }
     }
 
+    /// Returns the time from the first of its operations to the one that first showed it.
+    pub(super) fn window(&self) -> Option<(Nanos, Nanos)> {
+        let shown = self.shown();
+        let to = match self {
+            Self::Lost { miss, .. } => miss.ended,
+            _ => shown
+                .iter()
+                .map(|op| {
+                    if op.outcome == Kind::Info {
+                        op.began
+                    } else {
+                        op.ended
+                    }
+                })
+                .max()?,
+        };
+        Some((shown.iter().map(|op| op.began).min()?, to))
+    }
+
     /// The operation whose response was wrong.
     pub(super) fn culprit(&self) -> Option<&Operation> {
         match self {

@@ -5,17 +5,16 @@ use std::collections::BTreeSet;
 use checkers::history::Nanos;
 
 use super::cause::Cause;
-use super::faults::{Faults, MS, began};
+use super::faults::{Faults, JUST_AFTER, MS, began};
 use super::shape::Shape;
 use super::{Step, crashed, failed_starts, logs};
-use crate::nemesis::rounds::Told;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::Finding;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::Observed;
 
 /// This many operations of a proof are told, and this many faults and elections between them.
-const MOST: (usize, usize) = (4, 5);
+const MOST: (usize, usize) = (4, 8);
 /// The log lines of a crash or an outage begin at one of the last `RECENT` faults.
 pub(super) const RECENT: usize = 3;
 
@@ -26,7 +25,6 @@ pub(super) struct Story {
     /// The time in which a fault can have caused it.
     pub bounds: (Nanos, Nanos),
     pub cause: Option<Cause>,
-    pub has_chain: bool,
     /// Whether its faults are only those of the cause.
     pub is_decided: bool,
 }
@@ -49,8 +47,33 @@ impl Story {
                 .elections()
                 .filter(move |step| (from..=to).contains(&step.at))
         };
-        let mut between = faults.steps(from, to);
-        between.extend(elections(from));
+        let mut cause = faults.cause(shape);
+        let traced = cause.as_ref().and_then(|cause| cause.restart.clone());
+        let mut nodes = match shape {
+            Shape::Stale { newer: first, read }
+            | Shape::Uncommitted {
+                write: first, read, ..
+            } => [first, read].map(|op| faults.servers(op)).concat(),
+            // Any node may have had a write that is lost.
+            _ => Vec::from_iter(crashed(finding)),
+        };
+        if let Some(restart) = traced.as_ref().filter(|_| !nodes.is_empty()) {
+            nodes.extend(restart.nodes.iter().map(String::as_str));
+        }
+        // A fault that has only just ended still acts on the first operation of a proof that names no cause.
+        let since = match (shape, shape.window()) {
+            (Shape::Other(_), Some((first, _))) => first.saturating_sub(JUST_AFTER),
+            _ => from,
+        };
+        let mut between = faults.steps(&nodes, since, to);
+        if failed_starts(run, finding).is_some() {
+            // Only a crash can have left the files from which a node does not start.
+            let restarts =
+                Vec::from_iter(faults.restarts_of(crashed(finding), from, to).map(began));
+            between.retain(|step| restarts.contains(&step.at));
+        } else {
+            between.extend(elections(from));
+        }
         between.sort_by_key(|step| step.at);
         // Without operations nothing bounds the time, and the first faults of a run tell little of its end.
         let recent = if shown.is_empty() { RECENT } else { usize::MAX };
@@ -65,35 +88,56 @@ impl Story {
                 Some(at) => vec![at],
                 None => [faults.last_start(to), moments].concat(),
             };
-            faults.name_points(&mut between);
         }
-        let chains = Chains::of(run, shape, from, to);
-        let mut chain = chains.steps();
-        let has_chain = !chain.is_empty();
-        if has_chain && finding.claim == Claim::PROCEDURES {
-            moments = Vec::from_iter(chain.iter().rev().map(|step| step.at).chain([to]));
+        let (events, are_elections) = events(run, crashed(finding), from, to);
+        if !events.is_empty() && finding.claim == Claim::PROCEDURES {
+            moments = Vec::from_iter(events.iter().rev().map(|step| step.at).chain([to]));
         }
-        // A round tells only what schism did.
-        if let Some(begun) = run.verdict.rounds().and(chain.first()).map(|step| step.at) {
-            chain.extend(elections(begun).last());
-        }
-        let mut cause = faults.cause(shape).or(retry);
+        cause = cause.or(retry);
         let decisive = cause.as_mut().and_then(|cause| cause.steps.take());
-        let is_decided = decisive.is_some();
-        let mut suspects = Vec::from_iter(cause.as_ref().and_then(|cause| cause.restart.as_ref()));
-        if !is_decided {
-            suspects.extend(faults.decisive_restarts(shape, accused(shape, finding), from, to));
-        }
-        let restarts = Vec::from_iter(suspects.iter().copied().map(began));
-        steps.extend(match decisive {
+        let (is_decided, blamed) = (
+            decisive.is_some(),
+            cause.as_ref().and_then(|cause| cause.restart.as_ref()),
+        );
+        // These are never folded: each restart of a node that has crashed, and otherwise the first restart and the accused node's last.
+        let own = Vec::from_iter(faults.restarts_of(accused(shape, finding), from, to));
+        let mut suspects = Vec::from_iter(
+            blamed
+                .into_iter()
+                .chain(own.last().copied())
+                .filter(|_| !is_decided || blamed.is_some()),
+        );
+        let restarts = Vec::from_iter(
+            faults
+                .restarts_of(None, from, to)
+                .take(1)
+                .chain(own.iter().copied().filter(|_| crashed(finding).is_some())),
+        );
+        let kept = Vec::from_iter(suspects.iter().copied().chain(restarts).map(began));
+        let mut told = match decisive {
             Some(steps) => steps,
-            None if has_chain => {
-                between.retain(|step| restarts.contains(&step.at) && chains.omit(step.at));
-                chain.extend(between);
-                chain
+            // Polls miss the winners of interrupted elections, so only their own events can tell them.
+            None if are_elections && crashed(finding).is_none() => events,
+            None => {
+                let kept = [
+                    kept,
+                    Vec::from_iter(events.iter().rev().take(MOST.1).map(|step| step.at)),
+                ]
+                .concat();
+                between.extend(events);
+                between.sort_by_key(|step| step.at);
+                thinned(between, !shown.is_empty(), &kept)
             }
-            None => thinned(between, !shown.is_empty(), &restarts),
-        });
+        };
+        faults.name_points(&mut told);
+        let earlier = blamed.and_then(|restart| faults.crash_before(restart));
+        steps.extend(
+            earlier
+                .filter(|step| step.at < from)
+                .into_iter()
+                .chain(told),
+        );
+        suspects.retain(|_| !matches!(shape, Shape::Stale { .. }) || blamed.is_some());
         steps.extend(suspects.first().and_then(|restart| faults.undone(restart)));
         steps.sort_by_key(|step| step.at);
         Self {
@@ -101,7 +145,6 @@ impl Story {
             moments,
             bounds: (from, to),
             cause,
-            has_chain,
             is_decided,
         }
     }
@@ -168,63 +211,35 @@ fn crashed_at(run: &Recorded, finding: &Finding) -> Option<Nanos> {
         .checked_mul(MS)
 }
 
-/// The chains of interrupted elections, procedures or rounds of a run.
-struct Chains {
-    all: Vec<Told>,
-    /// Those at the beginning and at the end of a finding.
-    shown: [Option<usize>; 2],
-    to_ms: u64,
-}
-
-impl Chains {
-    fn of(run: &Recorded, shape: &Shape, from: Nanos, to: Nanos) -> Self {
-        let shown = shape.shown();
-        // The last write is the one that went missing, such as a delete.
-        let writes = shown
-            .iter()
-            .filter(|op| op.is_write && op.ended < to && matches!(shape, Shape::Other(_)));
-        let written = writes.map(|op| op.ended).max().unwrap_or(from);
-        let tally = Observed::of(&run.calls).and_then(|observed| observed.seen.at_points);
-        let all = tally.map(|tally| tally.story).unwrap_or_default();
-        Self::new(all, if shown.is_empty() { to } else { written }, to)
-    }
-
-    fn new(all: Vec<Told>, from: Nanos, to: Nanos) -> Self {
-        let shown = [from, to].map(|at| {
-            let last = all.iter().rfind(|one| one.at_ms <= at / MS);
-            last.or(all.first()).map(|one| one.chain)
-        });
-        Self {
-            all,
-            shown,
-            to_ms: to / MS,
-        }
-    }
-
-    fn shows(&self, one: &Told) -> bool {
-        self.shown.contains(&Some(one.chain)) && one.at_ms <= self.to_ms
-    }
-
-    /// Whether a fault at this time belongs to a chain that is not shown.
-    fn omit(&self, at: Nanos) -> bool {
-        let nearest = self
-            .all
-            .iter()
-            .min_by_key(|one| one.at_ms.abs_diff(at / MS));
-        nearest.is_some_and(|one| !self.shows(one))
-    }
-
-    fn steps(&self) -> Vec<Step> {
-        let told = Vec::from_iter(self.all.iter().filter(|one| self.shows(one)));
-        let repeats = told.chunk_by(|one, next| one.words == next.words);
-        Vec::from_iter(repeats.map(|same| {
+/// Returns what schism did besides its faults, and whether it interrupted elections. That is in the rounds in which the time begins and
+/// ends, or for a crash in the last round that names its node.
+fn events(run: &Recorded, node: Option<&str>, from: Nanos, to: Nanos) -> (Vec<Step>, bool) {
+    let tally = Observed::of(&run.calls)
+        .and_then(|observed| observed.seen.at_points)
+        .unwrap_or_default();
+    let are_elections = tally.coverage.elections.is_some();
+    let mut all = tally.story;
+    all.retain(|one| one.at_ms <= to / MS && (are_elections || !one.is_fault()));
+    let last = |at: Nanos| {
+        all.iter()
+            .rfind(|one| one.at_ms <= at / MS)
+            .map(|one| one.chain)
+    };
+    let own = node
+        .and_then(|node| all.iter().rfind(|one| one.words.contains(node)))
+        .map(|one| one.chain);
+    let shown = [last(from), last(to), own];
+    let told = Vec::from_iter(all.iter().filter(|one| shown.contains(&Some(one.chain))));
+    let steps = told
+        .chunk_by(|one, next| one.words == next.words)
+        .map(|same| {
             let times = (same.len() > 1).then(|| format!(", {} times", same.len()));
             Step::meanwhile(
                 same[0].at_ms * MS,
                 same[0].words.clone() + &times.unwrap_or_default(),
             )
-        }))
-    }
+        });
+    (steps.collect(), are_elections)
 }
 
 /// The first fault after an operation, the next leader and the suspected `restarts` matter as much as the last steps before the proof.
@@ -287,24 +302,6 @@ mod tests {
             let shown = thinned(steps.collect(), true, &[restart]);
             assert!(shown.iter().any(|step| step.text == restart.to_string()));
             assert!(shown.len() <= MOST.1 + 3);
-        }
-    }
-
-    #[test]
-    fn a_restart_in_a_round_that_is_not_told_is_added_once() {
-        let told = |chain, at_ms| Told {
-            chain,
-            at_ms,
-            words: format!("step at {at_ms}"),
-        };
-        let all =
-            (0..5).flat_map(|chain| [100, 400].map(|ms| told(chain, chain as u64 * 1000 + ms)));
-        let chains = Chains::new(all.collect(), 1200 * MS, 3900 * MS);
-        let times = Vec::from_iter(chains.steps().iter().map(|step| step.at / MS));
-        assert_eq!(times, [1100, 1400, 3100, 3400]);
-        // A step is recorded just before or just after its fault.
-        for (at_ms, is_omitted) in [(1450, false), (2050, true), (2450, true), (3050, false)] {
-            assert_eq!(chains.omit(at_ms * MS), is_omitted, "{at_ms}");
         }
     }
 }

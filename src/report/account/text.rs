@@ -70,7 +70,6 @@ impl Account {
                 .rev()
                 .map(|reason| sentence("proof", reason)),
         );
-        text.extend(self.hint.iter().map(|hint| sentence("hint", hint)));
         text.extend(
             super::varied(run).map(|options| sentence("with", &format!("the options {options}"))),
         );

@@ -88,8 +88,5 @@ pub(super) fn steps(account: &Account) -> Markup {
         shown.add(r#"<li class="proof"><span></span> {}</li>"#, &[reason]);
     }
     shown.add("</ol>", &[]);
-    if let Some(hint) = &account.hint {
-        shown.add(r#"<p class="note">Hint: {}</p>"#, &[&Prose(hint)]);
-    }
     shown
 }

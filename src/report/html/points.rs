@@ -15,14 +15,13 @@ pub(super) fn points_table(runs: &[RunVerdict]) -> Option<Markup> {
                 .as_ref()
                 .is_some_and(|own| own.hit.contains(point))
         }));
-        let results = hits.iter().map(|(run, exposure)| {
-            let suspect = exposure.blamed().and_then(|crash| crash.covered());
-            match run.word().passes() && !run.has_symptoms() {
-                _ if suspect.as_ref() == Some(point) => (0, "a violation followed"),
-                false => (1, "hit in a trial that did not hold"),
-                true => (3, "survived"),
-            }
-        });
+        let results =
+            hits.iter().map(
+                |(run, _)| match run.word().passes() && !run.has_symptoms() {
+                    false => (1, "hit in a trial that did not hold"),
+                    true => (3, "survived"),
+                },
+            );
         let trials = hits
             .iter()
             .map(|(run, _)| run.label.as_ref().map_or(&*run.name, |label| &label.fault));

@@ -5,7 +5,6 @@ use super::overview::{class, tag};
 use super::pages::{path, situations_table};
 use super::{REPORT, account, foot, head};
 use crate::report::campaign::directory_of;
-use crate::report::describe;
 use crate::report::set::{Found, Set};
 use crate::report::verdict::RunVerdict;
 use crate::report::words::capital;
@@ -61,18 +60,21 @@ pub(crate) fn page(set: &Set<'_>) -> String {
             );
         }
         page.add(
-            r#"<section class="found" id="found{}"><h2><a href="{}">{}</a>{}: {}</h2>{}</section>"#,
+            r#"<section class="found" id="found{}"><h2><a href="{}">{}</a>{}: {}</h2>{}<p class="note">{} Seen in {}. Fingerprint <code>{}</code></p></section>"#,
             &[
                 &number,
                 &proof,
                 &found.example(),
                 &standing(found),
-                &describe::result(verdict),
+                &found.result(),
                 &found
                     .account
                     .as_ref()
                     .map(|one| account::whole(one, &found.run, &proof))
                     .unwrap_or_default(),
+                &found.measured.clone().unwrap_or_default(),
+                &found.trials.join(", "),
+                &found.bug.fingerprint,
             ],
         );
     }

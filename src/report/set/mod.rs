@@ -7,15 +7,18 @@ use std::path::{Path, PathBuf};
 use checkers::Verdict;
 
 use super::account::Account;
+use super::bugs::Bug;
 use super::campaign::directory_of;
 use super::describe::{self, harms};
 use super::luck::Luck;
 use super::metric::Metric;
 use super::recorded::Recorded;
+use super::rounds::Played;
 use super::verdict::RunVerdict;
 use super::verdict::word::Word;
 use super::words::{capital, many};
-use super::{anomaly, assumed, conditions, crashes, isolation, situations};
+use super::{assumed, conditions, crashes, isolation, remedy, situations};
+use crate::nemesis::rounds::Round;
 use crate::store::PLAN;
 use crate::trial::Scenario;
 
@@ -49,8 +52,10 @@ pub(crate) struct Row<'a> {
     pub run: &'a RunVerdict,
 }
 
-/// The trials with one kind of finding.
+/// The trials that showed one bug.
 pub(crate) struct Found {
+    /// Its first finding is the one that the story tells.
+    pub bug: Bug,
     pub name: String,
     pub word: Word,
     /// The first is the example.
@@ -59,9 +64,50 @@ pub(crate) struct Found {
     pub account: Option<Account>,
     /// Whether `run` is the shrunk repeat of that trial.
     pub is_shrunk: bool,
+    /// The drawn rounds in which it occurred.
+    rounds: Vec<Round>,
+    /// What those rounds have in common, if chance cannot explain that.
+    pub measured: Option<String>,
+}
+
+/// Anomalies of isolation have a form of their own, and so no account.
+fn account_of(run: &Recorded, bug: &Bug) -> Option<Account> {
+    let finding = run.verdict.finding(bug.findings.first()?)?;
+    (!isolation::is_level(&finding.claim)).then(|| Account::of(run, finding))
 }
 
 impl Found {
+    /// Returns its consequence in a sentence. The result of its run may be that of another bug.
+    pub(crate) fn result(&self) -> String {
+        match self.run.verdict.bugs().first() {
+            Some(gravest) if gravest.fingerprint == self.bug.fingerprint => {
+                describe::result(&self.run.verdict)
+            }
+            _ => capital(&self.name) + ".",
+        }
+    }
+
+    /// Returns what to do about it, each line with its label.
+    pub(crate) fn advice(&self) -> Vec<(&'static str, String)> {
+        let measured = self.measured.iter().map(|words| ("cause", words.clone()));
+        measured
+            .chain(describe::next_steps(
+                &self.run.verdict,
+                self.account.as_ref(),
+            ))
+            .collect()
+    }
+
+    /// Whether a setting of the database is known to permit it.
+    fn is_permitted(&self) -> bool {
+        let verdict = &self.run.verdict;
+        self.account
+            .as_ref()
+            .is_some_and(|account| !account.is_crash)
+            && !remedy::prevention(verdict).is_empty()
+            && !remedy::is_guess(verdict)
+    }
+
     /// The name of the example. A shrunk repeat has other counts than the row of its trial.
     pub(crate) fn example(&self) -> String {
         let suffix = if self.is_shrunk { ", shrunk" } else { "" };
@@ -88,11 +134,11 @@ impl Found {
         let verdict = &self.run.verdict;
         if verdict.causes().smallest.is_some()
             && let mut run = Recorded::read(&place.join(super::causes::SHORTEST))
-            && let Some(account) = Account::lead(&run).filter(|account| {
-                self.account
-                    .as_ref()
-                    .is_some_and(|own| own.name == account.name)
-            })
+            && let Some(bug) = run
+                .verdict
+                .bugs()
+                .into_iter()
+                .find(|bug| bug.fingerprint == self.bug.fingerprint)
         {
             run.verdict.note_causes(verdict.causes());
             (run.verdict.name, run.verdict.seed, run.verdict.reproduce) = (
@@ -100,7 +146,8 @@ impl Found {
                 verdict.seed,
                 verdict.reproduce.clone(),
             );
-            (self.run, self.account, self.is_shrunk) = (run, Some(account), true);
+            (self.account, self.run, self.bug, self.is_shrunk) =
+                (account_of(&run, &bug), run, bug, true);
         }
     }
 }
@@ -217,29 +264,32 @@ impl<'a> Set<'a> {
                 .map_or(&run.name, |label| &label.fault)
                 .clone();
             name.extend(has_seeds.then(|| format!(" s{}", run.seed)));
-            let finding = set.add_finding(&place(directory, run), run, &name);
+            set.add_bugs(&place(directory, run), run, &name);
             set.rows.push(Row {
                 name,
                 word: run.word(),
-                finding,
+                finding: None,
                 run,
             });
         }
+        set.describe_bugs();
         set.found.sort_by_key(|found| {
             (
                 found.word,
+                found.is_permitted(),
                 found.account.as_ref().map(|account| account.rank),
                 std::cmp::Reverse(found.trials.len()),
             )
         });
-        set.rows.sort_by_key(|row| {
-            (
-                row.word,
-                set.found
-                    .iter()
-                    .position(|found| found.trials.contains(&row.name)),
-            )
-        });
+        let gravest = |row: &Row<'_>| {
+            set.found
+                .iter()
+                .position(|found| found.trials.contains(&row.name))
+        };
+        for row in &mut set.rows {
+            row.finding = gravest(row).map(|at| set.found[at].name.clone());
+        }
+        set.rows.sort_by_key(|row| (row.word, gravest(row)));
         // The code also knows of an interruption, and of missing trials.
         let of_rows = Word::of_all(set.rows.iter().map(|row| row.word));
         if of_rows.code() == code || of_rows == Word::Violated {
@@ -248,50 +298,88 @@ impl<'a> Set<'a> {
         Some(set)
     }
 
-    fn add_finding(&mut self, place: &Path, verdict: &RunVerdict, trial: &str) -> Option<String> {
-        let (first, word) = (
-            verdict.first_finding(verdict.violations().0.first()?),
-            verdict.word(),
-        );
-        let mut run = Recorded::read(place);
-        run.verdict.apply(verdict.terms());
-        let account = Account::lead(&run);
-        let name = match &account {
-            Some(account)
-                if run
-                    .verdict
-                    .finding(&account.id)
-                    .is_some_and(|one| one.claim == crate::trial::claim::Claim::NO_CRASH)
-                    && !run.verdict.exposure().never_started.is_empty() =>
-            {
-                "a node never starts again".to_owned()
+    /// Measures the cause of each bug, and tells bugs of one name apart by the first words of their lines.
+    fn describe_bugs(&mut self) {
+        let names = Vec::from_iter(self.found.iter().map(|found| found.name.clone()));
+        for found in &mut self.found {
+            found.measured = Played::cause(self.runs, &found.run.verdict, &found.rounds);
+            let is_ambiguous = names.iter().filter(|name| **name == found.name).count() > 1;
+            if let Some(line) = found.bug.line.as_ref().filter(|_| is_ambiguous) {
+                let words = Vec::from_iter(line.split_whitespace().take(6));
+                found.name += &format!(" (\"{} …\")", words.join(" "));
             }
-            Some(account) => account.name.clone(),
-            None => anomaly::title_of(isolation::lead(&run.verdict).or(first)?),
-        };
-        let mut new = Found {
-            name: name.clone(),
-            word,
-            trials: vec![trial.to_owned()],
-            run,
-            account,
-            is_shrunk: false,
-        };
-        new.take_shrunk(place);
-        match self
-            .found
-            .iter_mut()
-            .find(|found| (&found.name, found.word) == (&name, word))
-        {
-            Some(found) => {
-                if new.obscurity() < found.obscurity() {
-                    std::mem::swap(found, &mut new);
-                }
-                found.trials.extend(new.trials);
-            }
-            None => self.found.push(new),
         }
-        Some(name)
+    }
+
+    /// Adds a run to the group of each of its bugs.
+    fn add_bugs(&mut self, place: &Path, verdict: &RunVerdict, trial: &str) {
+        let told = Vec::from_iter(verdict.violations().0.into_iter().map(|claim| &claim.claim));
+        let terms = verdict.terms();
+        let read = || {
+            let mut run = Recorded::read(place);
+            // An interruption may have kept the verdict from being written.
+            if run.verdict.findings.is_empty() {
+                run.verdict = verdict.clone();
+            }
+            run.verdict.apply(terms.clone());
+            run
+        };
+        let mut first = (!told.is_empty()).then(read);
+        for mut bug in first
+            .as_ref()
+            .map(|run| run.verdict.bugs())
+            .unwrap_or_default()
+        {
+            let run = first.take().unwrap_or_else(read);
+            bug.findings.retain(|id| {
+                run.verdict
+                    .finding(id)
+                    .is_some_and(|finding| told.contains(&&finding.claim))
+            });
+            if bug.findings.is_empty() {
+                first = Some(run);
+                continue;
+            }
+            let account = account_of(&run, &bug);
+            let stays_down = account.as_ref().is_some_and(|one| one.is_crash)
+                && !run.verdict.exposure().never_started.is_empty();
+            let name = match &bug.circumstance {
+                _ if stays_down => "a node never starts again".to_owned(),
+                Some(_) => bug.name(),
+                None => bug.symptom.clone(),
+            };
+            let word = if terms.known.contains(&bug.fingerprint) {
+                Word::Observed
+            } else {
+                verdict.word()
+            };
+            let mut new = Found {
+                rounds: run.verdict.rounds_showing(&bug),
+                measured: None,
+                bug,
+                name,
+                word,
+                trials: vec![trial.to_owned()],
+                run,
+                account,
+                is_shrunk: false,
+            };
+            new.take_shrunk(place);
+            match self
+                .found
+                .iter_mut()
+                .find(|found| found.bug.fingerprint == new.bug.fingerprint)
+            {
+                Some(found) => {
+                    if (new.word, new.obscurity()) < (found.word, found.obscurity()) {
+                        std::mem::swap(found, &mut new);
+                    }
+                    found.trials.extend(new.trials);
+                    found.rounds.extend(new.rounds);
+                }
+                None => self.found.push(new),
+            }
+        }
     }
 
     pub(crate) fn product(&self) -> String {
@@ -338,6 +426,7 @@ impl<'a> Set<'a> {
         );
         let lucky = Luck::of(self.rows[0].run).map(|luck| luck.headline());
         let result = match self.word {
+            _ if kinds.len() > 1 => format!("{} bugs: {}.", kinds.len(), kinds.join(", ")),
             _ if !kinds.is_empty() => capital(&kinds.join(", ")) + ".",
             Word::Held => "No promise was broken.".to_owned(),
             Word::Unexpected => "An anomaly that must be found was not.".to_owned(),
@@ -419,7 +508,7 @@ impl<'a> Set<'a> {
                 super::jobs::Jobs::sentences(self.runs),
                 uncaught,
                 failover,
-                super::rounds::Played::of_all(self.runs)
+                Played::of_all(self.runs)
                     .filter(|_| self.code != 1)
                     .map(|all| all.sentences()),
                 points,
@@ -456,88 +545,16 @@ impl<'a> Set<'a> {
         assumed::notice(self.runs).map(|(sentence, line)| (sentence.to_string(), line.to_string()))
     }
 
-    /// The settings, and each remedy once. Those of the finding that is told come first, and only it gets a guess.
+    /// Returns what to do about a pass that only luck has given. Each bug has its own advice.
     pub(crate) fn remedies(&self) -> Vec<(&'static str, String)> {
-        let told = self.found.first().and_then(|found| found.trials.first());
-        let mut rows =
-            Vec::from_iter(self.rows.iter().filter(|row| {
-                row.finding.is_some() || told.is_none() && Luck::of(row.run).is_some()
-            }));
-        rows.sort_by_key(|row| Some(&row.name) != told);
-        let (mut groups, mut at) = (Vec::<(&'static str, Vec<String>)>::new(), 0);
-        let account = self.found.first().and_then(|found| found.account.as_ref());
-        let steps = rows.iter().flat_map(|row| match Some(&row.name) == told {
-            true => describe::next_steps(row.run, account),
-            false if super::remedy::is_guess(row.run) => describe::measurements(row.run),
-            false => describe::next_steps(row.run, None),
-        });
-        for (label, step) in steps {
-            // A line without a label continues the one before.
-            if !label.is_empty() || groups.is_empty() {
-                at = groups
-                    .iter()
-                    .position(|group| group.0 == label)
-                    .unwrap_or(groups.len());
-                groups.extend((at == groups.len()).then(|| (label, Vec::new())));
-            }
-            if !groups[at].1.contains(&step) {
-                groups[at].1.push(step);
-            }
-        }
-        Vec::from_iter(
-            groups
-                .into_iter()
-                .flat_map(|(label, steps)| super::remedy::labelled(label, steps)),
-        )
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use checkers::calls::Calls;
-    use checkers::history::notation::h;
-
-    use super::*;
-
-    #[test]
-    fn only_the_finding_that_is_told_gets_a_guess() {
-        let runs = [("a guess", true), ("another", true), ("sync", false)].map(|(text, is)| {
-            let figures = serde_json::json!({"remedy": {"prevention": [text], "is-guess": is}});
-            RunVerdict {
-                name: text.to_owned(),
-                figures: serde_json::from_value(figures).unwrap(),
-                ..RunVerdict::default()
-            }
-        });
-        let remedies = |told: &str| {
-            let rows = runs.iter().map(|run| Row {
-                name: run.name.clone(),
-                word: Word::Violated,
-                finding: Some(String::new()),
-                run,
-            });
-            let set = Set {
-                word: Word::Violated,
-                code: 1,
-                rows: rows.collect(),
-                found: vec![Found {
-                    name: String::new(),
-                    word: Word::Violated,
-                    trials: vec![told.to_owned()],
-                    run: Recorded::of_history(Calls::of(&h("0:w1 0:ok")), RunVerdict::default()),
-                    account: None,
-                    is_shrunk: false,
-                }],
-                situations: None,
-                runs: &runs,
-                omitted: None,
-                planned: 0,
-                checklist: Checklist::default(),
-                upgrades: Vec::new(),
-            };
-            Vec::from_iter(set.remedies().into_iter().map(|(_, text)| text))
-        };
-        assert_eq!(remedies("another"), ["another", "sync"]);
-        assert_eq!(remedies("sync"), ["sync"]);
+        let mut runs = self
+            .rows
+            .iter()
+            .map(|row| row.run)
+            .filter(|_| self.found.is_empty());
+        let lucky = runs.find(|run| Luck::of(run).is_some());
+        lucky
+            .map(|run| describe::next_steps(run, None))
+            .unwrap_or_default()
     }
 }

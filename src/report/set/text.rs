@@ -1,19 +1,45 @@
 //! The result of the standard trials for a terminal.
 
-use super::MOST_LISTED;
-use super::Set;
+use super::{Found, MOST_LISTED, Set};
 use crate::report::escape::one_line;
 use crate::report::rounds::Played;
 use crate::report::table::Charset;
 use crate::report::terminal::{self, fold, line};
 use crate::report::verdict::word::Word;
-use crate::report::{describe, isolation, situations, timeline};
+use crate::report::{situations, timeline};
 
 /// Also in a log, which has no width.
 const WIDEST: usize = 80;
 
+impl Found {
+    /// Returns its story, its advice, and the command that repeats it.
+    fn text(&self, log_lines: usize, width: usize, charset: Charset) -> String {
+        let (verdict, example) = (&self.run.verdict, one_line(&self.example()));
+        let mut text = format!("\n  {example}: {}\n", one_line(&self.result()));
+        match (
+            &self.account,
+            self.bug.findings.first().and_then(|id| verdict.finding(id)),
+        ) {
+            (Some(account), _) => text += &account.text(&self.run, log_lines, width),
+            (None, Some(finding)) => {
+                let bars = timeline::recorded_bars(&self.run, finding);
+                text += &(terminal::describe(verdict, finding, &bars, width, charset) + "\n");
+            }
+            (None, None) => {}
+        }
+        text += "\n";
+        text.extend(self.advice().iter().map(|(what, step)| line(what, step)));
+        let mut text = fold(&(text + &line("fingerprint", &self.bug.fingerprint)), width);
+        let commands = ["reproduce", "from disks"]
+            .into_iter()
+            .zip(verdict.reproduce.iter().skip(1));
+        text.extend(commands.map(|(what, command)| line(what, command)));
+        text
+    }
+}
+
 impl Set<'_> {
-    /// The first screen, up to the command that repeats its example.
+    /// The result, and the story of each bug.
     pub(crate) fn answer(&self, doubts: &[String], width: usize, charset: Charset) -> String {
         let width = width.min(WIDEST);
         let mut text = format!(
@@ -28,30 +54,15 @@ impl Set<'_> {
             .chain(doubts.iter().cloned())
             .chain(self.caveats());
         text.extend(sentences.map(|sentence| format!("  {}\n", one_line(&sentence))));
-        if let Some(found) = self.found.first() {
-            let verdict = &found.run.verdict;
-            text += &format!(
-                "\n  {}: {}\n",
-                one_line(&found.example()),
-                one_line(&describe::result(verdict))
-            );
-            text.extend(
-                found
-                    .account
-                    .iter()
-                    .map(|account| account.text(&found.run, 3, width)),
-            );
-            if let Some(finding) = isolation::lead(verdict).filter(|_| found.account.is_none()) {
-                text += &(terminal::describe(
-                    verdict,
-                    finding,
-                    &timeline::recorded_bars(&found.run, finding),
-                    width,
-                    charset,
-                ) + "\n");
+        let mut text = fold(&text, width);
+        for (at, found) in self.found.iter().enumerate() {
+            // What fails nothing is told only if nothing else is.
+            if at == 0 || !found.word.passes() {
+                text += &found.text(if at == 0 { 3 } else { 1 }, width, charset);
             }
         }
-        text += "\n";
+        let told = std::mem::take(&mut text);
+        text.extend(self.found.is_empty().then_some("\n"));
         text.extend(self.remedies().iter().map(|(what, step)| line(what, step)));
         text.extend(self.found.is_empty().then(|| self.checklist.text()));
         let mut text = fold(&text, width);
@@ -62,18 +73,7 @@ impl Set<'_> {
                 one_line(&key)
             );
         }
-        text.extend(
-            self.found
-                .first()
-                .into_iter()
-                .flat_map(|found| {
-                    ["reproduce", "from disks"]
-                        .into_iter()
-                        .zip(found.run.verdict.reproduce.iter().skip(1))
-                })
-                .map(|(what, command)| line(what, command)),
-        );
-        text
+        (told + &text).trim_end().to_owned() + "\n"
     }
 
     /// A row for each trial, and what they reached and missed.

@@ -25,8 +25,8 @@ use crate::trial::undeclared::Unpromised;
 pub(crate) struct Terms {
     /// They replace the expectations of the trial.
     pub expect: Vec<Wanted>,
-    /// The claim and the bug of each kind of finding that is known, and fails nothing.
-    pub known: Vec<(String, String)>,
+    /// The fingerprints of the bugs that are known, and fail nothing.
+    pub known: Vec<String>,
     /// Whether an undecided claim passes, if another one is decided.
     pub passes_undecided: bool,
     /// Whether anomalies are what the command measures, so that only the claims of every run can fail.
@@ -267,8 +267,13 @@ impl RunVerdict {
 
     /// The exit code with `--expect`, and a sentence for each expectation that is not met.
     pub(crate) fn expecting(&self, expect: &[Wanted]) -> (u8, Vec<String>) {
-        let decision = self.decide(&Terms::expecting(expect));
-        let unmet = decision.failing().filter(|_| !expect.is_empty());
+        self.on_terms(&Terms::expecting(expect))
+    }
+
+    /// The same with all terms of a command.
+    pub(crate) fn on_terms(&self, terms: &Terms) -> (u8, Vec<String>) {
+        let decision = self.decide(terms);
+        let unmet = decision.failing().filter(|_| !terms.expect.is_empty());
         (
             decision.code(),
             unmet.map(|test| test.why.clone()).collect(),
@@ -290,7 +295,8 @@ impl RunVerdict {
     fn test_claim(&self, claim: &ClaimVerdict, outcome: &Outcome, terms: &Terms) -> Test<'_> {
         let (name, promised) = (&claim.claim, self.promised(claim));
         let all = claim.findings.iter().filter_map(|id| self.finding(id));
-        let findings = Vec::from_iter(all.clone().filter(|finding| !terms.knows(finding)));
+        let known = terms.known_in(self);
+        let findings = Vec::from_iter(all.clone().filter(|finding| !known.contains(&finding.id)));
         let is_known = findings.is_empty() && all.clone().next().is_some();
         let is_asked = terms.expect.contains(&Wanted::Held(name.clone()));
         // No database may return a value that nobody wrote, whatever else its file or the command asks for.
@@ -374,14 +380,15 @@ impl RunVerdict {
 
     /// The symptoms that prove nothing, unless a violation of their claim is allowed.
     fn test_suspicions(&self, outcome: &Outcome, terms: &Terms) -> Vec<Test<'_>> {
-        let mut tests: Vec<Test<'_>> = Vec::new();
+        let (mut tests, known): (Vec<Test<'_>>, _) = (Vec::new(), terms.known_in(self));
         for symptom in &outcome.symptoms {
             let claim = self.claims.iter().find(|one| one.claim == symptom.claim);
             let is_expected = claim
                 .and_then(|one| one.expected)
                 .is_some_and(|one| one != Expected::Held);
             let is_named = self.findings.iter().any(|finding| {
-                finding.claim == symptom.claim && (terms.wants(finding) || terms.knows(finding))
+                finding.claim == symptom.claim
+                    && (terms.wants(finding) || known.contains(&finding.id))
             });
             if let Some(why) = symptom
                 .suspicion
@@ -539,10 +546,17 @@ impl Terms {
         }
     }
 
-    fn knows(&self, finding: &Finding) -> bool {
-        self.known
-            .iter()
-            .any(|(claim, bug)| *claim == finding.claim && *bug == finding.bug())
+    /// Returns the ids of the findings of known bugs.
+    fn known_in(&self, verdict: &RunVerdict) -> Vec<String> {
+        let bugs = if self.known.is_empty() {
+            Vec::new()
+        } else {
+            verdict.bugs()
+        };
+        let known = bugs
+            .into_iter()
+            .filter(|bug| self.known.contains(&bug.fingerprint));
+        known.flat_map(|bug| bug.findings).collect()
     }
 
     fn wants(&self, finding: &Finding) -> bool {

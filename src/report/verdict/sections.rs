@@ -25,6 +25,10 @@ impl Section for crate::report::crashes::Exposure {
     const NAME: &str = "exposure";
 }
 
+impl Section for crate::report::bugs::Bugs {
+    const NAME: &str = "bugs";
+}
+
 impl Section for crate::report::losses::Losses {
     const NAME: &str = "losses";
 }

@@ -71,17 +71,28 @@ fn a_loss_between_two_calls_is_found_and_its_trial_repeats_it() {
     );
     has(
         &said,
-        &[
-            "were lost",
-            "It showed after n1 was killed between `",
-            "at-point.toml",
-        ],
+        &["were lost", "n1 was killed between `", "at-point.toml"],
     );
     let found = place.0.join("runs/latest").canonicalize().unwrap();
     has(&run(&place, 1, "runs/latest/at-point.toml"), &["were lost"]);
     has(
         &std::fs::read_to_string(found.join("replays.txt")).unwrap(),
         &["at-point.toml: shown in 1 of 1 runs"],
+    );
+    let said = place.run(1, "ci");
+    let prints = said.split("fingerprint ").skip(1).map(|rest| &rest[..12]);
+    let entry =
+        |print| format!("[[known]]\nfingerprint = '{print}'\nowner = 'me'\nexpires = 2999-01-01\n");
+    place.file("known.toml", &String::from_iter(prints.map(entry)));
+    let mut again = place.command("run --known known.toml");
+    has(
+        &output(
+            0,
+            again
+                .arg(found.join("at-point.toml"))
+                .envs(std::env::vars()),
+        ),
+        &["OBSERVED"],
     );
 }
 

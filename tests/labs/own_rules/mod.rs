@@ -212,5 +212,4 @@ fn assertions_of_the_python_sdk_count_in_a_load_generator() {
         &said,
         &["\"names match\" failed on the control node, in load.py:3"],
     );
-    assert!(!said.contains("It showed after"), "{said}");
 }

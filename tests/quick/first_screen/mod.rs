@@ -127,3 +127,41 @@ fn the_cause_and_the_prevention_fit_the_planted_bug() {
         ],
     );
 }
+
+fn fingerprints(place: &Place, run: &str) -> Vec<String> {
+    output(1, place.command("ci").arg(run));
+    let summary = std::fs::read_to_string(place.0.join(run).join("summary.md")).unwrap();
+    let prints = summary.split("Fingerprint `").skip(1);
+    prints.map(|rest| rest[..12].to_owned()).collect()
+}
+
+fn know(place: &Place, prints: &[String]) {
+    let entry =
+        |print| format!("[[known]]\nfingerprint = '{print}'\nowner = 'me'\nexpires = 2999-01-01\n");
+    place.file("known.toml", &String::from_iter(prints.iter().map(entry)));
+}
+
+#[test]
+fn a_known_bug_is_excused_under_all_its_claims_and_excuses_no_other_bug() {
+    let place = stored_runs();
+    let after_restart = fingerprints(&place, "early-read");
+    assert_eq!(after_restart.len(), 1);
+    know(&place, &after_restart);
+    place.run(0, "ci early-read --known known.toml");
+    // These are a stale read of another cause, and a loss.
+    for other in ["background-repair", "index-saved-apart"] {
+        place.run(1, &format!("ci {other} --known known.toml"));
+    }
+}
+
+/// 0.5.0 gave these fingerprints to the findings under `linearizable`. The run `background-repair` has two groups of them.
+#[test]
+fn an_entry_of_an_earlier_release_excuses_a_bug_only_if_it_matches_no_other() {
+    let place = stored_runs();
+    know(&place, &["0e09259b73f3".to_owned()]);
+    let said = place.run(0, "ci early-read --known known.toml");
+    has(&said, &["is from an earlier release; replace it with"]);
+    know(&place, &["4f2096062751".to_owned()]);
+    let said = place.run(1, "ci background-repair --known known.toml");
+    has(&said, &["matches several bugs, so it excuses none"]);
+}

@@ -223,7 +223,7 @@ fn a_known_finding_does_not_decide_the_rest_of_its_claim() {
         ..Finding::default()
     };
     let terms = Terms {
-        known: vec![(finding.claim.clone(), finding.bug())],
+        known: vec![crate::report::bugs::Bug::of(&finding, None, None).fingerprint],
         ..Terms::default()
     };
     for (why, code) in [(None, 0), (Some("a line is unreadable".to_owned()), 2)] {
