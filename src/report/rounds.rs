@@ -246,7 +246,7 @@ mod tests {
     #[test]
     fn a_cause_is_stated_only_if_chance_cannot_explain_it() {
         let faults = ["pause", "kill", "partition", "stop", "clock"];
-        let round = |at: usize| json!({"victim": if at % 4 == 0 { "leader" } else { "follower" }, "fault": faults[at % 5]});
+        let round = |at: usize| json!({"victim": if at.is_multiple_of(4) { "leader" } else { "follower" }, "fault": faults[at % 5]});
         let menu = faults
             .map(|fault| json!({"fault": fault}))
             .into_iter()

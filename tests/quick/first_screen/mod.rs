@@ -130,7 +130,8 @@ fn the_cause_and_the_prevention_fit_the_planted_bug() {
 
 fn fingerprints(place: &Place, run: &str) -> Vec<String> {
     output(1, place.command("ci").arg(run));
-    let summary = std::fs::read_to_string(place.0.join(run).join("summary.md")).unwrap();
+    let summary =
+        std::fs::read_to_string(place.0.join(run).join("summary.md")).expect("ci has written it");
     let prints = summary.split("Fingerprint `").skip(1);
     prints.map(|rest| rest[..12].to_owned()).collect()
 }
