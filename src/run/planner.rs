@@ -431,9 +431,9 @@ impl<'a> Planner<'a> {
             .map(|pace| pace.start);
         let usual = self.longest_audit(&job.plan) * 2 + start.unwrap_or_default() + STALL;
         let has_stalled = verdict.cut_short && done.audited > usual;
-        if is_late
-            && !(has_held || has_stalled || verdict.has_symptoms() || self.verdicts.is_empty())
-        {
+        // A campaign needs one verdict, so the last run that the time ends is kept if there is no other.
+        let is_only = self.verdicts.is_empty() && self.begun.is_empty();
+        if is_late && !(has_held || has_stalled || verdict.has_symptoms() || is_only) {
             self.omit(begun.at)?;
             return Ok(false);
         }
