@@ -212,7 +212,7 @@ fn a_kill_of_all_members_is_one_of_all_nodes_while_a_node_has_left() {
     changes.extend([("> 2000", "> 1e9"), ("recovery = '8s',", excepts)]);
     let place = run(STORE, &changes, "--plan --only replace-members", 0, &[]);
     // The store also forgets after a kill of one node, which its file does not allow.
-    let settings = "system = 'system.toml'\nexpect.no-lost-writes = 'held'\nload = { workload = 'register', rate = 60, writes-per-key = 2, time = '5m', until-recovered = true }";
+    let settings = "system = 'system.toml'\npurpose = 'standard'\nexpect.no-lost-writes = 'held'\nload = { workload = 'register', rate = 60, writes-per-key = 2, time = '5m', until-recovered = true }";
     let fault = "kind = 'operations', target = 'random', at = '1s', procedures = ['replace'], under = ['outage'], quorum = false, time = '1s'";
     place.file(
         "t.toml",
