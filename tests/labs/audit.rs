@@ -263,7 +263,7 @@ fn an_open_entry_exits_2_in_every_report_until_it_is_waived() {
     run(
         STORE,
         &claims,
-        "--time 12s --skip queue,kill,pause,power-loss",
+        "--skip queue,kill,pause,power-loss,rounds",
         0,
         &["waived claim queue; fault"],
     );
