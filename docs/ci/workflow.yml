@@ -10,6 +10,8 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v7
+      - name: Build the server and its client
+        run: if [ -e Makefile ]; then make; fi   # Put your own build command here.
       - id: schism
         uses: ./.github/actions/schism
         with:
@@ -26,6 +28,8 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v7
+      - name: Build the server and its client
+        run: if [ -e Makefile ]; then make; fi   # Put your own build command here.
       - uses: ./.github/actions/schism
         with:
           source: ${{ vars.SCHISM_SOURCE }}
