@@ -64,6 +64,7 @@ track-record: ## Measure again which bugs schism finds (many hours)
 	$(RELEASE)
 	scripts/measure-databases
 	scripts/bench-power
+	scripts/bench-groups
 	scripts/bench-bugs
 	scripts/bench-bugs --blind
 

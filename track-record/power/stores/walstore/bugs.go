@@ -1,6 +1,6 @@
 package main
 
-// bug is set at build time: go build -ldflags "-X main.bug=NAME". Empty means none.
+// bug is set at build time: go build -ldflags "-X main.bug=NAME". Empty means none, and commas separate several.
 var bug string
 
 // track-record/power/README.md has the source of each.

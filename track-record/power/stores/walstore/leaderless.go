@@ -66,7 +66,7 @@ func (r *replica) read(key string) result {
 	latest, unanimous := newest(cells)
 	if !unanimous {
 		repair := message{Kind: msgPut, Key: key, Cell: latest}
-		if r.bug == backgroundRepair {
+		if r.has(backgroundRepair) {
 			go r.askMajority(repair)
 		} else if r.askMajority(repair) == nil {
 			return refused
@@ -76,7 +76,7 @@ func (r *replica) read(key string) result {
 }
 
 func (r *replica) write(key string, c cell) result {
-	if r.bug == wallClockVersions {
+	if r.has(wallClockVersions) {
 		c.Version = r.wallClock().UnixMicro()
 	} else {
 		cells := r.askMajority(message{Kind: msgGet, Key: key})

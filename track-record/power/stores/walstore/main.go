@@ -24,6 +24,8 @@ type env struct {
 
 func (e env) majority() int { return e.size/2 + 1 }
 
+func (e env) has(bug string) bool { return strings.Contains(","+e.bug+",", ","+bug+",") }
+
 func (e env) must(err error) {
 	if err != nil {
 		e.exit(err)
@@ -49,8 +51,10 @@ func main() {
 	leaderless := flag.Bool("leaderless", false, "use quorums instead of Raft")
 	flag.Parse()
 	log.SetFlags(log.Ltime | log.Lmicroseconds)
-	if mode, known := needsLeaderless[bug]; bug != "" && (!known || mode != *leaderless) {
-		log.Fatalf("this mode has no bug %q; build with one from bugs.go", bug)
+	for _, one := range strings.Split(bug, ",") {
+		if mode, known := needsLeaderless[one]; one != "" && (!known || mode != *leaderless) {
+			log.Fatalf("this mode has no bug %q; build with one from bugs.go", one)
+		}
 	}
 	id := -1
 	var links []*link
