@@ -5,6 +5,7 @@ pub(crate) mod deletions;
 mod facts;
 mod images;
 mod like;
+pub(crate) mod modes;
 mod named;
 pub(crate) mod own;
 pub(crate) mod peers;
@@ -169,6 +170,9 @@ pub(crate) struct SystemFile {
     /// Images that replace `image` for some values of an option. The first that matches is used.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub image_for: Vec<ImageFor>,
+    /// Its replication modes.
+    #[serde(rename = "mode", skip_serializing_if = "Vec::is_empty")]
+    pub modes: Vec<modes::Mode>,
     /// What `schism probe` needs to know.
     #[serde(skip_serializing_if = "is_default")]
     pub probe: Probing,

@@ -20,7 +20,7 @@ pub(crate) struct Guarantees {
     /// Faults that it promises to survive beyond those of processes and the network: `clock`, `power-loss`, `torn-write`, and on one
     /// node `disk-full`, `disk-error`, `disk-read-only`, `disk-old` and `damage`. `power-loss:one` means one node, but not all.
     /// `rollback` promises that an upgrade can be undone, and `rollback:one` that it can while the other nodes are still old.
-    /// Without this key `power-loss`, `disk-error` and `clock` are tried, and what needs them is reported without failing the run.
+    /// Without this key `power-loss`, `disk-error` and `clock` are tried, and a violation that needs them ends the run with exit 2.
     #[serde(skip_serializing_if = "is_default")]
     pub survives: Option<Vec<String>>,
     /// For a claim, the event after which it need not hold: `kill`, `kill:all`, `torn-write` or `failover`.
