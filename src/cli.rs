@@ -34,8 +34,8 @@ struct Cli {
     /// Print ASCII only.
     #[arg(long, global = true, env = "SCHISM_ASCII")]
     ascii: bool,
-    /// Log more to standard error; twice for everything.
-    #[arg(short, long, global = true, action = clap::ArgAction::Count)]
+    /// End a run with all its details, and log more to standard error; twice for everything.
+    #[arg(short, long, global = true, env = "SCHISM_VERBOSE", action = clap::ArgAction::Count)]
     verbose: u8,
 }
 
@@ -192,6 +192,7 @@ fn execute() -> u8 {
         width: width(),
         charset,
         is_dumb: std::env::var("TERM").is_ok_and(|terminal| terminal == "dumb"),
+        is_verbose: cli.verbose > 0,
         stdout,
         stderr,
         held_log: held,
@@ -223,7 +224,7 @@ fn execute() -> u8 {
         Command::Trend(args) => printed(commands::trend::run(&args, &console)),
         Command::Prune(args) => printed(commands::prune::run(&args)),
         Command::Diff(args) => printed(commands::diff::run(&args, &console)),
-        Command::Ci(args) => commands::ci::run(&args, &github(), charset).map(|(text, code)| {
+        Command::Ci(args) => commands::ci::run(&args, &github(), &console).map(|(text, code)| {
             // Its annotations are commands to the build server, so they are not escaped.
             print(&text);
             code

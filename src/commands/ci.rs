@@ -9,7 +9,7 @@ use std::time::SystemTime;
 
 use clap::Args;
 
-use super::{Refused, run_directory, runs_in};
+use super::{Console, Refused, run_directory, runs_in};
 use crate::report::campaign::{missing_runs, worse};
 use crate::report::escape::{lines, output};
 use crate::report::html::verdict_of_ci;
@@ -17,6 +17,8 @@ use crate::report::junit::{self, Suite, Undecided};
 use crate::report::known::KnownFile;
 use crate::report::markdown::{self, Context};
 use crate::report::recorded::Recorded;
+use crate::report::set::Set;
+use crate::report::set::brief::{BUGS, Style};
 use crate::report::table::{Charset, plain};
 use crate::report::verdict::decision::{Decision, Terms};
 use crate::report::verdict::word::Word;
@@ -76,8 +78,9 @@ pub(crate) struct GitHub {
 pub(crate) fn run(
     args: &CiArgs,
     github: &GitHub,
-    charset: Charset,
+    console: &Console,
 ) -> Result<(String, u8), Refused> {
+    let charset = console.charset;
     let directory = run_directory(&args.run, &args.runs)?;
     let runs = runs_in(&directory);
     let missing = missing_runs(&directory);
@@ -90,9 +93,13 @@ pub(crate) fn run(
     let (mut text, mut summary, mut failing) = (String::new(), String::new(), Vec::new());
     let mut warnings = Vec::new();
     for warning in context.known.migrate(&runs) {
-        text += &format!("warning: {warning}\n");
         warnings.push(("known bugs".to_owned(), warning));
     }
+    let of_known = String::from_iter(
+        warnings
+            .iter()
+            .map(|(_, warning)| format!("warning: {warning}\n")),
+    );
     let (mut worst, mut fine, mut findings) = (0, 0, 0);
     // The status of the run that decides the exit code.
     let mut decisive = None;
@@ -186,7 +193,22 @@ pub(crate) fn run(
             State::Skipped | State::Checked => {}
         }
     }
-    if rows.len() > 1 {
+    if let Some(set) = Set::of(&directory, &rows, worst).filter(|_| rows.len() > 1) {
+        let style = Style {
+            program: &console.program,
+            width: console.width,
+            charset,
+            state: &|fingerprint| context.state(fingerprint),
+        };
+        let (title, body) = of_set(&set, missing.as_deref(), &context, &style);
+        summary = markdown::set(&title, &body) + &markdown::checklist(&checklist);
+        if !console.is_verbose {
+            text = format!("{title}\n{body}");
+        }
+        // The same bug fails many trials.
+        let mut titles = std::collections::BTreeSet::new();
+        failing.retain(|(title, _)| titles.insert(title.clone()));
+    } else if rows.len() > 1 {
         let table = terminal::campaign(&rows, 120, Charset::Unicode);
         summary.insert_str(
             0,
@@ -197,6 +219,7 @@ pub(crate) fn run(
         let word = if worst == 0 { "Passed" } else { "Failed" };
         let missing = String::from_iter(
             missing
+                .as_ref()
                 .map(|_| ", and runs are missing".to_owned())
                 .or(unchecked.map(|why| format!(", but {why}"))),
         );
@@ -206,9 +229,11 @@ pub(crate) fn run(
         );
         verdict_of_ci::put(&directory, &result).map_err(Refused::failed)?;
     }
-    let of_known = warnings.iter().filter(|(title, _)| title == "known bugs");
-    summary
-        .extend(of_known.map(|(_, warning)| format!("\nWarning: {}\n", markdown::line(warning))));
+    summary.extend(
+        of_known
+            .lines()
+            .map(|line| format!("\n{}\n", markdown::line(line))),
+    );
     let below_title = summary.find('\n').unwrap_or(0);
     summary.insert_str(below_title, &format!("\n\n**{}**", markdown::line(&result)));
     let junit = suites.into_text();
@@ -225,7 +250,7 @@ pub(crate) fn run(
             &ci::outputs(status, findings, &place.to_string(), worst),
         )?;
     }
-    let mut text = output(&lines(&text)).into_owned();
+    let mut text = output(&lines(&(of_known + &text))).into_owned();
     if github.actions {
         let annotations = [("error", failing), ("warning", warnings)]
             .map(|(level, all)| ci::annotations(level, &rows[0].name, &all))
@@ -233,6 +258,37 @@ pub(crate) fn run(
         write!(text, "\n{}", annotations.join("\n")).expect("a string takes all text");
     }
     Ok((plain(text.trim_end(), charset), worst))
+}
+
+/// Returns the first line of the summary of standard trials, and the rest. It names every bug, since a list of known ones needs them.
+fn of_set(
+    set: &Set<'_>,
+    missing: Option<&str>,
+    context: &Context,
+    style: &Style<'_>,
+) -> (String, String) {
+    let told = set.told().len().min(BUGS);
+    let others = set
+        .found
+        .iter()
+        .zip(1..)
+        .skip(if set.word.passes() { 0 } else { told });
+    let mut lines = set.body(&[], style);
+    lines.extend(others.flat_map(|(found, number)| found.title(number, style)));
+    let mut gone = context.previous.clone().unwrap_or_default();
+    gone.retain(|print| {
+        set.found
+            .iter()
+            .all(|found| found.bug.fingerprint != *print)
+    });
+    gone.sort();
+    gone.dedup();
+    lines.extend(
+        gone.iter()
+            .map(|print| format!("  The bug {print} of the previous run did not occur.")),
+    );
+    lines.extend(set.links(missing, style));
+    (set.title(), lines.join("\n"))
 }
 
 /// Adds a test that is about the campaign as a whole.

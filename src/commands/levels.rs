@@ -137,7 +137,8 @@ pub(crate) fn report(
     console: &Console,
 ) -> Result<(String, u8), Refused> {
     let page = directory.join(html::REPORT);
-    store::write_file(&page, html::levels::page(runs).as_bytes()).map_err(Refused::failed)?;
+    store::write_file(&page, html::levels::page(directory, runs).as_bytes())
+        .map_err(Refused::failed)?;
     let end = closing(Some(&page), &campaign_commands(directory, console));
     let terms = Terms {
         measures: true,

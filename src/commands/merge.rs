@@ -200,7 +200,7 @@ pub(crate) fn draw(
         &Checklist::of(directory, runs),
     );
     if crate::report::isolation::levels::is_campaign(runs) {
-        page = crate::report::html::levels::page(runs);
+        page = crate::report::html::levels::page(directory, runs);
     } else {
         let code = runs.iter().map(|run| run.exit_code).fold(
             Checklist::of(directory, runs).word().code(),

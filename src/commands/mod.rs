@@ -121,6 +121,8 @@ pub(crate) struct Console {
     pub charset: Charset,
     /// Whether the terminal cannot redraw a line.
     pub is_dumb: bool,
+    /// Whether a run ends with all its details, in place of the summary.
+    pub is_verbose: bool,
     /// Prints a result.
     pub stdout: fn(&str),
     /// Prints a warning or an error.
@@ -324,7 +326,7 @@ fn first_violation(runs: &[RunVerdict], directory: &Path, console: &Console) -> 
 
 /// The result of standard trials. `end` follows the answer.
 fn set_summary(set: &Set<'_>, doubts: &[String], end: &str, console: &Console) -> String {
-    let answer = set.answer(doubts, console.width, console.charset) + end;
+    let answer = set.answer(doubts, &console.program, console.width, console.charset) + end;
     let text = terminal::in_reading_order(answer, set.details(console.width), console.width);
     plain(text.trim_end(), console.charset)
 }

@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::{Console, Refused, run::ask};
 use crate::consent::Consent;
-use crate::run::AT_POINT;
-use crate::store::PLAN;
+use crate::report::causes::REPEATS;
 use crate::trial::received;
 
 /// What the user may have to be asked about.
@@ -69,7 +68,7 @@ impl Question {
 fn files(place: &Path) -> Vec<PathBuf> {
     let below = std::fs::read_dir(place).into_iter().flatten().flatten();
     let runs = below.map(|entry| entry.path()).chain([place.to_owned()]);
-    let trials = runs.flat_map(|run| [run.join(PLAN), run.join(AT_POINT)]);
+    let trials = runs.flat_map(|run| REPEATS.map(|name| run.join(name)));
     trials
         .chain([place.to_owned()])
         .filter(|file| file.is_file())

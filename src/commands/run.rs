@@ -6,6 +6,7 @@ mod boot;
 mod campaign;
 mod follow;
 mod print;
+mod replay;
 
 use std::path::{Path, PathBuf};
 
@@ -24,7 +25,7 @@ use crate::hosts::doctor;
 use crate::hosts::remote::quote;
 use crate::report::campaign::Part;
 use crate::report::terminal;
-use crate::run::budget::{DEFAULT_TIME, Tried};
+use crate::run::budget::{DEFAULT_TIME, LEAST_FOLLOW_UP, Tried};
 use crate::run::progress::Mode;
 use crate::suites::selection::select;
 use crate::trial::Scenario;
@@ -106,11 +107,11 @@ pub(crate) struct RunArgs {
     /// Continue the campaign in this directory, which may be of another build: take the seeds after its last one, and the crash points that it missed.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["seed", "seeds"])]
     after: Option<PathBuf>,
-    /// How long violations are repeated, with and without each fault. Default: 40s to 2m after the standard trials, unless --only,
-    /// --time, --seeds, --part or --fail-fast is given; else 0s.
+    /// How long schism looks for a small trial for each bug, and for its cause, after the trials. Without this flag, the standard trials
+    /// leave a fifth of their time for that once they have found a bug, unless that is under 20 s or --fail-fast is given.
     #[arg(long, value_name = "TIME", env = "SCHISM_FOLLOW_UP", value_parser = humantime_serde::re::humantime::parse_duration)]
     follow_up: Option<std::time::Duration>,
-    /// Given a run with a finding: repeat it with and without this option, such as version=1.2.1. The exit code is 0 if that
+    /// Given a run with a finding, or its bug.toml: repeat it with and without this option, such as version=1.2.1. The exit code is 0 if that
     /// fixes it, 1 if not, 125 if there is no telling, and 128 if the command is wrong.
     #[arg(long, value_name = "NAME=VALUE", value_parser = super::options::option, conflicts_with_all = ["from_disks", "plan"])]
     against: Vec<(String, crate::systems::description::Word)>,
@@ -189,6 +190,11 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         } else {
             super::options::words("against", &args.against)
         };
+        // A bug's trial names its run too.
+        let (named, trial) = match named.parent().zip(named.file_name()) {
+            Some((run, name)) if named.is_file() => (&*Path::new(".").join(run), name.to_str()),
+            _ => (&**named, None),
+        };
         let run = super::one_run(named, &args.common.output.runs, |run| {
             format!("{} run {run}{flags}", console.program)
         })?;
@@ -198,7 +204,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
                     crate::report::causes::note_later(&run, "--from-disks: it showed again");
                 }
             }),
-            false => against::run(&run, args, console).map(|(code, _)| code),
+            false => against::run((&run, trial), args, console),
         };
     }
     run_trials(args, console)
@@ -339,6 +345,7 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             },
             ..,
         ] if plan.policy().is_of_set && args.trials.trials.len() == 1 => label.mode.clone(),
+        _ if !args.trials.modes.is_empty() => "modes".into(),
         _ => "campaign".into(),
     };
     // The parts of a campaign must agree on its runs, whatever their machines.
@@ -347,6 +354,12 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
     // The time of downloads does not count.
     let time = args.time.or(budget.is_default.then_some(DEFAULT_TIME));
     budget.time = time.map(|time| time.saturating_sub(budget.spent));
+    let may_follow = args.follow_up.is_none() && !args.fail_fast && !budget.paces.is_empty();
+    let fifth = time.filter(|_| may_follow).map(|time| time / 5);
+    budget.follow_up = fifth
+        .filter(|time| *time >= LEAST_FOLLOW_UP)
+        .unwrap_or_default();
+    budget.known = known.current(&crate::store::utc_stamp(std::time::SystemTime::now())[..10]);
     budget.tried = tried.unwrap_or_default();
     // An attached system is not measured, and gets only the runs that its owner has agreed to.
     budget.stride = (goes_on || budget.is_default && !budget.paces.is_empty())
@@ -369,8 +382,9 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             heal: Some(heal).filter(|_| !own_hosts.is_empty()),
             tally: args.tally,
             reuses_cluster: args.reuse_cluster,
-            // The runs on one cluster may build on each other.
-            jobs: if args.reuse_cluster {
+            // The runs on one cluster may build on each other, and a comparison measures latencies.
+            jobs: if args.reuse_cluster || !args.trials.modes.is_empty() && args.jobs.jobs.is_none()
+            {
                 JobsArgs::ONE
             } else {
                 args.jobs
@@ -380,18 +394,10 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             doubts,
             follow_up: args.follow_up,
             images: args.images.clone(),
-            replayed: args
-                .trials
-                .trials
-                .first()
-                .filter(|_| args.trials.trials.len() == 1)
-                .and_then(|file| file.canonicalize().ok())
-                .map(|file| {
-                    (
-                        file,
-                        super::options::words("options", &args.trials.options.options),
-                    )
-                }),
+            replay: match &args.trials.trials[..] {
+                [file] => replay::Replay::of(file, &args.trials.options.words()),
+                _ => None,
+            },
             budget,
             rerun: Some(&|failed| {
                 let mut flags = String::from_iter(

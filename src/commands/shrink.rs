@@ -10,14 +10,16 @@ use super::image::{self, ImagesArgs};
 use super::{Console, Refused, repeat, run_directory, runs_in, verdict_in};
 use crate::commands::ranges::{SeedRange, seed_range};
 use crate::consent::Consent;
+use crate::report::causes::{BUG, not_reproduced};
 use crate::report::metric::Metric;
 use crate::report::table::plain;
 use crate::report::verdict::RunVerdict;
 use crate::report::words::many;
 use crate::store::{self, PLAN};
+use crate::suites::reduction::Reduction;
 use crate::suites::selection::{named, simulate_all};
 use crate::suites::shrink::smallest;
-use crate::suites::signature::{Rate, Signature};
+use crate::suites::signature::Signature;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 
@@ -92,9 +94,11 @@ pub(crate) struct Shown {
 
 /// Writes the smallest trial, and says how small it is.
 pub(crate) fn run(args: &ShrinkArgs, console: &Console) -> Result<u8, Refused> {
-    let (trial, place) = trial(args, console.consent()?)?;
+    let (trial, run) = trial(args, console.consent()?)?;
+    let place = args.out.clone();
+    let place = place.unwrap_or_else(|| run.clone().unwrap_or_default().join(SMALLEST));
     if !trial.system.kind().is_simulated() {
-        return on_hosts(args, trial, &place, console);
+        return on_hosts(args, (trial, run.as_deref()), &place, console);
     }
     console.print(&plain(&simulated(args, &trial, &place)?, console.charset));
     Ok(0)
@@ -102,7 +106,7 @@ pub(crate) fn run(args: &ShrinkArgs, console: &Console) -> Result<u8, Refused> {
 
 fn on_hosts(
     args: &ShrinkArgs,
-    trial: Scenario,
+    (trial, run): (Scenario, Option<&Path>),
     place: &Path,
     console: &Console,
 ) -> Result<u8, Refused> {
@@ -117,58 +121,73 @@ fn on_hosts(
         )?;
     }
     let (images, mut plans) = (ImagesArgs::default(), [trial]);
-    image::equip_clients(&mut plans, &images, console.consent()?, console.stderr)?;
+    let consent = console.consent()?;
+    image::equip_clients(&mut plans, &images, consent, console.stderr)?;
     let [trial] = &plans;
     let directory =
         store::new_run(&args.runs, &format!("{}-smallest", trial.name)).map_err(Refused::failed)?;
+    let is_named = |finding: &Signature| match args.claim {
+        Some(asked) => asked == finding.claim,
+        None => {
+            trial.expect.is_empty()
+                || trial.expected(finding.claim).is_some()
+                || Claim::OF_EVERY_RUN.contains(&finding.claim)
+        }
+    };
+    let find = |verdict: RunVerdict| {
+        Some((
+            Signature::all(&verdict).into_iter().find(is_named)?,
+            verdict,
+        ))
+    };
     let labs = (&images, args.jobs, crate::run::progress::Mode::Auto);
     repeat::with_hosts(&plans, labs, &args.runs, console, |repeater| {
-        let (deadline, mut rate) = (Instant::now() + args.time, Rate::default());
-        let is_named = |claim| {
-            args.claim.map_or(
-                trial.expect.is_empty()
-                    || trial.expected(claim).is_some()
-                    || Claim::OF_EVERY_RUN.contains(&claim),
-                |asked| asked == claim,
-            )
+        let deadline = Instant::now() + args.time;
+        let in_time =
+            |plan: Option<Scenario>| Some((0, plan.filter(|_| Instant::now() < deadline)?));
+        let missed = |runs| Refused {
+            code: 1,
+            sentence: format!(
+                "{}: {}; give it more --time",
+                trial.name,
+                not_reproduced(runs)
+            ),
         };
-        let (finding, verdict) = 'found: loop {
-            for attempt in repeater.anew(vec![trial.clone(); repeater.runner.width(trial)])? {
+        // A trial file must first show a violation.
+        let (mut found, mut runs) = (run.and_then(|run| find(verdict_in(run).ok()?)), 0);
+        let (finding, verdict) = loop {
+            if let Some(found) = found {
+                break found;
+            }
+            let (_, attempt) = repeater
+                .next(None, || in_time(Some(trial.clone())))?
+                .ok_or_else(|| missed(runs))?;
+            repeater.keep(&attempt, &directory)?;
+            (found, runs) = (find(attempt.0.verdict.clone()), runs + 1);
+        };
+        repeater.say(&format!("  {finding}"));
+        let known = run
+            .map(|run| run.join(BUG))
+            .filter(|file| file.exists() && args.claim.is_none());
+        let known = known
+            .map(|file| Scenario::open(&file, consent))
+            .transpose()?;
+        let mut reduction = Reduction::new((trial, &verdict), finding.claim, known, true);
+        reduction.equip(trial);
+        reduction.tries = args.tries;
+        let first = Shown::of(trial, finding.claim, &verdict);
+        let mut least = (runs > 0).then(|| first.clone());
+        while let Some((_, attempt)) = repeater.next(None, || in_time(reduction.next()))? {
+            if attempt.teach(&mut reduction, &finding) {
                 repeater.keep(&attempt, &directory)?;
-                let verdict = &attempt.0.verdict;
-                if let Some(finding) = Signature::all(verdict)
-                    .into_iter()
-                    .find(|finding| is_named(finding.claim))
-                {
-                    break 'found (finding, verdict.clone());
-                }
-                rate.add(Some(false));
+                let shown = Shown::of(&attempt.0.job.plan, finding.claim, &attempt.0.verdict);
                 repeater.say(&format!(
-                    "  run {}: {}",
-                    rate.runs,
-                    verdict.why.as_deref().unwrap_or("no violation")
+                    "  it recurred with {}",
+                    least.insert(shown).size()
                 ));
             }
-            if repeater.is_stopped() || Instant::now() >= deadline {
-                return Err(Refused {
-                    code: 1,
-                    sentence: format!(
-                        "{}: no violation in {}; give it more --time",
-                        trial.name,
-                        many(rate.runs, "run")
-                    ),
-                });
-            }
-        };
-        repeater.say(&format!(
-            "  {finding}, in 1 of {}",
-            many(rate.runs + 1, "run")
-        ));
-        let first = Shown::of(trial, finding.claim, &verdict);
-        let least = first.smallest(args.tries, |plans| {
-            repeater.still_shows(plans, (&finding, rate), deadline, &directory)
-        })?;
-        console.print(&first.write(&least, place)?);
+        }
+        console.print(&first.write(&least.ok_or_else(|| missed(reduction.runs()))?, place)?);
         Ok(0)
     })
 }
@@ -201,19 +220,6 @@ impl Shown {
         let measured = verdict
             .metric(Metric::LoadMs)
             .filter(|_| plan.ends_after_faults());
-        let crash = verdict.exposure().crash;
-        // Its point is the first and largest step towards a small trial.
-        let faults = crash.as_ref().map_or_else(
-            || plan.faults.clone(),
-            |crash| plan.aimed_at(crash, &verdict.exposure().rivals).faults,
-        );
-        let mut plan = Scenario {
-            faults,
-            ..plan.clone()
-        };
-        if let Some((rounds, count)) = plan.random_rounds_mut().zip(verdict.rounds_until(claim)) {
-            rounds.round.truncate(count);
-        }
         Self {
             plan: plan.clone(),
 
@@ -227,9 +233,9 @@ impl Shown {
     }
 
     /// Its trial, which expects the violation.
-    pub(super) fn trial(&self, is_shrunk: bool) -> Scenario {
+    pub(super) fn trial(&self) -> Scenario {
         let mut trial = self.plan.clone();
-        if is_shrunk && !trial.name.ends_with(SHRUNK) {
+        if !trial.name.ends_with(SHRUNK) {
             trial.name += SHRUNK;
         }
         if self.plan.unpromised().is_some() || !self.conditions.is_empty() {
@@ -243,35 +249,22 @@ impl Shown {
     /// Writes the smallest trial that still refutes the claim to `place`, after at most so many tries; returns a text
     /// that says how small it is.
     pub(crate) fn write_smallest(&self, tries: usize, place: &Path) -> Result<String, Refused> {
-        let least = self.smallest(tries, |plans| {
-            let plan = &plans[0];
-            Ok(shows(
+        let (mut tries, mut least) = (0..tries, self.clone());
+        smallest(&self.plan, |plan| {
+            tries.next()?;
+            least = shows(
                 plan,
                 &Vec::from_iter(plan.seed..plan.seed + SEEDS),
                 Some(self.claim),
-            ))
-        })?;
-        self.write(&least, place)
-    }
-
-    /// The smallest of at most this many candidates that `shows` accepts.
-    pub(super) fn smallest(
-        &self,
-        tries: usize,
-        mut shows: impl FnMut(&[Scenario]) -> Result<Option<Self>, Refused>,
-    ) -> Result<Self, Refused> {
-        let (mut tries, mut least) = (0..tries, Ok(self.clone()));
-        smallest(&self.plan, |plans| {
-            tries.next().filter(|_| least.is_ok())?;
-            least = shows(plans).transpose()?;
-            Some(least.as_ref().ok()?.plan.seed)
+            )?;
+            Some(least.plan.seed)
         });
-        least
+        self.write(&least, place)
     }
 
     /// Writes the smaller trial; returns a text that compares the two.
     pub(super) fn write(&self, smaller: &Self, place: &Path) -> Result<String, Refused> {
-        let (claim, least) = (self.claim, smaller.trial(true));
+        let (claim, least) = (self.claim, smaller.trial());
         store::write_file(place, least.to_toml().as_bytes()).map_err(Refused::failed)?;
         let place = place.display();
         let again = match least.system.kind().is_simulated() {
@@ -286,8 +279,8 @@ impl Shown {
     }
 }
 
-fn trial(args: &ShrinkArgs, consent: Consent) -> Result<(Scenario, PathBuf), Refused> {
-    let here = || args.out.clone().unwrap_or_else(|| PathBuf::from(SMALLEST));
+/// Returns the trial, and the directory of its run if it has one.
+fn trial(args: &ShrinkArgs, consent: Consent) -> Result<(Scenario, Option<PathBuf>), Refused> {
     if let Ok(mut directory) = run_directory(&args.what, &args.runs) {
         // Of a search, its only finding.
         let failed = runs_in(&directory).into_iter().filter(|run| {
@@ -302,8 +295,7 @@ fn trial(args: &ShrinkArgs, consent: Consent) -> Result<(Scenario, PathBuf), Ref
         }
         if directory.join(PLAN).exists() {
             let plan = Scenario::open(&directory.join(PLAN), consent)?;
-            let place = args.out.clone();
-            return Ok((plan, place.unwrap_or_else(|| directory.join(SMALLEST))));
+            return Ok((plan, Some(directory)));
         }
         let runs = runs_in(&directory);
         if !runs.is_empty() {
@@ -317,7 +309,7 @@ fn trial(args: &ShrinkArgs, consent: Consent) -> Result<(Scenario, PathBuf), Ref
     let word = args.what.to_string_lossy();
     let plans = named(&word, Some(consent)).map_err(Refused::usage)?;
     match <[Scenario; 1]>::try_from(plans) {
-        Ok([plan]) => Ok((plan, here())),
+        Ok([plan]) => Ok((plan, None)),
         Err(plans) => {
             let names: Vec<&str> = plans.iter().map(|plan| plan.name.as_str()).collect();
             let names = names.join(", ");

@@ -13,7 +13,7 @@ use crate::hosts::docker::compose;
 use crate::hosts::remote::quote;
 use crate::report::terminal::fold;
 use crate::suites::promises::Promises;
-use crate::suites::standard::{self, Standard};
+use crate::suites::standard::{self, Standard, modes};
 use crate::trial::checklist::{Checklist, Entry, State, Topic};
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::{Scenario, catalog};
@@ -41,6 +41,9 @@ pub(crate) struct TrialArgs {
     /// Test only this claim, in place of those that the system promises. Can be repeated.
     #[arg(long = "claim", value_name = "CLAIM")]
     claims: Vec<Claim>,
+    /// Compare these replication modes of the system in a table, or all of them. `schism list modes` has their names.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', num_args = 0..=1, default_missing_value = modes::ALL, conflicts_with_all = ["only", "claims"])]
+    pub(super) modes: Vec<String>,
 }
 
 type Sources<'a> = Vec<(&'a PathBuf, Vec<Scenario>)>;
@@ -211,6 +214,7 @@ impl TrialArgs {
                 ("--only", !self.only.is_empty()),
                 ("--nodes", self.nodes.is_some()),
                 ("--claim", !self.claims.is_empty()),
+                ("--modes", !self.modes.is_empty()),
             ];
             if let Some((flag, _)) = flags.iter().find(|(_, is_given)| *is_given) {
                 return Err(Refused::usage(format!(
@@ -242,7 +246,13 @@ impl TrialArgs {
         // A mistyped promise must not wait for a cluster to start.
         Promises::of(&base).map_err(Refused::usage)?;
         let speaks = super::labs::speaks(&base, console.consent()?)?;
-        meet(&mut base)?;
+        // A comparison needs no measured pace.
+        if self.modes.is_empty() || base.system.is(|system| system.needs_contact()) {
+            meet(&mut base)?;
+        }
+        if !self.modes.is_empty() {
+            return self.comparison(&base, speaks).map_err(Refused::usage);
+        }
         let mut set = Standard::of(&base, &speaks, &self.only).map_err(Refused::usage)?;
         if set.trials.is_empty() {
             return Err(Refused::usage(set.left_out.join("; ")));
@@ -291,6 +301,21 @@ impl TrialArgs {
         Ok(set.trials)
     }
 
+    /// Returns the trials of `--modes`. `speaks` has the operations of the system's client.
+    fn comparison(&self, base: &Scenario, mut speaks: Vec<&str>) -> Result<Vec<Scenario>, String> {
+        let all = modes::chosen(base, &self.modes)?;
+        if base.system.described().is_none() {
+            speaks.retain(|f| {
+                all.iter()
+                    .all(|(_, one)| one.system.operations().contains(f))
+            });
+        }
+        let trials = all
+            .iter()
+            .map(|(label, one)| modes::trials(label, one, &speaks));
+        Ok(trials.collect::<Result<Vec<_>, _>>()?.concat())
+    }
+
     /// Applies `--claim` and `--nodes` to a system.
     fn narrow(&self, base: &mut Scenario) -> Result<(), Refused> {
         if !self.claims.is_empty() {
@@ -325,6 +350,9 @@ impl TrialArgs {
     fn option_words(&self) -> String {
         let mut words = self.options.words()
             + &super::options::words("upgrade-from", &self.upgrade.upgrade_from);
+        words.extend(
+            (!self.modes.is_empty()).then(|| format!(" --modes {}", quote(&self.modes.join(",")))),
+        );
         words.extend(self.nodes.map(|nodes| format!(" --nodes {nodes}")));
         words.extend(
             self.claims
@@ -340,7 +368,9 @@ impl TrialArgs {
 
     /// Whether the flags decide which upgrades run.
     pub(super) fn chooses_upgrades(&self) -> bool {
-        !self.only.is_empty() || self.skip.iter().any(|word| word == "operations")
+        !self.only.is_empty()
+            || !self.modes.is_empty()
+            || self.skip.iter().any(|word| word == "operations")
     }
 
     /// The arguments as they are typed.
@@ -409,9 +439,11 @@ fn names(trial: &Scenario) -> impl Iterator<Item = &str> {
         .faults
         .iter()
         .flat_map(|fault| -> [&str; 2] { [fault.kind(), fault.effect.harshest().row().name] });
+    let listed = trial.rounds().into_iter().flat_map(|all| &all.round);
     [trial.short_name(), &trial.name, &trial.load.workload]
         .into_iter()
         .chain(faults)
+        .chain(listed.filter_map(|round| Some(round.fault.kind()?.row().name)))
 }
 
 /// The words by which `--skip` knows an entry of the checklist.

@@ -100,6 +100,8 @@ pub trait Procedures: Send + Sync {
     fn build<'a>(&'a self, node: &'a Node) -> Job<'a, Build>;
     /// A digest of a node's data; none if replicas cannot be compared. It fails if the node says that it is not well.
     fn replica<'a>(&'a self, node: &'a Node) -> Job<'a, Option<String>>;
+    /// A digest of what a node itself has for this many of the newest keys; none if its reads are not local.
+    fn local_reads<'a>(&'a self, node: &'a Node, keys: usize) -> Job<'a, Option<String>>;
     /// Takes a node for promoted, although its step did not say so.
     fn adopt(&self, leader: usize);
     /// Starts the client programs again. A driver may never connect to a new node at the address of one that it saw leave.

@@ -166,6 +166,9 @@ pub(crate) struct FaultTable {
     /// With `kind = "rounds"`: the rounds, in order. None begins after `time`. Default: 15, which the seed draws.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     round: Vec<Round>,
+    /// With `kind = "rounds"`: whether the rounds are played again and again, until `time` has passed or one violates a claim.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    repeat: bool,
     /// With `kind = "rounds"`: the values and kinds of fault that are not drawn, or `operations` for all procedures.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     without: Vec<String>,

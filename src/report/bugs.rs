@@ -6,6 +6,7 @@ use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::causes::Causes;
 use super::verdict::{Finding, RunVerdict};
 use super::windows::is_fault;
 use crate::hosts::fatal;
@@ -29,6 +30,8 @@ pub(crate) struct Bug {
     pub line: Option<String>,
     /// The ids of its findings in this run. The first one says most.
     pub findings: Vec<String>,
+    #[serde(default, skip_serializing_if = "crate::settings::is_default")]
+    pub causes: Causes,
 }
 
 impl Finding {
@@ -63,6 +66,7 @@ impl Bug {
             circumstance: circumstance.map(str::to_owned),
             line,
             findings: vec![finding.id.clone()],
+            causes: Causes::default(),
         }
     }
 
@@ -106,6 +110,42 @@ impl RunVerdict {
             }
         }
         all
+    }
+
+    /// Returns the bugs that the run is about, without the findings that its trial allows.
+    pub(crate) fn failing_bugs(&self) -> Vec<Bug> {
+        let (mut all, told) = (self.bugs(), self.violations().0);
+        for bug in &mut all {
+            let is_told = |one: &Finding| told.iter().any(|claim| claim.claim == one.claim);
+            bug.findings
+                .retain(|id| self.finding(id).is_some_and(is_told));
+        }
+        all.retain(|bug| !bug.findings.is_empty());
+        // A stored run of 0.5.0 has one set of causes.
+        if all.iter().all(|bug| bug.causes == Causes::default())
+            && let Some(first) = all.first_mut()
+        {
+            first.causes = self.causes();
+        }
+        all
+    }
+
+    /// Notes what repeats have measured of the bug with this fingerprint.
+    pub(crate) fn note_causes_of(&mut self, fingerprint: &str, causes: &Causes) {
+        let (mut all, failing) = (self.bugs(), self.failing_bugs());
+        for bug in all.iter_mut().filter(|bug| bug.fingerprint == fingerprint) {
+            bug.causes = causes.clone();
+        }
+        self.add_section(Some(Bugs { all }));
+        if failing
+            .first()
+            .is_some_and(|bug| bug.fingerprint == fingerprint)
+        {
+            self.note_causes(causes.clone());
+            if let Some((command, name)) = self.reproduce.get_mut(1).zip(causes.trial.as_ref()) {
+                command.replace_range(command.rfind('/').map_or(0, |at| at + 1).., name);
+            }
+        }
     }
 
     /// Returns the fingerprints that 0.4.0 and 0.5.0 gave a finding, since stored lists of known findings have them.

@@ -5,22 +5,41 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
+use crate::settings::is_default;
 use crate::store;
 
-/// It is `figures.causes` of the verdict, and changes no result.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+/// The small trial that shows the first bug of a run again.
+pub(crate) const BUG: &str = "bug.toml";
+/// The trial that repeats only the crash after which a run failed.
+pub(crate) const AT_POINT: &str = "at-point.toml";
+/// The trial files of a run that repeat its finding, the best first.
+pub(crate) const REPEATS: [&str; 3] = [BUG, AT_POINT, store::PLAN];
+
+/// Each bug has its own, and `figures.causes` of the verdict repeats those of the first. They change no result.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Causes {
-    /// The first is the unchanged trial.
+    /// The first is the small trial itself.
     pub variants: Vec<Variant>,
     /// Whether a start from the kept disks showed it again.
     pub disks_show_it: bool,
-    /// The size of the trial in `min-schedule.toml`, if it was shrunk.
+    /// The size of the small trial, if it is smaller than that of the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub smallest: Option<String>,
+    /// The name of the small trial in the directory of the run, and how long one run of it takes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub trial: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub seconds: u64,
+    /// A sentence on what its round needs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub needs: Option<String>,
+    /// The number of tries, if none of them showed it again.
+    #[serde(skip_serializing_if = "is_default")]
+    pub missed: u32,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Variant {
     /// Such as "with kills in place of the fault power-loss".
     pub words: String,
@@ -48,8 +67,21 @@ impl Causes {
         })
     }
 
+    /// Returns the name of the directory that has a run of the small trial.
+    pub(crate) fn kept(&self) -> String {
+        let number = self
+            .trial
+            .as_deref()
+            .and_then(|name| name.strip_prefix("bug")?.strip_suffix(".toml"));
+        let is_plain = |number: &&str| number.chars().all(|c| c == '-' || c.is_ascii_digit());
+        format!("{SHORTEST}{}", number.filter(is_plain).unwrap_or_default())
+    }
+
     /// The rates, and what was not measured.
     pub(crate) fn rates(&self) -> Option<String> {
+        if self.missed > 0 {
+            return Some(not_reproduced(self.missed));
+        }
         let (run, left): (Vec<_>, Vec<_>) = self.variants.iter().partition(|one| one.runs > 0);
         let mut all = Vec::from_iter(
             run.iter()
@@ -61,13 +93,19 @@ impl Causes {
                 Vec::from_iter(left.iter().map(|one| &*one.words)).join(", or ")
             ));
         }
-        all.extend(
-            self.smallest
-                .iter()
-                .map(|size| format!("min-schedule.toml shows it with {size}")),
-        );
+        all.extend(self.smallest.iter().map(|size| {
+            format!(
+                "{} shows it with {size}",
+                self.trial.as_deref().unwrap_or("min-schedule.toml")
+            )
+        }));
         (!run.is_empty() || self.smallest.is_some()).then(|| all.join("; "))
     }
+}
+
+pub(crate) fn not_reproduced(tries: u32) -> String {
+    let noun = if tries == 1 { "try" } else { "tries" };
+    format!("not reproduced in {tries} {noun}")
 }
 
 impl RunVerdict {
@@ -79,7 +117,7 @@ impl RunVerdict {
     pub(crate) fn may_show_on_disks(&self) -> bool {
         let causes = self.causes();
         causes.disks_show_it
-            || causes.variants.is_empty() && !self.exposure().never_started.is_empty()
+            || causes.rates().is_none() && !self.exposure().never_started.is_empty()
     }
 
     pub(crate) fn note_causes(&mut self, causes: Causes) {

@@ -113,7 +113,8 @@ fn measurements(verdict: &RunVerdict, account: Option<&Account>) -> Vec<(&'stati
     let measured = rates.map(|rates| ("measured", format!("{}: {rates}", verdict.name)));
     let unsynced =
         super::unsynced::hints(verdict).filter(|_| account.is_none_or(|one| one.may_be_unsynced));
-    Vec::from_iter(measured.into_iter().chain(unsynced))
+    let needs = verdict.causes().needs.map(|words| ("cause", words));
+    Vec::from_iter(needs.into_iter().chain(measured).chain(unsynced))
 }
 
 /// What these violations come to. One loss is told once.
@@ -293,6 +294,11 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
         .concat();
     }
     let (subject, circumstance) = (subject(verdict), circumstance(verdict));
+    // A comma closes the mode before a verb.
+    let actor = format!(
+        "{subject}{}",
+        verdict.environment.mode.as_ref().map_or("", |_| ",")
+    );
     let reads = thousands(verdict.total(Metric::ReadsJudged));
     let worst = micros(verdict.total(Metric::BehindMaxUs));
     let mut sentences = Vec::new();
@@ -302,7 +308,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
             thousands(verdict.total(Metric::Acknowledged)),
         );
         sentences.push(format!(
-            "{subject} lost {lost} of {all} acknowledged writes{circumstance}{}.",
+            "{actor} lost {lost} of {all} acknowledged writes{circumstance}{}.",
             on_keys(verdict)
         ));
         // An upgrade loses what is old, and not what came within some time.
@@ -317,7 +323,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
     let both = [Claim::NO_LOST_WRITES, Claim::NO_STALE_READS];
     if both.iter().all(|claim| verdict.claim(*claim).is_some()) && verdict.status == Status::Held {
         sentences.push(format!(
-            "{subject} lost no acknowledged write, and no read was stale{circumstance}."
+            "{actor} lost no acknowledged write, and no read was stale{circumstance}."
         ));
     }
     if sentences.is_empty() {
@@ -343,7 +349,7 @@ pub(crate) fn story(verdict: &RunVerdict) -> Vec<String> {
     sentences
 }
 
-/// NodeRole acknowledged the writes that were lost, within which time, and how many that would be at
+/// Who acknowledged the writes that were lost, within which time, and how many that would be at
 /// another rate.
 fn extent(verdict: &RunVerdict) -> Option<String> {
     let figures = verdict.figures.get("loss")?;
@@ -409,7 +415,9 @@ pub(crate) fn system(verdict: &RunVerdict) -> String {
         (name, _) if !SystemName::ALL.iter().any(|system| system.as_str() == name) => name,
         _ => {
             let mode = verdict.label.as_ref().map(|label| label.mode.as_str());
-            return mode.map_or("the system".into(), |mode| format!("{mode} replication"));
+            return mode.map_or("the reference nodes".into(), |mode| {
+                format!("the reference nodes ({mode})")
+            });
         }
     };
     let name = super::remedy::product(verdict).unwrap_or_else(|| name.to_owned());
@@ -422,9 +430,21 @@ pub(crate) fn system(verdict: &RunVerdict) -> String {
     }
 }
 
+/// Returns the system with its replication mode, as every headline names it.
+pub(crate) fn tested(verdict: &RunVerdict) -> String {
+    system(verdict)
+        + &String::from_iter(
+            verdict
+                .environment
+                .mode
+                .iter()
+                .map(|mode| format!(", {mode}")),
+        )
+}
+
 /// The system at the start of a sentence. A shipped name keeps its spelling, such as etcd.
 pub(crate) fn subject(verdict: &RunVerdict) -> String {
-    let (name, text) = (&verdict.environment.system, system(verdict));
+    let (name, text) = (&verdict.environment.system, tested(verdict));
     match databases::find(name) {
         Some(_) if text.starts_with(name) => text,
         _ => capital(&text),

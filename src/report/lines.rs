@@ -29,6 +29,26 @@ pub(crate) fn wrap(line: &str, indent: &str, width: usize) -> String {
     textwrap::fill(line, options)
 }
 
+/// Wraps a text after its `head`, and ends it between two words if it needs more than this many lines.
+pub(crate) fn clip(head: &str, text: &str, width: usize, most: usize) -> Vec<String> {
+    let indent = " ".repeat(head.chars().count());
+    let wrapped = |width| wrap(&format!("{head}{}", one_line(text)), &indent, width);
+    if wrapped(width).lines().count() <= most {
+        return wrapped(width).lines().map(str::to_owned).collect();
+    }
+    let mut lines = Vec::from_iter(
+        wrapped(width.saturating_sub(4))
+            .lines()
+            .take(most)
+            .map(str::to_owned),
+    );
+    lines
+        .last_mut()
+        .into_iter()
+        .for_each(|last| *last += " ...");
+    lines
+}
+
 /// A line with a word or two and what they stand for.
 pub(crate) fn line(what: &str, text: &str) -> String {
     format!("  {what:<12} {}\n", one_line(text))

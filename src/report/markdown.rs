@@ -126,6 +126,15 @@ pub(crate) fn campaign(
     format!("## {title}\n\n{}", fenced("text", table))
 }
 
+/// The summary of standard trials, as the terminal shows it.
+pub(crate) fn set(title: &str, body: &str) -> String {
+    format!(
+        "## {}\n\n{}",
+        line(title),
+        fenced("text", body.trim_start_matches('\n'))
+    )
+}
+
 pub(crate) fn checklist(list: &Checklist) -> String {
     let rows = Vec::from_iter(
         list.lines()

@@ -38,6 +38,7 @@ pub(crate) mod remedy;
 pub mod results;
 pub(crate) mod rounds;
 pub(crate) mod set;
+mod sides;
 pub(crate) mod situations;
 pub(crate) mod surface;
 pub(crate) mod table;

@@ -97,6 +97,9 @@ pub struct Environment {
     /// Its version, as the hosts report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
+    /// Its replication mode, if its system file names modes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mode: Option<String>,
     /// When the run began, in UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub began: Option<String>,
@@ -128,6 +131,7 @@ impl Environment {
             .chain(declared.map(|refusal| (refusal.error.0.to_string(), true)));
         Self {
             system: plan.system.name().into(),
+            mode: described.and_then(|system| system.mode()),
             promise: described.and_then(|system| system.promise()),
             configuration: plan.system.configuration(),
             errors: errors
@@ -233,7 +237,8 @@ fn is_false(value: &bool) -> bool {
 }
 
 /// The metrics of a run that a campaign keeps.
-const ROW_METRICS: [Metric; 10] = [
+const ROW_METRICS: [Metric; 11] = [
+    Metric::ReadP50Us,
     Metric::WritesOk,
     Metric::Acknowledged,
     Metric::Lost,
@@ -480,6 +485,8 @@ impl RunVerdict {
             ..layout
         });
         verdict.add_section(layout);
+        let compares = plan.purpose == crate::trial::scenario::Purpose::Comparison;
+        verdict.add_section(compares.then(|| super::sides::Sides::of(calls, &verdict.faults)));
         verdict.add_section(super::assumed::Assumed::of(plan));
         verdict.add_section(super::unsynced::Unsynced::of(calls, &verdict));
         verdict.add_section(super::remedy::Remedy::of(plan, calls, &verdict));
@@ -621,7 +628,7 @@ impl RunVerdict {
         let causes = self.section::<super::causes::Causes>();
         let mut kept = ROW_METRICS.map(Metric::path).to_vec();
         kept.extend((self.figure(UNRECOVERED.0, UNRECOVERED.1)).map(|_| UNRECOVERED));
-        let uncaught = self.uncaught();
+        let (uncaught, sides) = (self.uncaught(), self.section::<super::sides::Sides>());
         let aims = self.section::<super::checklist::Aims>();
         let reached = self.section::<super::assertions::Reached>();
         self.figures.retain(|checker, figures| {
@@ -634,6 +641,7 @@ impl RunVerdict {
         self.add_section(terms);
         self.add_section(bugs);
         self.add_section(uncaught);
+        self.add_section(sides);
         self.add_section(aims);
         self.add_section(causes);
         self.add_section(reached);
@@ -658,6 +666,7 @@ impl RunVerdict {
             environment: Environment {
                 system: self.environment.system,
                 version: self.environment.version,
+                mode: self.environment.mode,
                 began: self.environment.began,
                 ..Environment::default()
             },

@@ -11,6 +11,8 @@ use crate::trial::rounds::THOUSANDS;
 
 /// The time of the standard trials without `--time`.
 pub(crate) const DEFAULT_TIME: Duration = Duration::from_secs(600);
+/// A follow-up needs this long to repeat a trial at all.
+pub(crate) const LEAST_FOLLOW_UP: Duration = Duration::from_secs(20);
 /// The time for the crashes, procedures or rounds of a first test, unless the cluster is slow to start.
 const SHORT: Duration = Duration::from_secs(8);
 /// The time that the last crash or round may need to end.
@@ -32,6 +34,9 @@ pub(crate) struct Budget {
     pub time: Option<Duration>,
     /// Whether that is [`DEFAULT_TIME`]. The checklist may then take longer, and rounds end when they cover nothing new.
     pub is_default: bool,
+    /// The part of that time which the trials leave to the follow-up, once they have found a bug that is not `known`.
+    pub follow_up: Duration,
+    pub known: Vec<String>,
     /// What the first contact with the systems took.
     pub spent: Duration,
     /// If time is left after the trials, they run again with seeds that are this far apart.

@@ -50,6 +50,7 @@ use crate::nemesis::scheduler::record;
 use crate::nemesis::witness::{Seen, Witness};
 use crate::nemesis::{NemesisError, net};
 use crate::report::account::responses;
+use crate::report::causes::AT_POINT;
 use crate::report::ledger;
 use crate::report::terminal::{self, Summary};
 use crate::report::verdict::RunVerdict;
@@ -69,9 +70,6 @@ use crate::systems::notebook::Opening;
 use crate::systems::routing::Directory;
 use crate::trial::Scenario;
 use crate::trial::evidence::Source;
-
-/// The trial that repeats only the crash after which a run failed.
-pub(crate) const AT_POINT: &str = "at-point.toml";
 
 /// What a run needs besides its plan.
 #[derive(Clone, serde::Serialize, serde::Deserialize)]

@@ -15,7 +15,7 @@ enum Place {
 }
 
 /// The first trials are short and measure a failover. The next ones have found the most bugs for their time.
-const ORDER: [Place; 16] = [
+const ORDER: [Place; 17] = [
     Place::Named("deposed-leader"),
     Place::Named("split-brain"),
     Place::Named("all-killed"),
@@ -23,6 +23,7 @@ const ORDER: [Place; 16] = [
     Place::Named("paused-leader"),
     Place::Named("paused-node"),
     Place::Named("crash-points"),
+    Place::Named("rounds-leases"),
     Place::Named("rounds-1"),
     Place::Named("power-points"),
     Place::Named("deposed-reads"),

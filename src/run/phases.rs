@@ -9,6 +9,7 @@ mod mixture;
 mod operations;
 mod overtime;
 mod revisit;
+mod round_check;
 mod steered;
 
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use workloads::generator::{Context, Generator, Next, time_limit};
 use self::audit::{Aftermath, Audit};
 use self::controller::Controller;
 use self::overtime::Load;
+use self::round_check::RoundCheck;
 use self::steered::Steered;
 use crate::hosts::procedures::Procedures;
 use crate::hosts::{DbError, Equal, Node, NodeState};
@@ -358,6 +360,7 @@ impl<T: Observable> Phases<'_, T> {
         let clock = self.clock();
         let overtime = Arc::clone(&interpreter.overtime);
         let mut controller = Controller::new(self.plan, overtime, move || clock.slowness());
+        let operations = RoundCheck::new(self.plan, &directory.steering.round_end, operations);
         let noted = Noted {
             operations: Steered::new(self.plan, &directory, &mut controller, operations),
             ledger,

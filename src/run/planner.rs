@@ -17,6 +17,7 @@ use super::recorder::Seeds;
 use super::reuse::{self, SlowSystems};
 use super::runner::{Cluster, Deadline, Done, Job, RunnerError, set_aside};
 use crate::nemesis::effects::Effect;
+use crate::report::bugs::Bug;
 use crate::report::campaign::{Earlier, earlier};
 use crate::report::rounds::Played;
 use crate::report::verdict::word::Word;
@@ -73,6 +74,7 @@ pub(super) struct Planner<'a> {
     shortest_run: Option<Duration>,
     /// Of the other trials, and of those with procedures, whose audit may restore backups.
     longest_audits: [Duration; 2],
+    has_new_bug: bool,
 }
 
 impl<'a> Planner<'a> {
@@ -92,6 +94,7 @@ impl<'a> Planner<'a> {
             overhead: Duration::ZERO,
             shortest_run: None,
             longest_audits: Default::default(),
+            has_new_bug: false,
         };
         for plan in campaign.plans {
             if let Some(pace) = campaign.budget.measured(plan) {
@@ -155,7 +158,10 @@ impl<'a> Planner<'a> {
 
     /// The load ends early enough for its audit, its logs and its check.
     fn deadline(&self, plan: &Scenario) -> Option<Deadline> {
-        let time = self.campaign.budget.time?;
+        let budget = self.campaign.budget;
+        let time = budget
+            .time?
+            .saturating_sub(budget.follow_up * u32::from(self.has_new_bug));
         let reserve =
             (self.overhead + self.longest_audit(plan) * 3 / 2).max(Duration::from_secs(5));
         Some(Deadline {
@@ -267,14 +273,17 @@ impl<'a> Planner<'a> {
     /// A trial that has held so far, with a new seed. Those whose seed decides what they do get most runs.
     fn further(&self, now: Duration) -> Option<Scenario> {
         self.campaign.budget.stride?;
+        // Random rounds go on after a violation, since one bug must not hide the others.
+        let goes_on = |run: &RunVerdict| {
+            run.word() == Word::Held || run.word() == Word::Violated && run.rounds().is_some()
+        };
         let is_worthwhile = |at: &usize| {
             let plan = &self.plans[*at];
             let mut runs = self.alike(*at).filter_map(|one| self.verdicts.get(&one));
             (!self.campaign.budget.is_default || plan.random_rounds().is_some())
                 && !self.is_saturated(plan)
                 && self.fits(*at, now)
-                // Random rounds go on after a violation, since one bug must not hide the others.
-&& runs.all(|run| run.word() == Word::Held || run.word() == Word::Violated && run.rounds().is_some())
+                && runs.all(goes_on)
         };
         let ended = self.verdicts.range(..self.campaign.plans.len());
         let candidates = ended.map(|(at, _)| *at).filter(is_worthwhile);
@@ -472,6 +481,9 @@ impl<'a> Planner<'a> {
 
     fn keep(&mut self, at: usize, verdict: RunVerdict) {
         self.checklist.learn(&verdict);
+        let is_new = |bug: &Bug| !self.campaign.budget.known.contains(&bug.fingerprint);
+        self.has_new_bug |=
+            verdict.word() == Word::Violated && verdict.failing_bugs().iter().any(is_new);
         let has_rounds = verdict.rounds().is_some();
         let kept = match self.campaign.is_single {
             true => verdict,

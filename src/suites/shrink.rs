@@ -2,7 +2,7 @@
 //!
 //! This module only lists smaller trials and the order in which they are tried; the caller runs them.
 
-mod rounds;
+pub(super) mod rounds;
 
 use std::time::Duration;
 
@@ -22,20 +22,19 @@ const SLOWEST: u32 = 10;
 const PACED: u32 = 1_000;
 
 /// Makes a trial smaller, step by step, as long as `shows` finds a seed with which the rest still
-/// shows it. Returns the smallest that was found. `shows` judges the first candidate; the others come next if that
-/// one fails.
+/// shows it. Returns the smallest that was found.
 ///
 /// **Cost**: each step halves or removes something, so the number of trials grows with the
 /// logarithm of each number in the trial, times how often removing one thing makes another
 /// removable; `shows` may answer none to everything to end it.
 pub(crate) fn smallest(
     trial: &Scenario,
-    mut shows: impl FnMut(&[Scenario]) -> Option<u64>,
+    mut shows: impl FnMut(&Scenario) -> Option<u64>,
 ) -> Scenario {
     let mut smallest = trial.clone();
     loop {
         let mut progressed = false;
-        for (at, change) in CHANGES.iter().enumerate() {
+        for change in CHANGES {
             // What worked once is done again before anything else is tried.
             let mut place = 0;
             while let Some(smaller) = change(&smallest, place) {
@@ -43,11 +42,7 @@ pub(crate) fn smallest(
                     break;
                 }
                 // What cannot be carried out shows nothing.
-                let is_trial = smaller.validate().is_ok();
-                match is_trial
-                    .then(|| shows(&candidates(&smallest, &CHANGES[at..], place)))
-                    .flatten()
-                {
+                match smaller.validate().ok().and_then(|()| shows(&smaller)) {
                     Some(seed) => {
                         smallest = Scenario { seed, ..smaller };
                         progressed = true;
@@ -62,18 +57,13 @@ pub(crate) fn smallest(
     }
 }
 
-/// How many candidates are named at a time.
-const AHEAD: usize = 8;
-
-/// The next candidates, from that place of the first change on.
-fn candidates(trial: &Scenario, changes: &[Change], mut first: usize) -> Vec<Scenario> {
+/// Returns the valid trials that are one step smaller. Unless it `is_thorough`, only rounds, faults and workloads are removed.
+pub(super) fn candidates(trial: &Scenario, is_thorough: bool) -> Vec<Scenario> {
+    let changes = if is_thorough { &CHANGES } else { &CHANGES[..4] };
     let all = changes.iter().flat_map(|change| {
-        (std::mem::take(&mut first)..)
-            .map_while(move |place| change(trial, place).filter(|smaller| smaller != trial))
+        (0..).map_while(move |place| change(trial, place).filter(|smaller| smaller != trial))
     });
-    all.filter(|smaller| smaller.validate().is_ok())
-        .take(AHEAD)
-        .collect()
+    all.filter(|smaller| smaller.validate().is_ok()).collect()
 }
 
 /// A trial made smaller at some place: the first, the second and so on; none if there is no
@@ -280,7 +270,7 @@ mod tests {
             let enough = plan.load.clients >= 3 && plan.load.time >= Duration::from_secs(2);
             (kill && enough).then_some(plan.seed + 1)
         };
-        let least = smallest(&trial(), |plans| shows(&plans[0]));
+        let least = smallest(&trial(), &mut shows);
         assert_eq!(least.faults.len(), 1, "{}", least.to_toml());
         assert_eq!(least.load.clients, 3);
         assert_eq!(least.load.keys, 1);
@@ -313,10 +303,10 @@ mod tests {
                     .iter()
                     .any(|fault| fault.reaction.name.as_deref() == Some(name))
             };
-            let least = smallest(&chain, |plans| has_it(&plans[0]).then_some(1));
+            let least = smallest(&chain, |plan| has_it(plan).then_some(1));
             assert_eq!(least.faults.len(), 1, "{}", least.to_toml());
         }
-        let calm = smallest(&chain, |plans| (plans[0].load.time >= UNPACED).then_some(1));
+        let calm = smallest(&chain, |plan| (plan.load.time >= UNPACED).then_some(1));
         assert_eq!((calm.faults.len(), calm.load.time), (0, UNPACED));
     }
 

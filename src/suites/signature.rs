@@ -2,10 +2,15 @@
 
 use std::fmt;
 
-use crate::report::verdict::RunVerdict;
+use crate::report::bugs::Bug;
+use crate::report::verdict::word::Word;
+use crate::report::verdict::{Finding, RunVerdict};
 use crate::trial::claim::{Claim, Expected};
 
-/// A search reaches one bug by many faults, so these are no part of it.
+/// Two rates differ if chance explains that less often.
+pub(crate) const SIGNIFICANT: f64 = 0.05;
+
+/// What a repeat must show to count as the same bug. A smaller trial may reach it by other faults, so these are no part of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Signature {
     pub claim: Claim,
@@ -14,22 +19,57 @@ pub(crate) struct Signature {
     pub line: Option<String>,
     /// It is about recovery or convergence. Without a proof it is undecided until a repeat shows it too.
     pub is_suspect: bool,
+    /// Whether it failed its run. A violation that the system file allows is then not the same.
+    counts: bool,
+    /// The fingerprints of the other bugs of its campaign, which may violate the same claim.
+    pub others: Vec<String>,
 }
 
 impl Signature {
-    /// Those of the violated claims, causes before their symptoms.
-    pub(crate) fn all(verdict: &RunVerdict) -> Vec<Self> {
-        let findings = verdict.claims.iter().flat_map(|of| {
-            of.findings
-                .iter()
-                .filter_map(|id| Some((of.claim.parse().ok()?, verdict.finding(id)?)))
-        });
-        let mut all = Vec::from_iter(findings.map(|(claim, finding): (Claim, _)| Self {
+    fn of_finding(verdict: &RunVerdict, claim: Claim, finding: &Finding) -> Self {
+        Self {
             claim,
             anomaly: finding.anomaly.clone(),
             line: finding.cause().filter(|line| !line.is_empty()),
             is_suspect: false,
-        }));
+            counts: verdict.has_symptoms() && verdict.worst_symptom() == Word::Violated,
+            others: Vec::new(),
+        }
+    }
+
+    pub(crate) fn of_bug(verdict: &RunVerdict, bug: &Bug) -> Option<Self> {
+        let finding = verdict.finding(bug.findings.first()?)?;
+        Some(Self::of_finding(
+            verdict,
+            finding.claim.parse().ok()?,
+            finding,
+        ))
+    }
+
+    /// Returns that of the bug which the trial file with this name, in the directory of the run, is to show.
+    pub(crate) fn of_trial(verdict: &RunVerdict, name: &str) -> Option<Self> {
+        let mut bugs = verdict.failing_bugs().into_iter();
+        let own = bugs.find(|bug| bug.causes.trial.as_deref() == Some(name));
+        own.map_or_else(|| Self::of_run(verdict), |bug| Self::of_bug(verdict, &bug))
+    }
+
+    /// Those of the violated claims, causes before their symptoms.
+    pub(crate) fn all(verdict: &RunVerdict) -> Vec<Self> {
+        Self::all_but(verdict, &[])
+    }
+
+    fn all_but(verdict: &RunVerdict, fingerprints: &[String]) -> Vec<Self> {
+        let mut bugs = verdict.bugs();
+        bugs.retain(|bug| fingerprints.contains(&bug.fingerprint));
+        let findings = verdict.claims.iter().flat_map(|of| {
+            let ids = of.findings.iter();
+            ids.filter(|id| bugs.iter().all(|bug| !bug.findings.contains(id)))
+                .filter_map(|id| Some((of.claim.parse().ok()?, verdict.finding(id)?)))
+        });
+        let mut findings = Vec::from_iter(findings);
+        findings.dedup_by_key(|(claim, one)| (*claim, one.anomaly.clone(), one.cause()));
+        let all = findings.into_iter();
+        let mut all = Vec::from_iter(all.map(|(claim, one)| Self::of_finding(verdict, claim, one)));
         all.sort_by_key(|one| {
             (
                 one.claim != Claim::NO_CRASH,
@@ -73,6 +113,8 @@ impl Signature {
             anomaly: anomaly.to_owned(),
             line: None,
             is_suspect: true,
+            counts: false,
+            others: Vec::new(),
         })
     }
 
@@ -94,8 +136,12 @@ impl Signature {
     /// Another workload or seed may give the same bug another anomaly's name.
     pub(crate) fn is_shown_by(&self, verdict: &RunVerdict) -> bool {
         let suspects = Self::suspects(verdict).filter(|_| self.is_suspect);
-        let mut others = Self::all(verdict).into_iter().chain(suspects);
-        others.any(|other| (other.claim, &other.line) == (self.claim, &self.line))
+        let mut others = Self::all_but(verdict, &self.others)
+            .into_iter()
+            .chain(suspects);
+        let is_allowed = verdict.has_symptoms() && verdict.worst_symptom() != Word::Violated;
+        !(self.counts && is_allowed)
+            && others.any(|other| (other.claim, &other.line) == (self.claim, &self.line))
     }
 }
 

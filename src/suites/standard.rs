@@ -5,6 +5,7 @@
 
 mod builder;
 pub(super) mod fit;
+pub(crate) mod modes;
 pub(super) mod operations;
 mod parts;
 mod rounds;
@@ -14,7 +15,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use self::builder::Builder;
-use super::selection::modes;
 use crate::consent::Consent;
 use crate::nemesis::effects::Kind;
 use crate::nemesis::rounds::Procedure;
@@ -86,7 +86,7 @@ fn choose_options(base: &mut Scenario) -> Result<(), String> {
 
 /// A reference mode of that name, or else the first of that system. It promises what holds in all its cases.
 fn mode(name: &str, system: Option<SystemName>) -> Option<Scenario> {
-    let all = modes();
+    let all = super::selection::modes();
     let first = all.iter().find(|trial| trial.mode == name).or_else(|| {
         let mut of_system = all
             .iter()

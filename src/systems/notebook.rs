@@ -152,12 +152,20 @@ impl Notebook {
         });
     }
 
-    /// The keys of recent operations.
-    pub(super) fn keys(&self) -> std::collections::BTreeSet<Value> {
-        held(&self.responses)
+    /// Returns the keys of recent operations, at most this many of the newest.
+    pub(crate) fn keys(&self, most: usize) -> std::collections::BTreeSet<Value> {
+        let mut keys = std::collections::BTreeSet::new();
+        for key in held(&self.responses)
             .iter()
-            .filter_map(|one| one.key.clone())
-            .collect()
+            .rev()
+            .filter_map(|one| one.key.as_ref())
+        {
+            if keys.len() == most {
+                break;
+            }
+            keys.insert(key.clone());
+        }
+        keys
     }
 
     /// The response to a call. A final read that also counts as an ordinary read has two processes.

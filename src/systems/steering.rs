@@ -52,6 +52,7 @@ pub(crate) struct Steering {
     /// It is set when a fault begins or ends, and cleared by the load.
     pub event: Switch,
     pub read_back: Arc<ReadBack>,
+    pub round_end: RoundEnd,
 }
 
 impl Steering {
@@ -74,6 +75,15 @@ impl Drop for Request<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
+}
+
+/// A round asks for a check of the operations so far, and the load answers.
+#[derive(Debug, Default)]
+pub(crate) struct RoundEnd {
+    /// Whether the load does such checks at all.
+    pub is_checked: Switch,
+    pub is_due: Switch,
+    pub has_violation: Switch,
 }
 
 /// The clients read acknowledged writes back after a fault, before later writes can hide a loss.

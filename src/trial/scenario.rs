@@ -67,6 +67,8 @@ pub(crate) enum Purpose {
     Episode,
     /// It is one of the standard trials, whose times adapt to the system.
     Standard,
+    /// It measures what a replication mode loses and costs, for a table.
+    Comparison,
 }
 
 /// The system under test.

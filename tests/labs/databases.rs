@@ -33,6 +33,7 @@ fn run_on_prepared(name: &str, script: &str, trial: &str) -> (Output, Option<ser
          exec {SCHISM} run {here}/trial.toml --runs {here}/runs"
     );
     let output = Command::new(SCHISM)
+        .env("SCHISM_VERBOSE", "1")
         .args(["lab", "exec", "--nodes", "3", "--", "sh", "-c", &inside])
         .env("PREPARE", script)
         .stdin(Stdio::null())
@@ -119,6 +120,7 @@ fn assert_found_by(system: &str, finding: &str, attempts: &[&[&str]]) {
         .join(finding);
     let run = |arguments: &[&str]| {
         Command::new(SCHISM)
+            .env("SCHISM_VERBOSE", "1")
             .arg("run")
             .arg(&file)
             .args(arguments)
@@ -162,6 +164,7 @@ fn etcd_keeps_its_watches_and_leases_when_a_follower_restarts() {
         );
         fs::write(place.0.join("t.toml"), trial).unwrap();
         let output = Command::new(SCHISM)
+            .env("SCHISM_VERBOSE", "1")
             .args(["run", "t.toml"])
             .current_dir(&place.0)
             .output()
@@ -196,6 +199,7 @@ fn flushed_replicas_of_redis_cluster_differ_from_their_own_primaries() {
     "#;
     fs::write(place.0.join("t.toml"), trial).unwrap();
     let output = Command::new(SCHISM)
+        .env("SCHISM_VERBOSE", "1")
         .args(["run", "t.toml"])
         .current_dir(&place.0)
         .output()
@@ -244,6 +248,7 @@ fn servers_with_several_leaders_differ_once_a_clock_is_ahead() {
 fn repeatable_read_of_postgresql_is_snapshot_isolation() {
     let place = Place::new("levels");
     let output = Command::new(SCHISM)
+        .env("SCHISM_VERBOSE", "1")
         .args(["levels", "postgresql", "--seeds", "1..1", "--runs"])
         .arg(place.0.join("runs"))
         .output()

@@ -12,6 +12,7 @@ fn shell(place: &Place, script: &str) -> String {
     let script = format!("mkdir -p bin; cp \"$0\" bin; PATH=$PWD/bin:$PATH\n{script}");
     command
         .args(["-ec", &script, env!("CARGO_BIN_EXE_schism")])
+        .env("SCHISM_VERBOSE", "1")
         .current_dir(&place.0);
     output(
         0,

@@ -30,6 +30,7 @@ fn run_example(place: &Place, trial: &Path) -> String {
 #[track_caller]
 fn run_with(mut command: Command, place: &Place, trial: &Path) -> String {
     command
+        .env("SCHISM_VERBOSE", "1")
         .arg("run")
         .arg(trial)
         .arg("--runs")
@@ -196,7 +197,8 @@ fn a_client_that_breaks_a_rule_ends_the_run_without_a_verdict() {
     }
     place.file("all.sh", &script);
     let mut lab = Command::new(SCHISM);
-    lab.args(["lab", "exec", "--nodes", "2", "--", "sh"]);
+    lab.env("SCHISM_VERBOSE", "1")
+        .args(["lab", "exec", "--nodes", "2", "--", "sh"]);
     lab.arg(place.0.join("all.sh")).arg(&place.0);
     let said = output(0, &mut lab);
     for (number, (wrong, sentence)) in BROKEN.iter().enumerate() {
@@ -285,7 +287,8 @@ fn pods_are_nodes() {
     }
     place.file("all.sh", &script);
     let mut lab = Command::new(SCHISM);
-    lab.args(["lab", "exec", "--nodes", "3", "--", "bash"]);
+    lab.env("SCHISM_VERBOSE", "1")
+        .args(["lab", "exec", "--nodes", "3", "--", "bash"]);
     lab.arg(place.0.join("all.sh")).arg(&place.0);
     let said = output(0, &mut lab);
     let parts: Vec<&str> = said.split("== exit ").collect();
@@ -303,6 +306,7 @@ fn a_full_disk_that_the_system_does_not_use_is_not_valid() {
                  fault = [{ kind = 'disk-full', target = 'all', at = '3s', for = '1s' }]";
     let mut command = Command::new(SCHISM);
     command
+        .env("SCHISM_VERBOSE", "1")
         .args(["run", place.file("kv/t.toml", trial)])
         .current_dir(&place.0);
     has(&output(3, &mut command), &["has no file on that disk"]);

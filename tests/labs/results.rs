@@ -114,7 +114,9 @@ fn a_lack_of_file_descriptors_is_not_blamed_on_the_server() {
     let run = |code, limit: &str| {
         let script = format!("ulimit {limit} 64; exec \"$0\" run t.toml");
         let mut shell = Command::new("sh");
-        shell.args(["-c", &script, env!("CARGO_BIN_EXE_schism")]);
+        shell
+            .args(["-c", &script, env!("CARGO_BIN_EXE_schism")])
+            .env("SCHISM_VERBOSE", "1");
         output(code, shell.current_dir(&place.0))
     };
     run(0, "-Sn");

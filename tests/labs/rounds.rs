@@ -36,6 +36,51 @@ fn a_round_finds_what_needs_all_its_ingredients() {
 }
 
 #[test]
+fn a_bug_gets_a_trial_of_its_round_which_says_when_it_does_not_recur() {
+    let action = (
+        "nodes = 1",
+        "nodes = 1\nexplore = { recovery = '5s', actions.tidy = '[ $BUG = fixed ] || rm -f wal snapshot' }",
+    );
+    let place = run(STORE, &[action], "--plan --only rounds", 0, &[]);
+    place.file("t.toml", "name = 't'\nsystem = 'system.toml'\nexpect.no-lost-writes = 'held'\n\
+        load = { workload = 'register', clients = 4, rate = 100, writes-per-key = 2, revisit-percent = 10, time = '3m', until-recovered = true }\n\
+        fault = [{ kind = 'rounds', target = 'random', at = '1s', patience = '4s', round = [{ fault = 'pause' }, { procedure.action = 'tidy', aftermath = 'stop-all' }] }]");
+    let summary = |code, arguments: &str| {
+        let mut command = place.command(arguments);
+        let done = command
+            .envs(std::env::vars())
+            .env_remove("SCHISM_VERBOSE")
+            .output()
+            .unwrap();
+        let text = String::from_utf8(done.stdout).unwrap();
+        assert_eq!(done.status.code(), Some(code), "{text}");
+        text
+    };
+    let said = summary(1, "run t.toml --follow-up 9m -j4");
+    has(
+        &said,
+        &["VIOLATED", "1. Lost write", "Reproduce it (", "/bug.toml"],
+    );
+    let trial = place.0.join("runs/latest/bug.toml").canonicalize().unwrap();
+    let file: toml::Table = std::fs::read_to_string(&trial).unwrap().parse().unwrap();
+    let rounds: toml::Table = "round = [{ procedure.action = 'tidy', aftermath = 'stop-all' }]"
+        .parse()
+        .unwrap();
+    assert_eq!(file["fault"][0]["round"], rounds["round"]);
+    let said = summary(0, &format!("run {} --options bug=fixed", trial.display()));
+    assert!(
+        said.contains("Not reproduced in") && !said.contains("HELD"),
+        "{said}"
+    );
+    let said = summary(0, "run t.toml --options bug=fixed");
+    has(
+        &said,
+        &["HELD", "No promise was broken in", "no-lost-writes"],
+    );
+    assert!(said.lines().count() <= 12, "{said}");
+}
+
+#[test]
 fn a_round_kills_the_leader_as_a_follower_catches_up() {
     let place = run(RAFT, &[], "--plan --only rounds", 0, &[]);
     place.file("t.toml", "name = 't'\nsystem = 'system.toml'\nload = { workload = 'register', clients = 6, rate = 50, time = '2m', until-recovered = true }\n\

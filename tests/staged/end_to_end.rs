@@ -197,6 +197,7 @@ impl Stage<'_> {
         // A test that runs under nohup must not hand that on.
         let mut command = Command::new("env");
         command.args(["--default-signal=HUP", SCHISM]);
+        command.env("SCHISM_VERBOSE", "1");
         command
             .arg("run")
             .arg(trial)

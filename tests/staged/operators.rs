@@ -263,6 +263,7 @@ async fn attached(lab: &Lab) {
     let path = std::env::var("PATH").unwrap_or_default();
     let path = format!("{}:{path}", root.join("tests/browser/python/bin").display());
     let run = std::process::Command::new(env!("CARGO_BIN_EXE_schism"))
+        .env("SCHISM_VERBOSE", "1")
         .args(["run", "trial.toml", "--yes", "--progress", "none"])
         .current_dir(&place)
         .env("PATH", path)

@@ -12,11 +12,13 @@ impl Place {
         name
     }
 
-    /// The program with these arguments, separated by blanks, and an empty environment.
+    /// The program with these arguments, separated by blanks, and an otherwise empty environment.
     pub(crate) fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_schism"));
         command.args(arguments.split_whitespace());
         command.current_dir(&self.0).env_clear();
+        // Most tests are about details that the summary of a run leaves out. `check` would only log more.
+        command.envs((!arguments.starts_with("check")).then_some(("SCHISM_VERBOSE", "1")));
         command.env("LC_ALL", "C.UTF-8").stdin(Stdio::null());
         command
     }

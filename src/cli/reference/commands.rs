@@ -20,7 +20,7 @@ pub(super) fn page() -> String {
         let links = names.iter().map(|name| format!("[{name}](#schism-{name})"));
         text += &format!("| {task} | {} |\n", links.collect::<Vec<_>>().join(", "));
     }
-    text += "\nA flag overrides its environment variable. [Verdicts](../verdicts.md) lists the exit \
+    text += "\nA flag overrides its environment variable. [The page on exit 0](../exit-0.md) lists the exit \
              codes.\nEvery command accepts `--help`, `--version` and these flags:\n";
     let mut shown = Shown::new();
     text += &arguments(&program, "schism", &mut shown).0;

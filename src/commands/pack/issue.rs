@@ -3,11 +3,11 @@
 use crate::hosts::disks::DISKS;
 use crate::nemesis::rounds::Procedure;
 use crate::report::account::Account;
+use crate::report::causes::REPEATS;
 use crate::report::escape::one_line;
 use crate::report::recorded::Recorded;
 use crate::report::table::Charset;
 use crate::report::{conditions, describe, terminal, timeline};
-use crate::run::AT_POINT;
 use crate::store::{DIAGNOSIS, PLAN};
 use crate::trial::Scenario;
 use crate::trial::evidence::Observed;
@@ -53,7 +53,7 @@ pub(super) fn text(run: &Recorded, plan: &Scenario) -> Option<String> {
     let later = crate::report::causes::later(&run.directory);
     text += "## How often\n\n";
     match verdict.causes().rates() {
-        Some(rates) => text += &prose(&format!("It showed in {rates}.")),
+        Some(rates) => text += &prose(&format!("Measured: {rates}.")),
         None if later.is_empty() => text += &prose("It was seen once, and not repeated."),
         None => {}
     }
@@ -160,7 +160,7 @@ fn procedures(run: &Recorded, plan: &Scenario) -> Option<String> {
 fn set_up(run: &Recorded, plan: &Scenario) -> String {
     let mut text = format!(
         "{}, {}; {} clients, workload {}\noptions: {}\n",
-        describe::system(&run.verdict),
+        describe::tested(&run.verdict),
         crate::report::words::many(plan.node_count(), "node"),
         plan.load.clients,
         plan.load.workload,
@@ -208,7 +208,7 @@ fn commands(run: &Recorded, plan: &Scenario) -> String {
     );
     all.push(format!(
         "schism run {}   # fails while the bug is there",
-        if has(AT_POINT) { AT_POINT } else { PLAN }
+        REPEATS.into_iter().find(|name| has(name)).unwrap_or(PLAN)
     ));
     all.extend((has(DISKS) && run.verdict.may_show_on_disks()).then(|| {
         "schism run . --from-disks   # shows it from the kept data, and opens a shell there"

@@ -6,12 +6,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use super::RunArgs;
-use super::follow::trial_of;
-use crate::commands::repeat::{self, SIGNIFICANT};
-use crate::commands::{Console, Refused, image, options, verdict_in};
+use crate::commands::{Console, Refused, image, options, repeat, verdict_in};
+use crate::report::causes::not_reproduced;
 use crate::report::terminal::{fold, line};
 use crate::report::words::many;
-use crate::suites::signature::{Rate, Signature};
+use crate::suites::signature::{Rate, SIGNIFICANT, Signature};
 use crate::systems::description::SystemFile;
 use crate::trial::Scenario;
 use crate::{exit, store};
@@ -136,14 +135,22 @@ fn check_sides(plans: &[Scenario; 2], console: &Console) -> Result<(), Refused> 
     Ok(())
 }
 
-/// Returns the exit code, and the rates without and with the option.
+/// Compares the two versions with the trial of this name in the run, or else with the best one that the run has.
 pub(super) fn run(
-    run: &Path,
+    (run, name): (&Path, Option<&str>),
     args: &RunArgs,
     console: &Console,
-) -> Result<(u8, [Rate; 2]), Refused> {
-    let (verdict, mut plan, common) = (verdict_in(run)?, trial_of(run, console)?, &args.common);
-    let Some(signature) = Signature::of_run(&verdict).filter(|_| !plan.is_attached()) else {
+) -> Result<u8, Refused> {
+    let best = crate::report::causes::REPEATS
+        .into_iter()
+        .find(|name| run.join(name).exists());
+    let (name, common) = (name.or(best).unwrap_or(store::PLAN), &args.common);
+    let (verdict, mut plan) = (
+        verdict_in(run)?,
+        Scenario::open(&run.join(name), console.consent()?)?,
+    );
+    let Some(signature) = Signature::of_trial(&verdict, name).filter(|_| !plan.is_attached())
+    else {
         return Err(Refused::usage(format!(
             "--against needs a finding in a system that schism deploys, and {} has none; name a run that has",
             run.display()
@@ -156,7 +163,6 @@ pub(super) fn run(
     let point = verdict.exposure().crash.and_then(|crash| crash.covered());
     let deadline = Instant::now() + args.time.unwrap_or(TIME);
     image::equip_clients(&mut plans, &args.images, console.consent()?, console.stderr)?;
-    let mut rates = [Rate::default(); 2];
     let compared = repeat::with_hosts(
         &plans,
         (&args.images, args.jobs, common.output.progress),
@@ -164,55 +170,46 @@ pub(super) fn run(
         console,
         |repeater| {
             let (mut sides, mut kept) = (<[Side; 2]>::default(), String::new());
-            repeater.each(
-                plans.iter().rev().cycle().cloned(),
-                deadline,
-                |repeater, attempt| {
-                    let (verdict, is_other) = (
-                        &attempt.0.verdict,
-                        attempt.0.job.plan.system == plans[1].system,
-                    );
-                    let (side, shown) = (
-                        &mut sides[usize::from(is_other)],
-                        attempt.decides(&signature),
-                    );
-                    side.rate.add(shown);
-                    side.version = verdict.environment.version.clone().or(side.version.take());
-                    side.at_point += u32::from(
+            let mut turns = plans.iter().cloned().enumerate().rev().cycle();
+            while let Some((at, attempt)) = repeater.next(Some(deadline), || turns.next())? {
+                let (verdict, is_other) = (&attempt.0.verdict, at == 1);
+                let (side, shown) = (&mut sides[at], attempt.decides(&signature));
+                side.rate.add(shown);
+                side.version = verdict.environment.version.clone().or(side.version.take());
+                side.at_point += u32::from(
+                    verdict
+                        .exposure()
+                        .coverage
+                        .zip(point.as_ref())
+                        .is_some_and(|(all, point)| all.hit.contains(point)),
+                );
+                if shown.is_none() {
+                    (side.undecided, side.why) = (
+                        side.undecided + 1,
                         verdict
-                            .exposure()
-                            .coverage
-                            .zip(point.as_ref())
-                            .is_some_and(|(all, point)| all.hit.contains(point)),
+                            .why
+                            .clone()
+                            .unwrap_or_else(|| crate::report::describe::headline(verdict)),
                     );
-                    if shown.is_none() {
-                        (side.undecided, side.why) = (
-                            side.undecided + 1,
-                            verdict
-                                .why
-                                .clone()
-                                .unwrap_or_else(|| crate::report::describe::headline(verdict)),
-                        );
-                    }
-                    let is_in_vain = side.undecided >= MOST_IN_VAIN && side.rate.runs == 0;
-                    // A build that fails in another way is not fixed.
-                    let has_failed = is_other && Signature::of_run(verdict).is_some();
-                    if has_failed {
-                        let place = store::new_run(
-                            &common.output.runs,
-                            &format!("{}-against", verdict.name),
-                        )
-                        .map_err(Refused::failed)?;
-                        repeater.keep(attempt, &place)?;
-                        kept = line("its run", &place.display().to_string());
-                    }
-                    repeater.say(&format!(
-                        "  shown in {} as found, and in {} against",
-                        sides[0].rate, sides[1].rate
-                    ));
-                    Ok(is_in_vain || has_failed || conclusion(&sides).is_some())
-                },
-            )?;
+                }
+                let is_in_vain = side.undecided >= MOST_IN_VAIN && side.rate.runs == 0;
+                // A build that fails in another way is not fixed.
+                let has_failed = is_other && Signature::of_run(verdict).is_some();
+                if has_failed {
+                    let place =
+                        store::new_run(&common.output.runs, &format!("{}-against", verdict.name))
+                            .map_err(Refused::failed)?;
+                    repeater.keep(&attempt, &place)?;
+                    kept = line("its run", &place.display().to_string());
+                }
+                repeater.say(&format!(
+                    "  shown in {} as found, and in {} against",
+                    sides[0].rate, sides[1].rate
+                ));
+                if is_in_vain || has_failed || conclusion(&sides).is_some() {
+                    break;
+                }
+            }
             let (code, word) = conclusion(&sides).unwrap_or_else(|| {
                 (
                     if repeater.is_stopped() {
@@ -220,7 +217,13 @@ pub(super) fn run(
                     } else {
                         CANNOT_TELL
                     },
-                    "CANNOT TELL".to_owned(),
+                    match sides[0].rate {
+                        Rate {
+                            shown: 0,
+                            runs: runs @ 1..,
+                        } => format!("CANNOT TELL: {}", not_reproduced(runs)),
+                        _ => "CANNOT TELL".to_owned(),
+                    },
                 )
             });
             let mut text = format!(
@@ -253,18 +256,15 @@ pub(super) fn run(
                     sides[1].rate
                 ),
             );
-            rates = sides.map(|side| side.rate);
             Ok(code)
         },
     );
     // A commit that cannot be built or started is neither good nor bad.
-    compared
-        .map(|code| (code, rates))
-        .map_err(|refused| Refused {
-            code: match refused.code {
-                exit::USAGE | exit::NO_LAB | exit::INTERRUPTED => refused.code,
-                _ => CANNOT_TELL,
-            },
-            ..refused
-        })
+    compared.map_err(|refused| Refused {
+        code: match refused.code {
+            exit::USAGE | exit::NO_LAB | exit::INTERRUPTED => refused.code,
+            _ => CANNOT_TELL,
+        },
+        ..refused
+    })
 }

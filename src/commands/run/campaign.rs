@@ -5,17 +5,21 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::Common;
-use super::print::{print_verdict, violation};
+use super::print::print_verdict;
 use crate::commands::labs::{self, JobsArgs};
 use crate::commands::{Console, Format, Refused, image, merge};
 use crate::exit::INTERRUPTED;
 use crate::report::campaign::{RunList, directory_of, summarise, worse};
+use crate::report::escape::one_line;
 use crate::report::known::KnownFile;
-use crate::report::set::{MOST_LISTED, Set};
+use crate::report::set::MOST_LISTED;
 use crate::report::table::plain;
+use crate::report::terminal::fold;
 use crate::report::verdict::decision::Terms;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
+use crate::report::words::capital;
+use crate::run::budget::LEAST_FOLLOW_UP;
 use crate::run::campaign::{Campaign, Destination};
 use crate::run::progress::Mode;
 use crate::run::runner::Labs;
@@ -24,9 +28,6 @@ use crate::trial::checklist::Checklist;
 use crate::trial::claim::Claim;
 use crate::trial::expect::Wanted;
 use crate::trial::{Scenario, digest};
-
-/// The follow-up of a default run gets the time that is left and the first of these, but at most the second.
-const FOLLOW_UP: (Duration, Duration) = (Duration::from_secs(40), Duration::from_secs(120));
 
 /// A campaign on hosts, and how its results are printed.
 #[derive(Default)]
@@ -44,9 +45,8 @@ pub(super) struct Job<'a> {
     pub images: image::ImagesArgs,
     pub fails_fast: bool,
     pub known: KnownFile,
-    /// Its only file, which may be a trial of an earlier run, and the flags that change it.
-    pub replayed: Option<(PathBuf, String)>,
-    /// How long its violations are repeated. Only a default run does that without being asked.
+    pub replay: Option<super::replay::Replay>,
+    /// The time of `--follow-up`.
     pub follow_up: Option<Duration>,
     pub budget: crate::run::budget::Budget,
     /// What the first contact with its systems left open.
@@ -198,7 +198,6 @@ fn run_campaign(
         .then(|| runner.show_as_whole(overview))
         .flatten();
     let mut bugs = HashSet::new();
-    let mut has_shown = job.fails_fast && campaign.plans[0].policy().is_of_set;
     let today = &crate::store::utc_stamp(std::time::SystemTime::now())[..10];
     let mut terms = Terms {
         known: job.known.current(today),
@@ -209,41 +208,44 @@ fn run_campaign(
         let word = verdict.decide(&terms).word;
         let has_failed = word.code() == Status::Violated.exit_code();
         done += 1;
+        let failing = verdict.failing_bugs().into_iter().filter(|_| has_failed);
+        let new = Vec::from_iter(failing.filter(|bug| bugs.insert(bug.fingerprint.clone())));
         if let Some(mut overview) = overview.as_ref().map(|shared| shared.borrow_mut()) {
-            let runs = std::slice::from_ref(verdict);
-            let set = has_failed.then(|| Set::of(campaign.directory, runs, word.code()));
-            let found = set.into_iter().flatten().flat_map(|set| set.found);
-            bugs.extend(found.map(|found| found.bug.fingerprint));
             (overview.done, overview.planned, overview.bugs) = (done, all, bugs.len());
         }
-        if all > 1 && common.output.format == Format::Human {
-            let status = plain(word.as_str(), console.charset);
-            let (name, seed) = (&verdict.name, verdict.seed);
-            if overview.is_none() || ![Word::Held, Word::Skipped].contains(&word) {
-                console.warn(&format!("[{done}/{all}] {name} seed {seed}: {status}"));
-            }
-            if (plan.policy().is_of_set || job.fails_fast)
-                && (has_failed && verdict.refutes() || word == Word::Observed)
-            {
-                let is_first = !std::mem::replace(&mut has_shown, true);
-                console.warn(&violation(
-                    verdict,
-                    &campaign.place_of(plan),
-                    is_first,
-                    console,
-                ));
-            }
+        let is_notable = overview.is_none() || ![Word::Held, Word::Skipped].contains(&word);
+        if all > 1 && common.output.format == Format::Human && is_notable {
+            let status = match word {
+                Word::Held if job.replay.is_some() => "not reproduced",
+                word => word.as_str(),
+            };
+            let mut text = format!(
+                "[{done}/{all}] {} seed {}: {status}",
+                verdict.name, verdict.seed
+            );
+            text.extend(
+                new.iter()
+                    .map(|bug| format!("\n  new bug: {}", one_line(&bug.name()))),
+            );
+            console.warn(&plain(
+                fold(&text, console.width).trim_end(),
+                console.charset,
+            ));
         }
         has_failed && (job.fails_fast || plan.policy().is_of_set && common.stop_on_first)
     };
     let mut verdict = campaign.run(&mut runner, report)?;
     let is_interrupted = runner.halt() == Some(Halt::Interrupted);
-    let follow_up = job.follow_up.unwrap_or_else(|| match job.budget.time {
-        Some(time) if job.budget.is_default && !job.fails_fast && !job.budget.paces.is_empty() => {
-            (time.saturating_sub(runner.now()) + FOLLOW_UP.0).min(FOLLOW_UP.1)
-        }
-        _ => Duration::ZERO,
-    });
+    // A default run may end a little later, so that a late finding gets its trial too.
+    let left = job
+        .budget
+        .time
+        .unwrap_or_default()
+        .saturating_sub(runner.now());
+    let least = LEAST_FOLLOW_UP * 2 * u32::from(job.budget.is_default);
+    let share =
+        Some(left.max(least).min(job.budget.follow_up)).filter(|time| *time >= LEAST_FOLLOW_UP / 2);
+    let follow_up = job.follow_up.or(share).unwrap_or_default();
     drop(runner);
     if let earlier @ 1.. = verdict.runs.len() - done {
         let place = campaign.directory.display();
@@ -268,17 +270,22 @@ fn run_campaign(
     warnings.iter().for_each(|warning| console.warn(warning));
     terms.known = known.current(today);
     if !is_interrupted
-        && let Err(refused) =
-            super::follow::all(campaign, &mut verdict.runs, follow_up, job, common, console)
+        && let Err(refused) = super::follow::all(
+            campaign,
+            (&mut verdict.runs, &terms.known),
+            follow_up,
+            job,
+            common,
+            console,
+        )
     {
         console.warn(&format!(
             "the causes were not measured: {}",
             refused.sentence
         ));
     }
-    if let Some((file, flags)) = job.replayed.as_ref().filter(|_| !is_interrupted) {
-        super::follow::note_replay(file, flags, campaign, &verdict.runs);
-    }
+    let replay = job.replay.as_ref().filter(|_| !is_interrupted);
+    let missed = replay.and_then(|replay| replay.conclude(campaign, &verdict.runs));
     let mut code = verdict
         .why
         .as_ref()
@@ -326,15 +333,24 @@ fn run_campaign(
     {
         run.apply(terms.clone());
     }
-    print_verdict(
-        campaign,
-        &verdict,
-        code,
-        job,
-        &reruns,
-        common.output.format,
-        console,
-    );
+    match missed.filter(|_| code == 0 && common.output.format == Format::Human) {
+        Some([headline, sentence]) => {
+            let text = format!("✓ {}   exit 0\n  {sentence}", capital(&headline));
+            console.print(&plain(
+                fold(&text, console.width).trim_end(),
+                console.charset,
+            ));
+        }
+        None => print_verdict(
+            campaign,
+            &verdict,
+            code,
+            job,
+            &reruns,
+            common.output.format,
+            console,
+        ),
+    }
     unmet.iter().for_each(|sentence| console.warn(sentence));
     Ok(code)
 }

@@ -1,4 +1,4 @@
-//! Measures what the violations of a campaign depend on. Nothing here changes a result.
+//! The follow-up of a campaign, which looks for a small trial and a cause for each bug. Nothing here changes a result.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -11,226 +11,226 @@ use crate::commands::shrink::{SMALLEST, Shown};
 use crate::commands::{Console, Refused, image, verdict_in};
 use crate::hosts::disks::DISKS;
 use crate::report::account::logs;
-use crate::report::causes::{Causes, Variant};
+use crate::report::bugs::Bug;
+use crate::report::causes::{BUG, Causes};
 use crate::report::html;
-use crate::report::metric::Metric;
 use crate::report::verdict::RunVerdict;
 use crate::report::verdict::word::Word;
-use crate::report::words::about;
+use crate::report::words::{about, many};
 use crate::run::campaign::Campaign;
-use crate::run::{self, AT_POINT};
-use crate::store::PLAN;
-use crate::suites::ablation;
+use crate::run::{self, progress::Mode};
+use crate::store::{self, PLAN};
+use crate::suites::reduction::Reduction;
 use crate::suites::signature::Signature;
 use crate::trial::Scenario;
+use crate::trial::claim::Claim;
 
-const REPEATS: usize = 3;
-
-/// The trial that repeats a run.
-pub(super) fn trial_of(run: &Path, console: &Console) -> Result<Scenario, Refused> {
-    let file = Some(run.join(AT_POINT)).filter(|file| file.exists());
-    Ok(Scenario::open(
-        &file.unwrap_or(run.join(PLAN)),
-        console.consent()?,
-    )?)
+/// One bug, and the run from which its small trial is made.
+struct Case {
+    bug: Bug,
+    signature: Signature,
+    /// The position of that run in the campaign, its directory and its trial.
+    row: usize,
+    place: PathBuf,
+    plan: Scenario,
+    reduction: Reduction,
+    /// What is known before the repeats.
+    causes: Causes,
+    /// The directories of the campaign's runs that held.
+    healthy: Vec<PathBuf>,
+    /// The run of the best trial.
+    shown: Option<Shown>,
 }
 
-/// Tells the run that holds this trial file whether its finding has recurred.
-pub(super) fn note_replay(
-    file: &Path,
-    flags: &str,
+/// Returns a case for each bug that is not known. A scripted trial is the best example, since it is short. Then come listed rounds,
+/// which can be repeated one by one.
+fn cases(
     campaign: &Campaign<'_>,
     runs: &[RunVerdict],
-) -> Option<()> {
-    let name = [PLAN, AT_POINT, SMALLEST]
-        .into_iter()
-        .find(|name| file.ends_with(name))?;
-    let place = file.parent()?;
-    let signature = Signature::of_run(&verdict_in(place).ok()?)?;
-    let all = runs
-        .iter()
-        .filter_map(|run| verdict_in(&campaign.place_of(&campaign.plan_of(run)?)).ok());
-    let shown = Vec::from_iter(
-        all.filter(RunVerdict::is_judged)
-            .map(|run| signature.is_shown_by(&run)),
-    );
-    (!shown.is_empty()).then(|| {
-        crate::report::causes::note_later(
-            place,
-            &format!(
-                "{name}{flags}: shown in {} of {} runs",
-                shown.iter().filter(|one| **one).count(),
-                shown.len()
-            ),
-        )
-    })
+    known: &[String],
+    console: &Console,
+) -> Result<Vec<Case>, Refused> {
+    let is_search = campaign.budget.stride.is_some();
+    let places = runs.iter().enumerate().filter_map(|(row, run)| {
+        let plan = campaign.plan_of(run)?;
+        let is_own = plan.uses_lab() || is_search && !plan.is_attached();
+        let kind = (plan.has_rounds(), plan.random_rounds().is_none());
+        (is_own && plan.system.described().is_some()).then(|| (kind, row, campaign.place_of(&plan)))
+    });
+    let mut places = Vec::from_iter(places);
+    places.sort();
+    let with = |word| {
+        places
+            .iter()
+            .filter(move |(_, row, _)| runs[*row].word() == word)
+    };
+    let healthy = Vec::from_iter(with(Word::Held).map(|(.., place)| place.clone()));
+    let (mut cases, mut seen) = (Vec::<Case>::new(), known.to_vec());
+    for (_, row, place) in with(Word::Violated) {
+        let verdict = verdict_in(place)?;
+        for bug in verdict.failing_bugs() {
+            let Some(signature) =
+                Signature::of_bug(&verdict, &bug).filter(|_| !seen.contains(&bug.fingerprint))
+            else {
+                continue;
+            };
+            seen.push(bug.fingerprint.clone());
+            logs::note_healthy(place, &healthy);
+            let plan = Scenario::open(&place.join(PLAN), console.consent()?)?;
+            let mut reduction = Reduction::new((&plan, &verdict), signature.claim, None, false);
+            if !is_search && plan.random_rounds().is_none() {
+                reduction.tries = 0;
+            }
+            let trial = match cases.iter().filter(|case| case.row == *row).count() {
+                0 => BUG.to_owned(),
+                earlier => format!("bug-{}.toml", earlier + 1),
+            };
+            let causes = Causes {
+                trial: Some(trial),
+                ..Causes::default()
+            };
+            cases.push(Case {
+                bug,
+                signature,
+                row: *row,
+                place: place.clone(),
+                plan,
+                reduction,
+                causes,
+                healthy: healthy.clone(),
+                shown: None,
+            });
+        }
+    }
+    for case in &mut cases {
+        let others = seen.iter().filter(|other| **other != case.bug.fingerprint);
+        case.signature.others = others.cloned().collect();
+    }
+    Ok(cases)
 }
 
-/// Follows the run that showed each symptom soonest, since its repeats are shortest.
+/// Follows all bugs at once, within this time.
 pub(super) fn all(
     campaign: &Campaign<'_>,
-    runs: &mut [RunVerdict],
+    (runs, known): (&mut [RunVerdict], &[String]),
     time: Duration,
     job: &Job<'_>,
     common: &Common,
     console: &Console,
 ) -> Result<(), Refused> {
-    let is_search = job.budget.stride.is_some();
-    let place = |run: &RunVerdict| {
-        let plan = campaign.plan_of(run)?;
-        ((plan.uses_lab() || is_search && !plan.is_attached()) && plan.system.described().is_some())
-            .then(|| campaign.place_of(&plan))
-    };
-    let healthy = Vec::from_iter(
-        runs.iter()
-            .filter(|run| run.word() == Word::Held)
-            .filter_map(place),
-    );
-    let mut firsts: Vec<(Signature, PathBuf, &mut RunVerdict)> = Vec::new();
-    let mut violated = Vec::from_iter(runs.iter_mut().filter(|run| run.word() == Word::Violated));
-    violated.sort_by_cached_key(|run| run.rounds_to_violation());
-    for run in violated {
-        let Some(place) = place(run) else { continue };
-        let signature = Signature::of_run(&verdict_in(&place)?);
-        if let Some(signature) =
-            signature.filter(|one| firsts.iter().all(|(other, ..)| other != one))
-        {
-            logs::note_healthy(&place, &healthy);
-            firsts.push((signature, place, run));
-        }
-    }
-    if firsts.is_empty() || time.is_zero() {
+    let (begun, mut cases) = (Instant::now(), cases(campaign, runs, known, console)?);
+    if cases.is_empty() || time.is_zero() {
         return Ok(());
     }
-    let mut plans = firsts
-        .iter()
-        .map(|(_, place, _)| trial_of(place, console))
-        .collect::<Result<Vec<_>, _>>()?;
+    let mut plans = Vec::from_iter(cases.iter().map(|case| case.plan.clone()));
     image::equip_clients(&mut plans, &job.images, console.consent()?, console.stderr)?;
-    if common.output.progress != run::progress::Mode::Json {
-        for (signature, _, run) in &firsts {
-            console.warn(&format!("{}: {signature}", run.name));
-        }
+    for (case, plan) in cases.iter_mut().zip(&plans) {
+        case.reduction.equip(plan);
+    }
+    if common.output.progress != Mode::Json {
+        let (bugs, time) = (many(cases.len(), "bug"), about(time));
         console.warn(&format!(
-            "measuring the causes for up to {}; Ctrl-C or --follow-up 0s skips that",
-            about(time)
+            "looking for the causes of {bugs} for up to {time}; Ctrl-C skips that"
         ));
     }
-    let (end, mut left) = (Instant::now() + time, firsts.len());
     let work = |repeater: &mut Repeater<'_>| {
-        for ((signature, place, row), plan) in firsts.into_iter().zip(&plans) {
-            let share = end
-                .saturating_duration_since(Instant::now())
-                .div_f64(left as f64);
-            left -= 1;
-            let (mut whole, deadline) = (verdict_in(&place)?, Instant::now() + share);
-            let mut causes = Causes {
-                disks_show_it: !repeater.is_stopped() && disks_show_it(&place, deadline),
-                ..Causes::default()
-            };
-            let time = Duration::from_millis(whole.total(Metric::LoadMs).unsigned_abs());
-            let mut shrunk = None;
-            if is_search || plan.random_rounds().is_some() {
-                (causes.smallest, shrunk) = shrink(
-                    repeater,
-                    plan,
-                    &whole,
-                    (&signature, &place),
-                    deadline - share / 3,
-                )?
-                .unzip();
-            }
-            // A whole cluster's rounds would not end in time.
-            let plan = shrunk
-                .as_ref()
-                .filter(|_| plan.random_rounds().is_some())
-                .unwrap_or(plan);
-            causes.variants = measure(repeater, (plan, time), (&signature, &place), deadline)?;
-            let boot = format!(
-                "{} run {} --from-disks",
-                console.program,
-                run::printed(&place)
-            );
-            for verdict in [&mut whole, row] {
-                verdict.note_causes(causes.clone());
-                if causes.disks_show_it && verdict.reproduce.len() == 2 {
-                    verdict.reproduce.push(boot.clone());
-                }
-            }
-            run::write_verdict(&whole, &place).map_err(Refused::failed)?;
-            html::write_or_warn(&place);
+        for case in &mut cases {
+            case.causes.disks_show_it = [Claim::NO_CRASH, Claim::NO_LOST_WRITES]
+                .contains(&case.signature.claim)
+                && !repeater.is_stopped()
+                && disks_show_it(&case.place, begun + time / 4);
+        }
+        reduce(repeater, &mut cases, begun, time)?;
+        for case in &cases {
+            case.conclude(&mut runs[case.row], console)?;
         }
         Ok(0)
     };
-    repeat::with_hosts(
-        &plans,
-        (&job.images, job.jobs, common.output.progress),
-        &common.output.runs,
-        console,
-        work,
-    )
-    .map(drop)
+    let labs = (&job.images, job.jobs, common.output.progress);
+    repeat::with_hosts(&plans, labs, &common.output.runs, console, work).map(drop)
 }
 
-/// Writes the smallest trial that shows it in time, and keeps its run. Returns it with its size, unless that is the same.
-fn shrink(
+/// Gives each free lab to the bug that has the fewest. The last quarter of the time only measures the trials that were found.
+fn reduce(
     repeater: &mut Repeater<'_>,
-    plan: &Scenario,
-    verdict: &RunVerdict,
-    (signature, place): (&Signature, &Path),
-    deadline: Instant,
-) -> Result<Option<(String, Scenario)>, Refused> {
-    let (first, kept) = (
-        Shown::of(plan, signature.claim, verdict),
-        place.join(crate::report::causes::SHORTEST),
-    );
-    let least = first.smallest(usize::MAX, |plans| {
-        repeater.still_shows(plans, (signature, Default::default()), deadline, &kept)
-    })?;
-    first.write(&least, &place.join(SMALLEST))?;
-    Ok(kept.exists().then(|| {
-        html::write_or_warn(&kept);
-        (least.size(), least.plan)
-    }))
-}
-
-/// Each variant gets one run before any gets a second.
-fn measure(
-    repeater: &mut Repeater<'_>,
-    (plan, time): (&Scenario, Duration),
-    (signature, place): (&Signature, &Path),
-    deadline: Instant,
-) -> Result<Vec<Variant>, Refused> {
-    let all = [
-        vec![("repeats".to_owned(), plan.clone())],
-        ablation::of(plan, time),
-    ]
-    .concat();
-    let (words, plans): (Vec<_>, Vec<_>) = all.into_iter().unzip();
-    let mut variants =
-        Vec::from_iter(words.into_iter().zip(&plans).map(|(words, other)| Variant {
-            words,
-            is_option: other.system != plan.system,
-            shown: 0,
-            runs: 0,
-        }));
-    repeater.each(
-        plans.iter().cycle().take(plans.len() * REPEATS).cloned(),
-        deadline,
-        |repeater, attempt| {
-            let at = plans.iter().position(|plan| *plan == attempt.0.job.plan);
-            if let Some((at, is_shown)) = at.zip(attempt.decides(signature)) {
-                let one = &mut variants[at];
-                (one.shown, one.runs) = (one.shown + u32::from(is_shown), one.runs + 1);
-                repeater.say(&format!("  {} of {} {}", one.shown, one.runs, one.words));
-                if !is_shown {
-                    logs::note_healthy(place, &[attempt.place().to_owned()]);
+    cases: &mut [Case],
+    begun: Instant,
+    time: Duration,
+) -> Result<(), Refused> {
+    loop {
+        let supply = || {
+            let mut order =
+                Vec::from_iter(cases.iter_mut().map(|case| &mut case.reduction).enumerate());
+            order.sort_by_key(|(_, one)| (one.running(), one.best.is_some(), one.runs()));
+            order.into_iter().find_map(|(at, reduction)| {
+                if begun.elapsed() > time - time / 4 {
+                    reduction.tries = 0;
                 }
+                Some((at, reduction.next()?))
+            })
+        };
+        let Some((at, attempt)) = repeater.next(Some(begun + time), supply)? else {
+            return Ok(());
+        };
+        let case = &mut cases[at];
+        if attempt.teach(&mut case.reduction, &case.signature) {
+            let shown = Shown::of(
+                &attempt.0.job.plan,
+                case.signature.claim,
+                &attempt.0.verdict,
+            );
+            repeater.say(&format!(
+                "  {} recurred with {}",
+                case.bug.symptom,
+                shown.size()
+            ));
+            if shown.plan.faults != case.plan.faults {
+                repeater.keep(&attempt, &case.place.join(case.causes.kept()))?;
+                case.causes.smallest = Some(shown.size());
             }
-            Ok(false)
-        },
-    )?;
-    Ok(variants)
+            case.shown = Some(shown);
+        } else if attempt.decides(&case.signature) == Some(false) {
+            logs::note_healthy(&case.place, &[attempt.place().to_owned()]);
+        }
+    }
+}
+
+impl Case {
+    /// Writes the small trial, and adds what was measured to the verdict of the run and to its `row` in the campaign.
+    fn conclude(&self, row: &mut RunVerdict, console: &Console) -> Result<(), Refused> {
+        let causes = Causes {
+            trial: self.causes.trial.clone().filter(|_| self.shown.is_some()),
+            smallest: self.causes.smallest.clone(),
+            disks_show_it: self.causes.disks_show_it,
+            ..self.reduction.causes()
+        };
+        if let Some((shown, name)) = self.shown.as_ref().zip(causes.trial.as_ref()) {
+            // The first fails while the bug is there, and the second expects the bug.
+            let smallest = (name == BUG).then(|| (SMALLEST, shown.trial()));
+            for (name, trial) in [(&**name, shown.plan.clone())].into_iter().chain(smallest) {
+                store::write_file(&self.place.join(name), trial.to_toml().as_bytes())
+                    .map_err(Refused::failed)?;
+            }
+        }
+        if causes.smallest.is_some() {
+            logs::note_healthy(&self.place.join(causes.kept()), &self.healthy);
+        }
+        let mut whole = verdict_in(&self.place)?;
+        let boot = format!(
+            "{} run {} --from-disks",
+            console.program,
+            run::printed(&self.place)
+        );
+        for verdict in [&mut whole, row] {
+            verdict.note_causes_of(&self.bug.fingerprint, &causes);
+            if causes.disks_show_it && verdict.reproduce.len() == 2 {
+                verdict.reproduce.push(boot.clone());
+            }
+        }
+        run::write_verdict(&whole, &self.place).map_err(Refused::failed)?;
+        html::write_or_warn(&self.place);
+        Ok(())
+    }
 }
 
 /// A lab is entered by a process without threads, so this runs the command that it will print.

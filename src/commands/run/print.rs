@@ -1,40 +1,21 @@
-//! What a campaign prints after each run, and in the end.
+//! What a campaign prints in the end.
 
 use std::path::Path;
 
 use super::campaign::Job;
 use crate::commands::{Console, Format, campaign_end, first_violation, json, set_end, set_summary};
-use crate::report::account::Account;
 use crate::report::campaign::CampaignVerdict;
-use crate::report::describe::headline;
-use crate::report::escape::one_line;
 use crate::report::html::REPORT;
 use crate::report::recorded::Recorded;
 use crate::report::results::{COLUMNS, TrialRuns, rows};
 use crate::report::set::Set;
+use crate::report::set::brief::Style;
 use crate::report::table::plain;
 use crate::report::terminal::{self, Summary};
 use crate::report::timeline;
 use crate::report::verdict::RunVerdict;
 use crate::run::campaign::Campaign;
 use crate::store;
-
-/// What a run found, while the campaign goes on. Only the first comes with its account.
-pub(super) fn violation(
-    verdict: &RunVerdict,
-    place: &Path,
-    is_first: bool,
-    console: &Console,
-) -> String {
-    let mut text = terminal::fold(
-        &format!("  {}", one_line(&headline(verdict))),
-        console.width,
-    );
-    if let Some(run) = is_first.then(|| Recorded::read(place)) {
-        text.extend(Account::lead(&run).map(|account| account.text(&run, 0, console.width)));
-    }
-    plain(text.trim_end(), console.charset)
-}
 
 /// Prints the verdicts; the text names the exit code of the program.
 pub(super) fn print_verdict(
@@ -52,6 +33,11 @@ pub(super) fn print_verdict(
             .iter()
             .map(|command| format!("  only failed  {command}\n")),
     );
+    // A drill has a summary of its own.
+    let is_table = job.tally || campaign.plans[0].policy().measures_failover;
+    let set =
+        (format == Format::Human && !is_table).then(|| Set::of(directory, &verdict.runs, code));
+    let set = set.flatten();
     let text = match (format, &verdict.runs[..]) {
         (Format::Json, [run]) if campaign.is_single => return console.print(&json(run)),
         (Format::Json, _) => return console.print(&json(&verdict.whole(directory))),
@@ -61,11 +47,11 @@ pub(super) fn print_verdict(
                 ..run.clone()
             };
             run.notes.extend_from_slice(&job.doubts);
-            return console.print(&single(&run, directory, console));
+            single(&run, directory, console)
         }
-        (Format::Human, runs) => match Set::of(directory, runs, code).filter(|_| !job.tally) {
+        (Format::Human, runs) => match &set {
             Some(set) => set_summary(
-                &set,
+                set,
                 &job.doubts,
                 &(reruns + &set_end(verdict, directory)),
                 console,
@@ -90,10 +76,22 @@ pub(super) fn print_verdict(
             }
         },
     };
-    if let Err(error) = store::write_file(&directory.join("summary.txt"), text.as_bytes()) {
+    // A single run has written that file itself.
+    if !campaign.is_single
+        && let Err(error) = store::write_file(&directory.join("summary.txt"), text.as_bytes())
+    {
         tracing::warn!("failed to {error}");
     }
-    console.print(&text);
+    let style = Style {
+        program: &console.program,
+        width,
+        charset,
+        state: &|_| String::new(),
+    };
+    let brief = set
+        .filter(|_| !console.is_verbose)
+        .map(|set| set.brief(&job.doubts, verdict.why.as_deref(), &style));
+    console.print(&brief.map_or(text, |brief| plain(&brief, charset)));
 }
 
 fn single(verdict: &RunVerdict, directory: &Path, console: &Console) -> String {

@@ -60,6 +60,24 @@ pub(super) const TERMS: &[(&[&str], &str)] = &[
          with one seed.",
     ),
     (
+        &["round"],
+        "One combination of a load, a fault and what follows it, after which the cluster is checked. A long trial plays many.",
+    ),
+    (
+        &["bug", "fingerprint"],
+        "The violations that have one symptom, and whose nodes had just been through the same. Its fingerprint is the same in every \
+         run, so a file for --known can list it.",
+    ),
+    (
+        &["crash-point"],
+        "A system call with which a server changes a file. schism kills the server just before or after it.",
+    ),
+    (
+        &["checklist", "waived"],
+        "What a pass needs: a test of each promised claim, declared fault and described procedure. An entry is waived if a flag \
+         such as --skip leaves it out.",
+    ),
+    (
         &["campaign"],
         "Several runs that are recorded and reported together.",
     ),

@@ -49,7 +49,7 @@ source!(CrashPoints, "crashes", "Nodes crash at the calls that change their file
 source!(Procedures, "operations", "An operator's procedures run under faults.",
     targets: ["random"], shown: ["procedures", "under"], keys: ["old", "options"]);
 source!(Random, "rounds", "Loads, procedures and faults are combined at random.",
-    targets: ["random"], shown: ["without"], keys: ["procedures", "old", "options", "round"]);
+    targets: ["random"], shown: ["without"], keys: ["procedures", "old", "options", "round", "repeat"]);
 
 impl Effect {
     pub(crate) fn rounds(&self) -> Option<&Rounds> {

@@ -131,10 +131,7 @@ impl Menu {
             let restart = restarts.choose(rng);
             drawn.extend(values.into_iter().chain(restart).choose(rng));
         }
-        drawn
-            .into_iter()
-            .cloned()
-            .fold(Round::default(), Round::with)
+        Round::of(drawn.into_iter().cloned())
     }
 
     /// Only the rounds that pause or partition the leader of a whole cluster until it is deposed. None if it has no such round.

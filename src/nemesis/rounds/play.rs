@@ -72,6 +72,10 @@ impl<B: Backend> Cluster<'_, B> {
                 Some(chain) => Box::pin(self.interrupt_elections(chain)).await?,
                 None => Box::pin(self.play(&round)).await?,
             }
+            // Later rounds would only show the same damage again. The planner gives the search a new cluster.
+            if self.shows_violation().await {
+                return Ok(());
+            }
         }
     }
 

@@ -57,6 +57,11 @@ pub(crate) struct Round {
 }
 
 impl Round {
+    /// Returns the round that has these values, and the default in each other dimension.
+    pub(crate) fn of(values: impl IntoIterator<Item = Ingredient>) -> Self {
+        values.into_iter().fold(Self::default(), Self::with)
+    }
+
     pub(crate) fn with(mut self, ingredient: Ingredient) -> Self {
         match ingredient {
             Ingredient::Load(value) => self.load = value,

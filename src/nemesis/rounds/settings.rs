@@ -48,6 +48,7 @@ pub(crate) struct Rounds {
     pub old: BTreeMap<String, Word>,
     pub options: BTreeMap<String, Word>,
     pub round: Vec<Round>,
+    pub repeat: bool,
     pub without: Vec<String>,
 }
 

@@ -306,7 +306,28 @@ fn form(line: &str) -> String {
 }
 
 impl Account {
-    /// At most this many lines: the fatal ones, those with its key and value, then those that healthy runs lack, warnings, those of the accused
+    /// Returns the forms of the warnings that an accused node has logged, and no other node. A finding that names no node accuses all.
+    fn lonely_warnings(&self, run: &Recorded) -> BTreeSet<String> {
+        let (mut writers, mut nodes) =
+            (BTreeMap::<String, BTreeSet<String>>::new(), BTreeSet::new());
+        for log in kept(&run.directory) {
+            for (_, text) in records(&log.text)
+                .iter()
+                .filter(|(_, text)| is_warning(text))
+            {
+                writers
+                    .entry(form(text))
+                    .or_default()
+                    .insert(log.node.clone());
+            }
+            nodes.insert(log.node);
+        }
+        let is_accused = |node: &String| self.accused.is_empty() || self.accused.contains(node);
+        writers.retain(|_, own| own.len() == 1 && nodes.len() > 1 && own.iter().all(is_accused));
+        writers.into_keys().collect()
+    }
+
+    /// At most this many lines: the fatal ones, those with its key and value, then warnings that only an accused node has, those that healthy runs lack, warnings, those of the accused
     /// nodes, and those nearest to its moments.
     pub(crate) fn log(&self, run: &Recorded, most: usize) -> Vec<Line> {
         let times: LogTimes = run.json(LOG_TIMES);
@@ -320,24 +341,43 @@ impl Account {
             return Vec::new();
         };
         // A shrunk repeat is in the directory of its trial.
-        let above = if run.directory.ends_with(SHORTEST) {
+        let name = run.directory.file_name().unwrap_or_default();
+        let above = if name.to_string_lossy().starts_with(SHORTEST) {
             "../"
         } else {
             ""
         };
         let mut usual: BTreeSet<String> = run.json(&format!("{above}{HEALTHY}"));
+        usual.append(&mut run.json(HEALTHY));
         let (mut lines, is_compared) = (Vec::new(), !usual.is_empty());
         // The run was a healthy one until its first fault, and a node that crashed survived what it logged earlier.
         let healthy_until = match self.is_crash {
             true => Some(*from),
             false => run.verdict.faults.iter().map(|one| one.begun_ms).min(),
         };
+        let lonely = self.lonely_warnings(run);
         for log in kept(&run.directory) {
             let (first, mut forms) = (lines.len(), HashMap::<String, usize>::new());
             for (number, last, text) in log.timed(run, &times) {
                 let text = &text;
+                let is_lonely = !lonely.is_empty()
+                    && lonely.contains(&form(text))
+                    && !usual.contains(&form(text));
+                let since = if is_lonely {
+                    healthy_until
+                        .unwrap_or(*from)
+                        .max(self.window.0 / 1_000_000)
+                        .min(*from)
+                } else {
+                    *from
+                };
+                let until = if is_lonely {
+                    (self.window.1 / 1_000_000).max(*to)
+                } else {
+                    *to
+                };
                 if last.is_some_and(|at| {
-                    !(from.saturating_sub(MARGIN_MS)..=to + MARGIN_MS).contains(&at)
+                    !(since.saturating_sub(MARGIN_MS)..=until + MARGIN_MS).contains(&at)
                 }) {
                     usual.extend((last < healthy_until).then(|| form(text)));
                     continue;
@@ -365,7 +405,7 @@ impl Account {
                         text: text.chars().take(600).collect(),
                         is_marked: has_key || has_value,
                         is_routine: false,
-                        is_telling: false,
+                        is_telling: is_lonely,
                     };
                     *forms.entry(form(&line.text)).or_default() += 1;
                     lines.push((
@@ -373,6 +413,7 @@ impl Account {
                             !self.quotes(text),
                             !has_key,
                             !has_value,
+                            !is_lonely,
                             usual.contains(&form(text)),
                             !is_warning(text),
                             !self.accused.contains(&log.node),
@@ -386,7 +427,7 @@ impl Account {
             let mut told = BTreeSet::new();
             for (.., line) in &mut lines[first..] {
                 let form = form(&line.text);
-                line.is_telling = is_compared
+                line.is_telling = (is_compared || line.is_telling)
                     && is_warning(&line.text)
                     && !usual.contains(&form)
                     && told.insert(form.clone());
@@ -517,6 +558,31 @@ mod tests {
         assert!(told(&failed).is_empty());
         note_healthy(&failed, &[healthy]);
         assert_eq!([told(&failed), told(&shrunk)], [["ERROR dropped"]; 2]);
+    }
+
+    #[test]
+    fn a_warning_that_only_the_accused_node_has_is_told_however_often_it_comes() {
+        let place = tempfile::tempdir().unwrap();
+        let common = "00:00:09 WARN slow\n";
+        for (node, own) in [
+            ("n1", "00:00:02 ERROR a gap in the log\n"),
+            ("n2", "00:00:02 ERROR a timeout\n"),
+        ] {
+            std::fs::create_dir_all(place.path().join("nodes").join(node)).unwrap();
+            std::fs::write(
+                place.path().join(format!("nodes/{node}/output.log")),
+                own.repeat(1000) + common,
+            )
+            .unwrap();
+        }
+        std::fs::write(place.path().join(LOG_TIMES), r#"{"began-ms": 3600000}"#).unwrap();
+        let mut run = Recorded::read(place.path());
+        run.verdict.faults =
+            serde_json::from_str(r#"[{"fault": "kill", "begun-ms": 1000}]"#).unwrap();
+        let mut account = Account::of(&run, &Default::default());
+        (account.moments, account.window) = (vec![9_000_000_000], (0, 9_000_000_000));
+        account.accused = vec!["n1".to_owned()];
+        assert_eq!(account.log(&run, 1)[0].gist(), "ERROR a gap in the log");
     }
 
     #[test]

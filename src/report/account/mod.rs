@@ -47,6 +47,8 @@ pub(crate) struct Account {
     pub may_be_unsynced: bool,
     /// When it happened; first the moments that matter most.
     moments: Vec<Nanos>,
+    /// The time in which a fault can have caused it.
+    window: (Nanos, Nanos),
     key: Option<String>,
     values: Vec<String>,
     /// The nodes that gave its responses, or that crashed.
@@ -241,6 +243,7 @@ impl Account {
                 && faults.has_power_loss(crashed(finding), from, to),
             steps,
             moments,
+            window: (from, to),
             key: key.map(str::to_owned),
             accused: match crashed(finding) {
                 Some(node) => vec![node.to_owned()],

@@ -2,7 +2,7 @@
 
 use super::Account;
 use crate::report::escape::one_line;
-use crate::report::lines::fold;
+use crate::report::lines::{clip, fold};
 use crate::report::recorded::Recorded;
 
 /// One line of at most that width.
@@ -28,6 +28,43 @@ fn two_lines(text: &str, width: usize) -> String {
 }
 
 impl Account {
+    /// Returns its events in at most this many lines. The proof and the latest faults come first, and a log line takes what is left.
+    pub(crate) fn events(&self, run: &Recorded, width: usize, most: usize) -> Vec<String> {
+        let (count, times) = (self.steps.len(), self.times());
+        let mut kept = Vec::from_iter((0..count).rev());
+        kept.sort_by_key(|at| (!self.steps[*at].is_proof, self.steps[*at].is_election));
+        if count > most {
+            // A proof without any of its faults would tell little.
+            let proofs = kept.iter().filter(|at| self.steps[**at].is_proof).count();
+            kept.drain(proofs.min(most.saturating_sub(2).max(2))..proofs);
+            kept.truncate(most.saturating_sub(1));
+        }
+        kept.sort_unstable();
+        let line =
+            |time: &str, text: &str, most| clip(&format!("   {time:>9}  "), text, width, most);
+        let mut lines = Vec::from_iter(
+            kept.iter()
+                .flat_map(|at| line(&times[*at], &self.steps[*at].text, 1)),
+        );
+        if count > kept.len() {
+            lines.extend(line(
+                "",
+                &format!("(and {} more events)", count - kept.len()),
+                1,
+            ));
+        }
+        let logged = self.log(run, 3).into_iter();
+        let mut logged = logged.filter(|one| one.is_telling && !self.quotes(&one.text));
+        if let Some((one, room @ 1..)) = logged.next().zip(most.checked_sub(lines.len())) {
+            lines.extend(line(
+                "",
+                &format!("{} logged at {}: {}", one.node, one.time(), one.gist()),
+                room.min(2),
+            ));
+        }
+        lines
+    }
+
     /// With at most this many lines of the logs.
     pub(crate) fn text(&self, run: &Recorded, log_lines: usize, width: usize) -> String {
         // The remedy needs the first screen more.

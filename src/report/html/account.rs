@@ -12,16 +12,27 @@ pub(super) fn lead(story: &Story<'_>) -> Markup {
     story
         .account
         .as_ref()
-        .map(|account| whole(account, story.recorded, ""))
+        .map(|account| whole(account, story.recorded, true))
         .unwrap_or_default()
 }
 
-/// `page` is the link to the page of its run.
-pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
-    let mut shown = Markup::default();
+/// With `has_link` it links to its proof further down the page.
+pub(super) fn whole(account: &Account, run: &Recorded, has_link: bool) -> Markup {
+    let (mut shown, mut link) = (Markup::default(), Markup::default());
+    if has_link {
+        link.add(
+            r##"<a href="#{}">The proof, {}</a>"##,
+            &[&account.id, &account.id],
+        );
+    }
     shown.add(
-        r#"<p class="plain"><b>{}.</b> {} <a href="{}#{}">The proof, {}</a></p><div class="account"><div>{}</div>"#,
-        &[&account.title(), &Long(&account.gist, 1200), &page, &account.id, &account.id, &steps(account)],
+        r#"<p class="plain"><b>{}.</b> {} {}</p><div class="account"><div>{}</div>"#,
+        &[
+            &account.title(),
+            &Long(&account.gist, 1200),
+            &link,
+            &steps(account),
+        ],
     );
     let log = account.log(run, LOG_LINES);
     if !log.is_empty() {
@@ -57,12 +68,6 @@ pub(super) fn whole(account: &Account, run: &Recorded, page: &str) -> Markup {
         )
     {
         shown.add("<dt>{}</dt><dd>{}</dd>", &[&what, &Long(&text, 2000)]);
-    }
-    if let Some(command) = run.verdict.reproduce.get(1) {
-        shown.add(
-            "<dt>run again</dt><dd><code>{}</code></dd>",
-            &[&Long(command, 2000)],
-        );
     }
     shown.add("</dl>", &[]);
     shown

@@ -2,9 +2,10 @@
 //! folded, others as lines, and the rest only counted.
 
 use super::figure::{self, Interval, outcome_words};
-use super::markup::{Cell, Long, Markup, code, number, table, text};
+use super::markup::{Cell, Long, Markup, Prose, code, number, table, text};
 use super::{Story, cycle, transactions};
 use crate::report::account::Account;
+use crate::report::recorded::Recorded;
 use crate::report::verdict::{Finding, RunVerdict};
 use crate::report::words::{capital, exact, many, seconds};
 use crate::report::{anomaly, isolation};
@@ -78,11 +79,8 @@ pub(crate) fn lead(story: &Story<'_>, finding: &Finding) -> Markup {
 
 pub(crate) fn all(story: &Story<'_>) -> Markup {
     let verdict = &story.recorded.verdict;
-    if verdict.findings.is_empty() && verdict.claims.is_empty() {
-        return Markup::of("<p>No claim was checked, so there are no findings.</p>");
-    }
     if verdict.findings.is_empty() {
-        return Markup::of("<p>No violation was found in this run.</p>");
+        return Markup::default();
     }
     let mut page = Markup::of(
         r#"<p class="note"><span class="script">With the keyboard: <kbd>n</kbd> and <kbd>p</kbd>
@@ -179,7 +177,44 @@ fn one(page: &mut Markup, story: &Story<'_>, finding: &Finding, group: &Group<'_
     );
     let body = of_transactions(story, finding);
     let body = body.unwrap_or_else(|| of_operations(story, finding, group));
-    page.add("{}</article>\n", &[&body]);
+    page.add("{}{}</article>\n", &[&body, &definition(&finding.anomaly)]);
+}
+
+/// Returns what an anomaly is, as the page of its checker defines it.
+pub(super) fn definition(anomaly: &str) -> Markup {
+    let mut page = Markup::default();
+    let base = anomaly::split_order(anomaly).map_or(anomaly, |(base, _)| base);
+    if let Some((_, meaning)) = checkers::About::of_anomaly(base).next() {
+        page.add(
+            r#"<p class="note">Definition of <i>{}</i>: {}</p>"#,
+            &[&anomaly::title(base), &Prose(&meaning)],
+        );
+    }
+    page
+}
+
+/// Returns the proof of a finding for the page of a campaign, which must be whole without the pages of its runs.
+pub(super) fn proof(run: &Recorded, finding: &Finding) -> Markup {
+    let (story, mut page) = (Story::new(run), definition(&finding.anomaly));
+    let proof = of_transactions(&story, finding).unwrap_or_else(|| {
+        let intervals = figure::evidence(&run.calls, finding);
+        let mut proof = figure::draw(finding, &intervals, &story.windows);
+        proof.add("{}", &[&argument(finding)]);
+        proof
+    });
+    page.add("{}", &[&proof]);
+    page
+}
+
+fn argument(finding: &Finding) -> Markup {
+    let mut page = Markup::of(r#"<h4>Why this is a contradiction</h4><ol class="why">"#);
+    let last = finding.argument.len().saturating_sub(1);
+    for (number, step) in finding.argument.iter().take(30).enumerate() {
+        let class = if number == last { "bad" } else { "" };
+        page.add(r#"<li class="{}">{}</li>"#, &[&class, &Long(step, 1200)]);
+    }
+    page.add("</ol>", &[]);
+    page
 }
 
 /// An isolation anomaly: the transactions, their dependencies, and when they ran.
@@ -246,21 +281,8 @@ fn of_operations(story: &Story<'_>, finding: &Finding, group: &Group<'_>) -> Mar
         );
     }
     page.add(
-        r#"<div class="two"><div><h4>Why this is a contradiction</h4><ol class="why">"#,
-        &[],
-    );
-    let last = finding.argument.len().saturating_sub(1);
-    for (number, step) in finding.argument.iter().take(30).enumerate() {
-        let step = Long(step, 1200);
-        if number == last {
-            page.add(r#"<li class="bad">{}</li>"#, &[&step]);
-        } else {
-            page.add("<li>{}</li>", &[&step]);
-        }
-    }
-    page.add(
-        r#"</ol></div><div>{}<dl class="about">"#,
-        &[&super::account::steps(&account)],
+        r#"<div class="two"><div>{}</div><div>{}<dl class="about">"#,
+        &[&argument(finding), &super::account::steps(&account)],
     );
     for (name, value) in about(story, finding, group) {
         page.add("<dt>{}</dt><dd>{}</dd>", &[&name, &value]);

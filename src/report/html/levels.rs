@@ -1,11 +1,14 @@
 //! The page of `schism levels`: which anomalies occurred at which isolation level.
 
+use std::path::Path;
+
 use super::markup::{Long, Markup};
-use super::pages;
+use super::{findings, pages};
 use crate::report::anomaly;
 use crate::report::campaign::directory_of;
 use crate::report::isolation::documented::UNKNOWN;
 use crate::report::isolation::levels::{self, Tested};
+use crate::report::recorded::Recorded;
 use crate::report::verdict::RunVerdict;
 use crate::report::words::{capital, many, spaced};
 
@@ -23,7 +26,7 @@ const CLASSIC: [&str; 9] = [
 ];
 
 /// The page, for the directory of the campaign.
-pub(crate) fn page(runs: &[RunVerdict]) -> String {
+pub(crate) fn page(directory: &Path, runs: &[RunVerdict]) -> String {
     let tested = Tested::all(runs);
     let began = runs.iter().filter_map(|run| run.environment.began.as_ref());
     let began = began
@@ -32,7 +35,7 @@ pub(crate) fn page(runs: &[RunVerdict]) -> String {
     let mut content = Markup::default();
     content.add(
         r#"<p class="plain">Concurrent transactions read lists and appended to them, in {}.{}</p>{}
-        <p class="note">Each anomaly that was found links to a counterexample. “Not seen” is no
+        <p class="note">Each anomaly that was found has a counterexample below. “Not seen” is no
         proof: another run may find it. The names of anomalies and of the levels below are those
         of the literature, where repeatable read forbids write skew.</p>"#,
         &[&levels::extent(runs), &began, &grid(&tested, runs)],
@@ -40,8 +43,29 @@ pub(crate) fn page(runs: &[RunVerdict]) -> String {
     for level in &tested {
         section(&mut content, level);
     }
+    for name in levels::anomalies(runs) {
+        counterexample(&mut content, directory, &tested, name);
+    }
     let title = format!("{}: anomalies by isolation level", levels::system(runs));
     pages::page(&title, &content)
+}
+
+/// Adds an example of an anomaly, from the last level that showed it. That is the strongest one.
+fn counterexample(
+    page: &mut Markup,
+    directory: &Path,
+    tested: &[Tested<'_>],
+    name: &str,
+) -> Option<()> {
+    let first = |level| Some((Tested::name(level), *Tested::examples(level, name).first()?));
+    let (level, (row, finding)) = tested.iter().rev().find_map(first)?;
+    let run = Recorded::read(&directory.join(directory_of(&row.name, row.seed)));
+    let proof = findings::proof(&run, run.verdict.finding(&finding.id)?);
+    page.add(
+        r#"<section class="finding" id="example-{}"><h2>{} at {}</h2>{}</section>"#,
+        &[&name, &capital(&anomaly::title(name)), &level, &proof],
+    );
+    Some(())
 }
 
 fn link(run: &RunVerdict) -> String {
@@ -79,14 +103,9 @@ fn grid(tested: &[Tested<'_>], runs: &[RunVerdict]) -> Markup {
 fn cell(page: &mut Markup, level: &Tested<'_>, anomaly: &str) {
     let examples = level.examples(anomaly);
     match examples.first() {
-        Some((run, finding)) => page.add(
-            r#"<td class="lost"><a href="{}#{}">found in {} of {}</a></td>"#,
-            &[
-                &link(run),
-                &finding.id,
-                &examples.len(),
-                &many(level.runs.len(), "run"),
-            ],
+        Some(_) => page.add(
+            r##"<td class="lost"><a href="#example-{}">found in {} of {}</a></td>"##,
+            &[&anomaly, &examples.len(), &many(level.runs.len(), "run")],
         ),
         None if level.why_not_valid().is_some() => {
             page.add(r#"<td class="open">not valid</td>"#, &[])

@@ -102,14 +102,18 @@ impl<'r> Story<'r> {
 /// The name of a section in links, its title, and its content.
 type Part = (&'static str, &'static str, fn(&Story<'_>) -> Markup);
 
+/// This is the first of the sections that are folded.
+const FOLDED: &str = "claims";
+
 #[rustfmt::skip]
 const PARTS: [Part; 19] = [
     ("drill", "What the failover cost", evidence::drill),
     ("account", "What happened", account::lead),
-    ("claims", "What was claimed, and what the history shows", overview::claims),
-    ("tested", "What was tested", overview::tested),
     ("timeline", "Timeline", evidence::timeline),
+    ("tested", "What was tested", overview::tested),
     ("findings", "Findings", findings::all),
+    ("reproduce", "Reproduce", overview::reproduce),
+    ("claims", "What was claimed, and what the history shows", overview::claims),
     ("ledger", "Data-loss ledger", ledger::ledger),
     ("staleness", "Staleness", staleness::staleness),
     ("convergence", "Convergence", convergence::convergence),
@@ -120,7 +124,6 @@ const PARTS: [Part; 19] = [
     ("availability", "Availability and latency", evidence::availability),
     ("method", "What was checked, and how", method::method),
     ("limits", "Limits", method::limits),
-    ("reproduce", "Reproduce", overview::reproduce),
     ("environment", "Environment", environment::environment),
     ("files", "Logs and files", environment::files),
 ];
@@ -187,11 +190,15 @@ pub(crate) fn page(recorded: &Recorded) -> String {
     }
     page.add("</ol></nav>\n<main id=\"main\" tabindex=\"-1\">\n", &[]);
     overview::banner(&mut page, &story);
+    let folded = PARTS.iter().skip_while(|(id, ..)| *id != FOLDED);
     for (id, title, content) in &sections {
-        page.add(
-            "<section id=\"{}\" aria-labelledby=\"h-{}\"><h2 id=\"h-{}\">{}</h2>\n{}</section>\n",
-            &[id, id, id, title, content],
-        );
+        match folded.clone().any(|(other, ..)| other == id) {
+            true => fold(&mut page, id, title, content),
+            false => page.add(
+                "<section id=\"{}\" aria-labelledby=\"h-{}\"><h2 id=\"h-{}\">{}</h2>\n{}</section>\n",
+                &[id, id, id, title, content],
+            ),
+        }
     }
     let again = match recorded.is_run() {
         true => " from the files of the run alone; schism report makes it again",
@@ -206,6 +213,14 @@ pub(crate) fn page(recorded: &Recorded) -> String {
     data::embed(&mut page, &story);
     foot(&mut page);
     page.into_string()
+}
+
+/// Adds a section that a reader must open.
+fn fold(page: &mut Markup, id: &str, title: &str, content: &Markup) {
+    page.add(
+        r#"<section class="folded" id="{}" aria-labelledby="h-{}"><details><summary><h2 id="h-{}">{}</h2></summary>{}</details></section>"#,
+        &[&id, &id, &id, &title, content],
+    );
 }
 
 /// The start of a page with this title, up to its body.

@@ -6,6 +6,7 @@ use checkers::Verdict;
 
 use super::Story;
 use super::markup::{Cell, Long, Markup, Prose, table, text};
+use crate::report::causes::REPEATS;
 use crate::report::describe::{self, checked, counts};
 use crate::report::isolation;
 use crate::report::metric::Metric;
@@ -14,6 +15,7 @@ use crate::report::verdict::word::Word;
 use crate::report::verdict::{ClaimVerdict, Outcomes, RunVerdict, Status};
 use crate::report::windows::is_fault;
 use crate::report::words::{capital, many, seconds, share, spaced};
+use crate::store::PLAN;
 use crate::trial::claim::{Claim, Expected};
 
 pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
@@ -347,42 +349,46 @@ pub(crate) fn reproduce(story: &Story<'_>) -> Markup {
         }
         return page;
     }
-    let place = &story.recorded.place;
-    let own = [
+    let has = |name: &str| story.recorded.files.iter().any(|(file, _)| file == name);
+    let trial = REPEATS.into_iter().find(|name| has(name)).unwrap_or(PLAN);
+    let verb = if on_hosts_only(story.recorded) {
+        "run"
+    } else {
+        "sim"
+    };
+    let mut commands = vec![
         (
-            "Check the recorded history again, offline. This gives the same verdict:",
-            format!("schism check {place}"),
+            "In the directory of the run, this checks the recorded history again:",
+            "schism check .".to_owned(),
         ),
         (
-            "Run it again. Choices come from the seed; timing does not:",
-            format!("schism run {place}/plan.toml"),
+            "This runs the trial again. The seed repeats its choices, but not its timing:",
+            format!("schism run {trial}"),
         ),
+        match has("min-schedule.toml") {
+            true => (
+                "This is the smallest trial that still shows it:",
+                format!("schism {verb} min-schedule.toml"),
+            ),
+            false => (
+                "This looks for a smaller trial, and writes this page again:",
+                "schism shrink . && schism report .".to_owned(),
+            ),
+        },
     ];
-    for (number, (what, command)) in own.into_iter().enumerate() {
-        let command = reproduce.get(number).unwrap_or(&command);
-        page.add(r#"<p class="note">{}</p>"#, &[&what]);
+    if reproduce
+        .iter()
+        .any(|command| command.ends_with("--from-disks"))
+    {
+        commands.push((
+            "This shows it again from the kept disks:",
+            "schism run . --from-disks".to_owned(),
+        ));
+    }
+    for (number, (what, command)) in commands.iter().enumerate() {
+        page.add(r#"<p class="note">{}</p>"#, &[what]);
         line(&mut page, number, command);
     }
-    for (number, command) in reproduce.iter().skip(2).enumerate() {
-        line(&mut page, number + 3, command);
-    }
-    let on_hosts = on_hosts_only(story.recorded);
-    page.add(
-        r#"<p class="note">The smallest schedule that still shows it: "#,
-        &[],
-    );
-    let mut files = story.recorded.files.iter();
-    let command = if files.any(|(file, _)| file == "min-schedule.toml") {
-        let command = if on_hosts { "run" } else { "sim" };
-        format!("schism {command} {place}/min-schedule.toml")
-    } else {
-        let faults = many(story.windows.len(), "fault");
-        page.add("none was searched for; the plan has {}. ", &[&faults]);
-        page.add("Search for it, and draw this page again:", &[]);
-        format!("schism shrink {place} && schism report {place}")
-    };
-    page.add("</p>", &[]);
-    line(&mut page, 2, &command);
     page
 }
 

@@ -38,6 +38,7 @@
     let target = null;
     try { target = document.getElementById(decodeURIComponent(location.hash.slice(1))); } catch { return; }
     for (let up = target; up; up = up.parentElement) if (up.tagName === "DETAILS") up.open = true;
+    if (target?.matches(".folded")) target.firstElementChild.open = true;
     if (target && target !== document.body) target.scrollIntoView();
   };
   addEventListener("hashchange", unfold);

@@ -3,7 +3,7 @@
 use super::markup::{Cell, Markup, Prose, table, text};
 use super::overview::{class, tag};
 use super::pages::{path, situations_table};
-use super::{REPORT, account, foot, head};
+use super::{REPORT, account, findings, fold, foot, head};
 use crate::report::campaign::directory_of;
 use crate::report::set::{Found, Set};
 use crate::report::verdict::RunVerdict;
@@ -22,6 +22,48 @@ fn standing(found: &Found) -> &'static str {
     }
 }
 
+/// Adds the section of one bug, with its story, its proof and its trial.
+fn bug(page: &mut Markup, number: usize, found: &Found) {
+    let (run, verdict) = (&found.run, &found.run.verdict);
+    let story = found
+        .account
+        .as_ref()
+        .map(|one| account::whole(one, run, false));
+    let finding = found
+        .bug
+        .findings
+        .first()
+        .and_then(|id| verdict.finding(id));
+    let proof = finding.map(|finding| findings::proof(run, finding));
+    let measured = found
+        .measured
+        .clone()
+        .filter(|_| found.bug.causes.needs.is_none());
+    let trial = found.trial();
+    let trial = trial.file_name().unwrap_or_default().to_string_lossy();
+    page.add(
+        r#"<section class="found" id="found{}"><h2>{}. {}{}</h2><p class="plain">{} {}</p>{}{}
+        <p class="note">It occurred in {}. The example is <a href="{}">{}</a>, and its fingerprint is <code>{}</code>.
+        To see it again, run <code>schism run {}/{}</code> beside this page.</p></section>"#,
+        &[
+            &number,
+            &(number + 1),
+            &capital(&found.name),
+            &standing(found),
+            &found.result(),
+            &measured.unwrap_or_default(),
+            &story.unwrap_or_default(),
+            &proof.unwrap_or_default(),
+            &found.trials.join(", "),
+            &link(verdict),
+            &found.example(),
+            &found.bug.fingerprint,
+            &directory_of(&verdict.name, verdict.seed),
+            &&*trial,
+        ],
+    );
+}
+
 pub(crate) fn page(set: &Set<'_>) -> String {
     let (mut page, product) = (Markup::default(), set.product());
     head(&mut page, &format!("{} · {product}", set.word.as_str()));
@@ -37,7 +79,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
         );
     }
     page.add(
-        r##"<li><a href="#trials">Trials</a></li></ol></nav><main id="main" tabindex="-1"><div class="{}"><div class="word">{} <span>{}</span></div><h1>{}: {}</h1>"##,
+        r##"<li><a href="#tested">What was tested</a></li><li><a href="#trials">Trials</a></li></ol></nav><main id="main" tabindex="-1"><div class="{}"><div class="word">{} <span>{}</span></div><h1>{}: {}</h1>"##,
         &[&class(set.word), &set.word.as_str(), &set.share(), &product, &set.headline()],
     );
     for sentence in set.caveats() {
@@ -51,38 +93,18 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     }
     page.add("</div>", &[]);
     for (number, found) in set.found.iter().enumerate() {
-        let verdict = &found.run.verdict;
-        let mut proof = link(verdict);
-        if found.is_shrunk {
-            proof.insert_str(
-                proof.len() - REPORT.len(),
-                &format!("{}/", crate::report::causes::SHORTEST),
-            );
-        }
-        page.add(
-            r#"<section class="found" id="found{}"><h2><a href="{}">{}</a>{}: {}</h2>{}<p class="note">{} Seen in {}. Fingerprint <code>{}</code></p></section>"#,
-            &[
-                &number,
-                &proof,
-                &found.example(),
-                &standing(found),
-                &found.result(),
-                &found
-                    .account
-                    .as_ref()
-                    .map(|one| account::whole(one, &found.run, &proof))
-                    .unwrap_or_default(),
-                &found.measured.clone().unwrap_or_default(),
-                &found.trials.join(", "),
-                &found.bug.fingerprint,
-            ],
-        );
+        bug(&mut page, number, found);
     }
+    page.add(
+        r#"<section class="found" id="tested"><h2>What was tested</h2><dl class="about">"#,
+        &[],
+    );
+    for (label, text) in set.tested() {
+        page.add("<dt>{}</dt><dd>{}</dd>", &[&label, &text]);
+    }
+    page.add("</dl></section>", &[]);
     if let Some(list) = super::checklist::checklist_table(&set.checklist) {
-        page.add(
-            r#"<section class="found" id="checklist"><h2>Checklist</h2>{}</section>"#,
-            &[&list],
-        );
+        fold(&mut page, "checklist", "Checklist", &list);
     }
     let rows = set.rows.iter().map(|row| {
         let mut name = Markup::default();
@@ -101,24 +123,30 @@ pub(crate) fn page(set: &Set<'_>) -> String {
             text(row.remark()),
         ]
     });
-    page.add(
-        r#"<section class="found" id="trials"><h2>Trials</h2>{}</section>"#,
-        &[&table("Trials", "Trial|Verdict|Finding|Result", rows)],
+    fold(
+        &mut page,
+        "trials",
+        "Trials",
+        &table("Trials", "Trial|Verdict|Finding|Result", rows),
     );
     if let Some(played) = crate::report::rounds::Played::of_all(set.runs) {
-        page.add(
-            "<section><h2>Combinations</h2>{}</section>",
-            &[&super::pairs::grid(&played)],
+        fold(
+            &mut page,
+            "combinations",
+            "Combinations",
+            &super::pairs::grid(&played),
         );
     }
     if let Some(all) = &set.situations {
-        page.add(
-            "<section><h2>Situations</h2>{}</section>",
-            &[&situations_table(all)],
+        fold(
+            &mut page,
+            "situations",
+            "Situations",
+            &situations_table(all),
         );
     }
     if let Some(points) = super::points::points_table(set.runs) {
-        page.add("<section><h2>Crash points</h2>{}</section>", &[&points]);
+        fold(&mut page, "points", "Crash points", &points);
     }
     page.add(
         "<footer>Made by schism {}</footer></main></div>\n",

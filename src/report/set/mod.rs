@@ -1,5 +1,6 @@
 //! The result of a system's standard trials: what went wrong, one example, and a row for each trial.
 
+pub(crate) mod brief;
 mod text;
 
 use std::path::{Path, PathBuf};
@@ -27,10 +28,13 @@ use crate::trial::situation::{Reach, Situations};
 
 /// A terminal lists the trials that held only if there are at most this many. The page has all.
 pub(crate) const MOST_LISTED: usize = 8;
+/// No line is wider, also in a log, which has no width.
+const WIDEST: usize = 80;
 
 pub(crate) struct Set<'a> {
     pub word: Word,
     code: u8,
+    directory: PathBuf,
     /// From worst to best, and by finding.
     pub rows: Vec<Row<'a>>,
     /// The gravest comes first, and those that fail nothing last.
@@ -61,6 +65,8 @@ pub(crate) struct Found {
     /// The first is the example.
     pub trials: Vec<String>,
     pub run: Recorded,
+    /// The directory of that trial's run.
+    place: PathBuf,
     pub account: Option<Account>,
     /// Whether `run` is the shrunk repeat of that trial.
     pub is_shrunk: bool,
@@ -89,13 +95,34 @@ impl Found {
 
     /// Returns what to do about it, each line with its label.
     pub(crate) fn advice(&self) -> Vec<(&'static str, String)> {
-        let measured = self.measured.iter().map(|words| ("cause", words.clone()));
+        let measured = self
+            .measured
+            .iter()
+            .filter(|_| self.bug.causes.needs.is_none());
+        let measured = measured.map(|words| ("cause", words.clone()));
         measured
             .chain(describe::next_steps(
                 &self.run.verdict,
                 self.account.as_ref(),
             ))
             .collect()
+    }
+
+    /// Returns the file of the trial that shows it again.
+    pub(crate) fn trial(&self) -> PathBuf {
+        // The first of those may be that of another bug.
+        let others = super::causes::REPEATS[1..].iter().copied();
+        let mut files = self
+            .bug
+            .causes
+            .trial
+            .as_deref()
+            .into_iter()
+            .chain(others)
+            .map(|name| self.place.join(name));
+        files
+            .find(|file| file.exists())
+            .unwrap_or_else(|| self.place.join(PLAN))
     }
 
     /// Whether a setting of the database is known to permit it.
@@ -114,32 +141,33 @@ impl Found {
         format!("{}{suffix}", self.trials[0])
     }
 
-    /// The example is the run that needed no fault, names a cause, or has had its causes measured, with the fewest rounds and faults.
+    /// The example is the run that has had its causes measured, needed no fault, or names a cause, with the fewest rounds and faults.
     /// One that needed a control comes last, since its story may blame a fault that the system does not promise to survive.
     fn obscurity(&self) -> impl Ord + use<> {
         (
             self.run.verdict.outcome().control.is_some(),
+            self.bug.causes.rates().is_none(),
             !self.run.verdict.is_without_faults(),
             !self
                 .account
                 .as_ref()
                 .is_some_and(|account| account.has_cause),
-            self.run.verdict.causes().rates().is_none(),
             self.run.verdict.rounds_to_violation(),
             self.run.verdict.faults.len(),
         )
     }
 
-    fn take_shrunk(&mut self, place: &Path) {
+    fn take_shrunk(&mut self) {
         let verdict = &self.run.verdict;
         if verdict.causes().smallest.is_some()
-            && let mut run = Recorded::read(&place.join(super::causes::SHORTEST))
-            && let Some(bug) = run
+            && let mut run = Recorded::read(&self.place.join(self.bug.causes.kept()))
+            && let Some(mut bug) = run
                 .verdict
                 .bugs()
                 .into_iter()
                 .find(|bug| bug.fingerprint == self.bug.fingerprint)
         {
+            bug.causes = verdict.causes();
             run.verdict.note_causes(verdict.causes());
             (run.verdict.name, run.verdict.seed, run.verdict.reproduce) = (
                 verdict.name.clone(),
@@ -218,11 +246,14 @@ fn tested(run: &RunVerdict) -> Option<String> {
 }
 
 fn place(directory: &Path, run: &RunVerdict) -> PathBuf {
-    directory.join(directory_of(&run.name, run.seed))
+    match directory.join(PLAN).exists() {
+        true => directory.to_owned(),
+        false => directory.join(directory_of(&run.name, run.seed)),
+    }
 }
 
 impl<'a> Set<'a> {
-    /// None unless the runs of that campaign are all standard trials of one system.
+    /// None unless the directory has a single run, or only standard trials of one system.
     pub(crate) fn of(directory: &Path, runs: &'a [RunVerdict], code: u8) -> Option<Self> {
         let first = runs.first()?;
         let (mut tried, mut upgrades) = (Vec::new(), Vec::new());
@@ -233,13 +264,14 @@ impl<'a> Set<'a> {
                 && Scenario::load(&place(directory, run).join(PLAN)).is_ok_and(|plan| {
                     tried.extend_from_slice(&plan.reach);
                     upgrades.extend(plan.upgrades().then_some(&*run.name));
-                    plan.policy().is_of_set
+                    plan.policy().is_of_set || place(directory, run) == directory
                 })
         };
         runs.iter().all(is_of_set).then_some(())?;
         let mut set = Self {
             word: Word::of_code(code),
             code,
+            directory: directory.to_owned(),
             rows: Vec::new(),
             found: Vec::new(),
             situations: situations::of_runs(runs),
@@ -313,7 +345,6 @@ impl<'a> Set<'a> {
 
     /// Adds a run to the group of each of its bugs.
     fn add_bugs(&mut self, place: &Path, verdict: &RunVerdict, trial: &str) {
-        let told = Vec::from_iter(verdict.violations().0.into_iter().map(|claim| &claim.claim));
         let terms = verdict.terms();
         let read = || {
             let mut run = Recorded::read(place);
@@ -324,22 +355,11 @@ impl<'a> Set<'a> {
             run.verdict.apply(terms.clone());
             run
         };
-        let mut first = (!told.is_empty()).then(read);
-        for mut bug in first
-            .as_ref()
-            .map(|run| run.verdict.bugs())
-            .unwrap_or_default()
-        {
-            let run = first.take().unwrap_or_else(read);
-            bug.findings.retain(|id| {
-                run.verdict
-                    .finding(id)
-                    .is_some_and(|finding| told.contains(&&finding.claim))
-            });
-            if bug.findings.is_empty() {
-                first = Some(run);
-                continue;
-            }
+        let mut first = (!verdict.violations().0.is_empty()).then(read);
+        let bugs = first.as_ref().map(|run| run.verdict.failing_bugs());
+        for bug in bugs.unwrap_or_default() {
+            let mut run = first.take().unwrap_or_else(read);
+            run.verdict.note_causes(bug.causes.clone());
             let account = account_of(&run, &bug);
             let stays_down = account.as_ref().is_some_and(|one| one.is_crash)
                 && !run.verdict.exposure().never_started.is_empty();
@@ -361,10 +381,11 @@ impl<'a> Set<'a> {
                 word,
                 trials: vec![trial.to_owned()],
                 run,
+                place: place.to_owned(),
                 account,
                 is_shrunk: false,
             };
-            new.take_shrunk(place);
+            new.take_shrunk();
             match self
                 .found
                 .iter_mut()
@@ -383,7 +404,7 @@ impl<'a> Set<'a> {
     }
 
     pub(crate) fn product(&self) -> String {
-        describe::system(
+        describe::tested(
             self.runs
                 .iter()
                 .max_by_key(|run| {

@@ -1,6 +1,6 @@
 //! The result of the standard trials for a terminal.
 
-use super::{Found, MOST_LISTED, Set};
+use super::{Found, MOST_LISTED, Set, WIDEST};
 use crate::report::escape::one_line;
 use crate::report::rounds::Played;
 use crate::report::table::Charset;
@@ -8,12 +8,9 @@ use crate::report::terminal::{self, fold, line};
 use crate::report::verdict::word::Word;
 use crate::report::{situations, timeline};
 
-/// Also in a log, which has no width.
-const WIDEST: usize = 80;
-
 impl Found {
     /// Returns its story, its advice, and the command that repeats it.
-    fn text(&self, log_lines: usize, width: usize, charset: Charset) -> String {
+    fn text(&self, program: &str, log_lines: usize, width: usize, charset: Charset) -> String {
         let (verdict, example) = (&self.run.verdict, one_line(&self.example()));
         let mut text = format!("\n  {example}: {}\n", one_line(&self.result()));
         match (
@@ -30,17 +27,27 @@ impl Found {
         text += "\n";
         text.extend(self.advice().iter().map(|(what, step)| line(what, step)));
         let mut text = fold(&(text + &line("fingerprint", &self.bug.fingerprint)), width);
-        let commands = ["reproduce", "from disks"]
-            .into_iter()
-            .zip(verdict.reproduce.iter().skip(1));
-        text.extend(commands.map(|(what, command)| line(what, command)));
+        let trial = crate::hosts::remote::quote(&self.trial().to_string_lossy());
+        text += &line("reproduce", &format!("{program} run {trial}"));
+        text.extend(
+            verdict
+                .reproduce
+                .get(2)
+                .map(|command| line("from disks", command)),
+        );
         text
     }
 }
 
 impl Set<'_> {
     /// The result, and the story of each bug.
-    pub(crate) fn answer(&self, doubts: &[String], width: usize, charset: Charset) -> String {
+    pub(crate) fn answer(
+        &self,
+        doubts: &[String],
+        program: &str,
+        width: usize,
+        charset: Charset,
+    ) -> String {
         let width = width.min(WIDEST);
         let mut text = format!(
             "{}  {}, {}   exit {}\n",
@@ -55,11 +62,8 @@ impl Set<'_> {
             .chain(self.caveats());
         text.extend(sentences.map(|sentence| format!("  {}\n", one_line(&sentence))));
         let mut text = fold(&text, width);
-        for (at, found) in self.found.iter().enumerate() {
-            // What fails nothing is told only if nothing else is.
-            if at == 0 || !found.word.passes() {
-                text += &found.text(if at == 0 { 3 } else { 1 }, width, charset);
-            }
+        for (at, found) in self.told().into_iter().enumerate() {
+            text += &found.text(program, if at == 0 { 3 } else { 1 }, width, charset);
         }
         let told = std::mem::take(&mut text);
         text.extend(self.found.is_empty().then_some("\n"));

@@ -5,8 +5,11 @@ use std::collections::HashMap;
 use checkers::Verdict;
 
 use super::fold;
+use crate::report::describe;
 use crate::report::escape::one_line;
+use crate::report::losses::Losses;
 use crate::report::metric::Metric;
+use crate::report::sides::Sides;
 use crate::report::table::{Charset, plain, render_within, thousands};
 use crate::report::verdict::RunVerdict;
 use crate::report::words::many;
@@ -30,11 +33,65 @@ const CAMPAIGN: [(&str, Column); 6] = [
     ("writ-\nable", writable),
 ];
 
+/// The columns of a comparison of modes. The latencies are medians.
+const MODES: [(&str, Column); 6] = [
+    ("lost\nwrites", |verdict| match Losses::of(verdict) {
+        Some(losses) => format!("✗ {}", thousands(losses.lost)),
+        None if verdict.claim(Claim::NO_LOST_WRITES).is_some() => {
+            cell(verdict, Claim::NO_LOST_WRITES, "0")
+        }
+        None => other_claims(verdict),
+    }),
+    ("lost in\nconflicts", |verdict| {
+        match verdict.section::<Sides>().and_then(|all| all.dropped) {
+            Some(0) => "✓ 0".into(),
+            Some(dropped) => format!("✗ {}", thousands(dropped.into())),
+            None => NOTHING.into(),
+        }
+    }),
+    ("stale\nreads", |verdict| {
+        cell(
+            verdict,
+            Claim::NO_STALE_READS,
+            &thousands(verdict.total(Metric::StaleReads)),
+        )
+    }),
+    ("read\nms", |verdict| {
+        verdict
+            .metric(Metric::ReadP50Us)
+            .map_or_else(|| NOTHING.into(), ms)
+    }),
+    ("write\nms", |verdict| {
+        verdict
+            .metric(Metric::WriteP50Us)
+            .map_or_else(|| NOTHING.into(), ms)
+    }),
+    ("writable,\nmajority/\nminority", writable_sides),
+];
+
+/// Returns the share of its writes that each side of a partition acknowledged. Without a partition, that is the share of the time.
+fn writable_sides(verdict: &RunVerdict) -> String {
+    let Some(sides) = verdict.section::<Sides>().and_then(|all| all.writes) else {
+        return writable(verdict);
+    };
+    let [majority, minority] = sides.map(|(acknowledged, sent)| {
+        let share = (acknowledged * 100).checked_div(sent);
+        share.map_or_else(|| NOTHING.into(), |share| share.to_string())
+    });
+    format!("{majority}/{minority} %")
+}
+
 /// The table of a campaign, a row for each run, below the name of its mode or trial. Under it, what
 /// is not as expected, and why runs are not valid or partial.
 pub(crate) fn campaign(verdicts: &[RunVerdict], width: usize, charset: Charset) -> String {
     let has = |column: &Column| verdicts.iter().any(|verdict| column(verdict) != NOTHING);
-    let columns = CAMPAIGN.iter().filter(|(_, column)| has(column));
+    let compared = verdicts
+        .iter()
+        .find(|verdict| verdict.section::<Sides>().is_some());
+    let columns = compared
+        .map_or(&CAMPAIGN[..], |_| &MODES[..])
+        .iter()
+        .filter(|(_, column)| has(column));
     let (mut head, columns): (Vec<&str>, Vec<Column>) = columns.copied().unzip();
     head.insert(0, "");
     let mut rows: Vec<Vec<String>> = Vec::new();
@@ -60,7 +117,11 @@ pub(crate) fn campaign(verdicts: &[RunVerdict], width: usize, charset: Charset) 
     }
     let mut table = render_within(&head, &rows, width, charset);
     // Rather than break a name inside a word, leave out the figures of performance.
-    for figure in CAMPAIGN[4..].iter().map(|(name, _)| name) {
+    for figure in CAMPAIGN[4..]
+        .iter()
+        .map(|(name, _)| name)
+        .filter(|_| compared.is_none())
+    {
         let mut words = rows.iter().flat_map(|row| row[0].split_whitespace());
         let is_whole = words.all(|word| table.contains(&plain(word, charset)));
         if let Some(at) = head
@@ -74,7 +135,18 @@ pub(crate) fn campaign(verdicts: &[RunVerdict], width: usize, charset: Charset) 
         }
     }
     let notes = String::from_iter(verdicts.iter().map(notes));
-    let text = format!("{table}\n{}", fold(&notes, width));
+    let title = compared.map(|run| match run.environment.mode {
+        Some(_) => format!("The modes of {}\n", one_line(&describe::system(run))),
+        None => format!(
+            "The modes of the reference nodes ({})\n",
+            run.environment.system
+        ),
+    });
+    let text = format!(
+        "{}{table}\n{}",
+        title.unwrap_or_default(),
+        fold(&notes, width)
+    );
     plain(text.strip_suffix('\n').unwrap_or(&text), charset)
 }
 

@@ -65,6 +65,10 @@ impl Section for crate::trial::checklist::Checklist {
     const NAME: &str = "checklist";
 }
 
+impl Section for crate::report::sides::Sides {
+    const NAME: &str = "sides";
+}
+
 impl Section for Layout {
     const NAME: &str = "layout";
 }

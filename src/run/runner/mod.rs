@@ -210,35 +210,8 @@ impl<'a> Runner<'a> {
         self.capacity.restrict(most);
     }
 
-    /// How many runs of this scenario it would make at a time.
-    pub(crate) fn width(&self, plan: &Scenario) -> usize {
-        if has_own_hosts(plan) {
-            self.capacity.limit()
-        } else {
-            1
-        }
-    }
-
     pub(crate) fn stop_for_safety(&mut self) {
         self.is_unsafe = true;
-    }
-
-    /// Runs these jobs before any that is supplied later. After a halt some are missing.
-    pub(crate) fn all(&mut self, jobs: Vec<Job>) -> Result<Vec<Done>, RunnerError> {
-        let places = Vec::from_iter(jobs.iter().map(|job| job.directory.clone()));
-        let position = |done: &Done| places.iter().position(|place| *place == done.job.directory);
-        self.waiting.extend(jobs);
-        while self.done.iter().filter_map(position).count() < places.len()
-            && self.advance(&mut |_, _| Ok(None))?
-        {}
-        self.board.erase();
-        let (mut own, others): (Vec<_>, Vec<_>) = self
-            .done
-            .drain(..)
-            .partition(|done| position(done).is_some());
-        self.done = others.into();
-        own.sort_by_key(position);
-        Ok(own)
     }
 
     fn close(&mut self) {

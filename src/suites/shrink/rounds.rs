@@ -1,10 +1,10 @@
 //! Smaller trials of rounds.
 
 use super::changed;
-use crate::nemesis::rounds::{Ingredient, Round};
+use crate::nemesis::rounds::{Ingredient, Missed, Round};
 use crate::trial::Scenario;
 
-fn with(plan: &Scenario, all: Vec<Round>) -> Scenario {
+pub(crate) fn with(plan: &Scenario, all: Vec<Round>) -> Scenario {
     changed(plan, |smaller| {
         if let Some(rounds) = smaller.random_rounds_mut() {
             rounds.round = all;
@@ -31,34 +31,56 @@ pub(super) fn fewer(plan: &Scenario, place: usize) -> Option<Scenario> {
     Some(with(plan, [&all[..gap.start], &all[gap.end..]].concat()))
 }
 
-/// One dimension gets its default, or a crash becomes a kill.
+/// Returns the round with only one of its parts: the fault, the procedure, the absence or the aftermath. Most bugs need only one.
+pub(crate) fn parts(round: &Round) -> Vec<Round> {
+    use Ingredient::{Aftermath, Fault, Length, Missed, On, Procedure, Thrice, Victim};
+    let parts: [fn(&Ingredient) -> bool; 4] = [
+        |one| matches!(one, Victim(_) | Fault(_) | Length(_)),
+        |one| matches!(one, Procedure(_) | On(_) | Thrice(_)),
+        |one| matches!(one, Victim(_) | Missed(_)),
+        |one| matches!(one, Victim(_) | Aftermath(_)),
+    ];
+    let parts = parts.map(|has| Vec::from_iter(round.notable().into_iter().filter(has)));
+    let parts = parts
+        .into_iter()
+        .filter(|part| !matches!(part[..], [] | [Victim(_)]));
+    Vec::from_iter(parts.map(Round::of).filter(|part| part != round))
+}
+
+/// Returns the round without each of its values in turn.
+pub(crate) fn without_each(round: &Round) -> Vec<(Ingredient, Round)> {
+    Vec::from_iter(round.notable().into_iter().map(|gone| {
+        let rest = Round::of(round.notable().into_iter().filter(|one| *one != gone));
+        (gone, Round::of(rest.notable()))
+    }))
+}
+
+/// A single round keeps only one of its parts. Otherwise one value gets its default, a node misses less, or a crash becomes a kill.
 pub(super) fn plainer(plan: &Scenario, place: usize) -> Option<Scenario> {
     let mut all = plan.random_rounds()?.round.clone();
-    let (at, round) = all
-        .iter()
-        .enumerate()
-        .flat_map(|(at, round)| {
-            let kill = round
-                .fault
-                .is_crash()
-                .then(|| Ingredient::Fault(round.fault.as_kill()));
-            let others = Round::default()
-                .values()
-                .into_iter()
-                .rev()
-                .chain(kill)
-                .map(|value| round.clone().with(value).notable());
-            others
-                .filter(|other| *other != round.notable())
-                .map(move |other| (at, other.into_iter().fold(Round::default(), Round::with)))
-        })
-        .nth(place)?;
+    let plainer = all.iter().enumerate().flat_map(|(at, round)| {
+        let parts = parts(round).into_iter().filter(|_| all.len() == 1);
+        let without = without_each(round).into_iter().rev().map(|(_, rest)| rest);
+        let kill = round.clone().with(Ingredient::Fault(round.fault.as_kill()));
+        let kill = (round.fault.is_crash() && kill != *round).then_some(kill);
+        let halves = [Missed::Election, Missed::Snapshot]
+            .map(|half| round.clone().with(Ingredient::Missed(half)));
+        let halves = halves
+            .into_iter()
+            .filter(|_| round.missed == Missed::Everything);
+        parts
+            .chain(without)
+            .chain(halves)
+            .chain(kill)
+            .map(move |other| (at, other))
+    });
+    let (at, round) = Vec::from_iter(plainer).into_iter().nth(place)?;
     all[at] = round;
     Some(with(plan, all))
 }
 
 /// None beside the main one, or only one.
-pub(super) fn fewer_workloads(plan: &Scenario, place: usize) -> Option<Scenario> {
+pub(crate) fn fewer_workloads(plan: &Scenario, place: usize) -> Option<Scenario> {
     let all = plan.each_workload();
     let kept = [&all[0], all.get(place)?];
     Some(changed(plan, |smaller| {

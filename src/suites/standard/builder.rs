@@ -160,6 +160,7 @@ impl<'a> Builder<'a> {
                 .checked(Suite::Apart.workloads())
                 .filter(|workload| *workload != main);
             let special = changing
+                .chain(rounds::of_leases(&trial))
                 .chain(apart.filter_map(|workload| rounds::apart(&self.build(&file, workload))))
                 .collect();
             trials.extend(rounds::all(&trial, special));
@@ -230,7 +231,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Builds the trial of one template and workload.
-    fn build(&self, file: &Scenario, workload: &str) -> Scenario {
+    pub(super) fn build(&self, file: &Scenario, workload: &str) -> Scenario {
         let base = self.base;
         let mut load = Load {
             workload: workload.to_owned(),

@@ -1,9 +1,13 @@
 //! The clusters on which the default run plays rounds.
 
-use crate::nemesis::rounds::Fault;
-use crate::nemesis::rounds::Procedure;
+use std::time::Duration;
+
+use crate::nemesis::rounds::{Fault, Ingredient, Length, NodeRole, Procedure, Round};
+use crate::settings::Span;
+use crate::suites::shrink::rounds::fewer_workloads;
 use crate::systems::client::Route;
 use crate::systems::description::survival::After;
+use crate::systems::workload::Objects;
 use crate::trial::Scenario;
 
 /// The name of all of them.
@@ -28,6 +32,23 @@ pub(super) fn apart(trial: &Scenario) -> Option<(String, Scenario)> {
         .without
         .push(crate::trial::rounds::THOUSANDS.to_owned());
     Some((format!("{ALL}-{}", trial.load.workload), cluster))
+}
+
+/// The cluster whose leader is paused again and again beside leases. A lease is a promise about time, which a pause tests most, and few
+/// drawn rounds have one that is long enough.
+pub(super) fn of_leases(trial: &Scenario) -> Option<(String, Scenario)> {
+    let mut workloads = trial.load.workloads();
+    let at = workloads.position(|name| Objects::of(name) == Objects::Leases)?;
+    let mut cluster = fewer_workloads(trial, at)?;
+    let rounds = cluster.random_rounds_mut()?;
+    rounds.round = vec![Round::of([
+        Ingredient::Victim(NodeRole::Leader),
+        Ingredient::Fault(Fault::Pause),
+        Ingredient::Length(Length::Noticed),
+    ])];
+    (rounds.repeat, rounds.time) = (true, Some(Span(Duration::from_secs(20))));
+    cluster.validate().ok()?;
+    Some((format!("{ALL}-leases"), cluster))
 }
 
 /// Settings are dealt and not drawn, since each kind has bugs of its own.

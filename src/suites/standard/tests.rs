@@ -567,7 +567,7 @@ fn an_old_version_that_cannot_be_had_leaves_its_upgrades_untested() {
 #[test]
 fn no_correct_mode_is_accused_under_any_workload_that_it_accepts() {
     let correct = ["raft", "sync", "semi-sync", "quorum", "lww", "merge"];
-    let mut all = modes();
+    let mut all = crate::suites::selection::modes();
     all.retain(|trial| correct.contains(&&*trial.mode) && trial.case == "leader-cut-off");
     assert_eq!(all.len(), correct.len());
     let mut plans = Vec::new();

@@ -19,7 +19,7 @@ pub(crate) const BY_CLIENT: &str = "@client";
 /// The operation by which a client program takes a step that has a name.
 const STEP: &str = "step";
 
-/// The result of `describe`; `docs/clients.md` has the fields.
+/// The result of `describe`; `docs/reference/client-protocol.md` has the fields.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Description {

@@ -142,7 +142,7 @@ impl Shared {
     }
 
     /// Whether the client has a final read for `f` that returns a node's own state.
-    pub(super) fn reads_locally(&self, f: &str) -> bool {
+    pub(in crate::systems) fn reads_locally(&self, f: &str) -> bool {
         let client = &self.options.client;
         if let Some(programs) = &self.programs {
             return client.chooses || programs.reads_locally(f);

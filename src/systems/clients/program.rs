@@ -1,4 +1,4 @@
-//! The user's client program: JSON Lines on its standard input and output. `docs/clients.md`
+//! The user's client program: JSON Lines on its standard input and output. `docs/reference/client-protocol.md`
 //! describes the protocol.
 //!
 //! A process serves as many clients as it says, and as many processes are started as that takes. An

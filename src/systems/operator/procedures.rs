@@ -57,7 +57,7 @@ impl Operator {
     }
 
     /// A digest of a node's final reads of all keys so far.
-    async fn read_replica(&self, node: &Node) -> Result<Option<String>, String> {
+    async fn read_replica(&self, node: &Node, most: usize) -> Result<Option<String>, String> {
         let f = match Objects::of(self.shared.names.workload) {
             _ if !self.shared.options.client.reads_followers() => return Ok(None),
             Objects::Registers => "final-read",
@@ -65,7 +65,7 @@ impl Operator {
             _ => return Ok(None),
         };
         let (mut link, mut digest) = (self.shared.fresh_link(None), Sha256::new());
-        for key in self.directory.notebook.keys() {
+        for key in self.directory.notebook.keys(most) {
             let request = self.shared.names.request(&Invocation {
                 node: Some(node.name.clone()),
                 ..Invocation::new(F::new(f), Some(key), Value::Nil)
@@ -205,11 +205,28 @@ impl Procedures for Operator {
                         .state(step, node)
                         .await
                         .map(|state| Some(scrub(&state))),
-                    None => self.read_replica(node).await,
+                    None => self.read_replica(node, usize::MAX).await,
                 }
             };
             read.await
                 .map_err(|why| wrong("read the replica", &node.name, why))
+        })
+    }
+
+    fn local_reads<'a>(&'a self, node: &'a Node, keys: usize) -> Job<'a, Option<String>> {
+        Box::pin(async move {
+            let client = &self.shared.options.client;
+            let is_local =
+                client.final_reads == Some(crate::systems::description::FinalReads::EachNode);
+            if !is_local
+                && !["read", "read-set"]
+                    .iter()
+                    .any(|f| self.shared.reads_locally(f))
+            {
+                return Ok(None);
+            }
+            let read = self.read_replica(node, keys).await;
+            read.map_err(|why| wrong("read the replica", &node.name, why))
         })
     }
 

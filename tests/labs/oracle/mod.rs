@@ -72,6 +72,7 @@ fn run(system: &str, trial: &str) -> Outcome {
     }
     let schism = |arguments: &[&str]| {
         Command::new(SCHISM)
+            .env("SCHISM_VERBOSE", "1")
             .args(arguments)
             .current_dir(&place.0)
             .output()

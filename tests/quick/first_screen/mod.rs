@@ -75,6 +75,42 @@ fn the_first_screen_names_the_anomaly_the_node_and_the_fault() {
     }
 }
 
+#[test]
+fn a_summary_tells_each_bug_in_fifteen_lines() {
+    let place = stored_runs();
+    place.run(
+        1,
+        "merge early-read snapshot-unsynced torn-tail wall-clock-lease",
+    );
+    let mut ci = place.command("ci");
+    let text = output(1, ci.env_remove("SCHISM_VERBOSE").env("COLUMNS", "80"));
+    let lines = Vec::from_iter(text.lines());
+    let starts = [1, 2, 3].map(|number| {
+        lines
+            .iter()
+            .position(|line| line.starts_with(&format!("{number}. ")))
+            .expect(&text)
+    });
+    assert!(
+        lines[0].contains("VIOLATED") && lines[0].contains(": 1 bug, 2 undecided"),
+        "{text}"
+    );
+    assert!(
+        starts.windows(2).all(|pair| pair[1] - pair[0] <= 15),
+        "{text}"
+    );
+    assert!(lines[starts[1]].contains("Lost write"), "{text}");
+    let is_command = |line: &str| line.contains(" run ") || line.contains(" show ");
+    assert!(
+        lines
+            .iter()
+            .all(|line| line.chars().count() <= 80 || is_command(line)),
+        "{text}"
+    );
+    let summary = std::fs::read_to_string(place.0.join("runs/latest/summary.md")).unwrap();
+    has(&summary, &[lines[starts[2]]]);
+}
+
 /// The polls of this run saw only one of its three new leaders.
 #[test]
 fn a_loss_across_interrupted_elections_is_told_by_their_chain() {

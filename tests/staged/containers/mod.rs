@@ -83,6 +83,7 @@ fn run(script: &str, name: &str) {
     python
         .envs(is_on_engine.then_some(("SCHISM_COMPOSE_ON", "engine")))
         .env("SCHISM", env!("CARGO_BIN_EXE_schism"))
+        .envs((name != "tutorial").then_some(("SCHISM_VERBOSE", "1")))
         .env("LAYERS", std::env::join_paths(&layers).unwrap());
     assert!(python.status().unwrap().success());
 }

@@ -76,6 +76,7 @@ fn run(name: &str, case: &str) {
         .envs(drivers)
         .env("LAYERS", &files)
         .env("SCHISM", env!("CARGO_BIN_EXE_schism"))
+        .env("SCHISM_VERBOSE", "1")
         .env("SCHISM_LAB_INVENTORY", lab.inventory_file());
     assert!(python.status().unwrap().success());
 }

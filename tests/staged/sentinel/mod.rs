@@ -40,6 +40,7 @@ fn count(lab: &Lab) {
     let place = Place::new("sentinel");
     let output = Command::new("sh")
         .args([DRILL, env!("CARGO_BIN_EXE_schism")])
+        .env("SCHISM_VERBOSE", "1")
         .env("SCHISM_LAB_INVENTORY", lab.inventory_file())
         .current_dir(&place.0)
         .output()

@@ -1,6 +1,6 @@
 //! The compact binary format: columns in frames, each with a checksum and compressed.
 //!
-//! The layout is in `docs/history-format.md`. In short: a magic number, then frames. A frame
+//! The layout is in `docs/reference/history-format.md`. In short: a magic number, then frames. A frame
 //! says how long it is, bears a checksum, and holds what is new to the dictionary and then the
 //! columns of some entries. A file that is still being written, or was cut off, can be read up
 //! to its last whole frame. "Line" in errors counts entries.

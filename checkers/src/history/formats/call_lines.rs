@@ -4,7 +4,7 @@
 //! `{"client":"w1","f":"write","key":"x","value":1,"start":0.10,"end":0.12,"type":"ok"}`
 //!
 //! The records are JSON objects or the rows of a table, in any order. The first ones decide what each
-//! field is. `docs/history-format.md` describes the fields. The format is only read.
+//! field is. `docs/reference/history-format.md` describes the fields. The format is only read.
 
 mod layout;
 mod objects;

@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use super::Cluster;
 use crate::hosts::health::Member;
-use crate::hosts::remote::ask_all;
+use crate::hosts::remote::{ask_all, on_all};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::rounds::{End, Load, POLL};
 use crate::nemesis::servers::Servers;
+
+/// The number of keys that each member is asked for after a round.
+const NEWEST: usize = 24;
 
 impl<B: Backend> Cluster<'_, B> {
     /// Finds out, once, whether the replicas of the healthy cluster are equal. Two versions may print their states differently.
@@ -33,6 +36,32 @@ impl<B: Backend> Cluster<'_, B> {
         is_well.then_some(()).ok_or(End::Over)
     }
 
+    /// Whether the operations so far violate a claim.
+    pub(crate) async fn shows_violation(&self) -> bool {
+        let (end, _awaited) = (
+            &self.steering.round_end,
+            self.steering.request(Load::Awaited),
+        );
+        end.is_due.set(end.is_checked.is_on());
+        self.within(self.timeout() / 12, |_| !end.is_due.is_on())
+            .await;
+        end.has_violation.is_on()
+    }
+
+    /// Whether the members return the same for the newest keys. It stands in for the step `state`.
+    async fn reads_agree(&self) -> bool {
+        let (nodes, members) = (self.hosts.nodes(), self.members.borrow().clone());
+        // The shards have different keys.
+        if self.shared.layout.groups().len() > 1 {
+            return true;
+        }
+        let read = on_all(&members, |node| {
+            self.steps.local_reads(&nodes[*node], NEWEST)
+        })
+        .await;
+        read.is_ok_and(|all| all.iter().all(|one| *one == all[0]))
+    }
+
     /// Whether all members get ready in time, and with `compares` whether their states become equal.
     async fn is_well(&self, compares: bool, timeout: Duration) -> Result<bool, End> {
         let (nodes, mut wait) = (self.hosts.nodes(), self.wait(timeout));
@@ -51,8 +80,11 @@ impl<B: Backend> Cluster<'_, B> {
                 self.results.borrow_mut().conflict = Some(pair.each_ref().map(Member::excerpt));
                 return Err(End::Over);
             }
+            let has_states = health.0.iter().any(|one| one.state.is_some());
+            let is_well = health.unready().is_empty()
+                && (!compares
+                    || health.has_equal_states() && (has_states || self.reads_agree().await));
             drop(rest);
-            let is_well = health.unready().is_empty() && (!compares || health.has_equal_states());
             if is_well || wait.expiry(self.now()).is_some() {
                 return Ok(is_well);
             }

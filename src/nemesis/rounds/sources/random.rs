@@ -35,15 +35,18 @@ impl Source for Random<'_> {
             (None, [_]) => return only(Procedure::Upgrade),
             _ => {}
         }
-        let is_late = self.begun > 0
-            && (settings.time.is_some_and(|time| progress.elapsed >= time.0)
-                || progress.elapsed / self.begun > progress.left);
-        let Some(mut round) = settings
-            .round
-            .get(self.begun as usize)
-            .filter(|_| !is_late)
-            .cloned()
-        else {
+        let (at, is_over) = match self.begun as usize {
+            begun if settings.repeat => {
+                let at = begun.checked_rem(settings.round.len())?;
+                (at, at == 0 && progress.elapsed >= settings.time())
+            }
+            begun => (
+                begun,
+                settings.time.is_some_and(|time| progress.elapsed >= time.0),
+            ),
+        };
+        let is_late = self.begun > 0 && (is_over || progress.elapsed / self.begun > progress.left);
+        let Some(mut round) = settings.round.get(at).filter(|_| !is_late).cloned() else {
             // An upgrade goes on until a round finds nothing left to do.
             let is_done =
                 std::mem::replace(&mut self.is_finishing, true) && progress.outcome.error.is_some();

@@ -60,6 +60,9 @@ impl Procedures for Steps {
     fn replica<'a>(&'a self, _: &'a Node) -> Job<'a, Option<String>> {
         done(None)
     }
+    fn local_reads<'a>(&'a self, _: &'a Node, _: usize) -> Job<'a, Option<String>> {
+        done(None)
+    }
     fn adopt(&self, _: usize) {}
     fn renew_clients(&self) {}
     fn diagnose<'a>(&'a self, _: &'a Node) -> Job<'a, ()> {

@@ -1,0 +1,419 @@
+//! The summary with which a run ends. `schism show` and `--verbose` have all the rest.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use checkers::Verdict;
+
+use super::{Found, Set, WIDEST, place};
+use crate::hosts::remote::quote;
+use crate::nemesis::effects::Kind;
+use crate::report::campaign::{self, AnyVerdict};
+use crate::report::causes::not_reproduced;
+use crate::report::html::REPORT;
+use crate::report::lines::{clip, wrap};
+use crate::report::table::Charset;
+use crate::report::verdict::word::Word;
+use crate::report::verdict::{FaultRecord, RunVerdict};
+use crate::report::windows::is_fault;
+use crate::report::words::{capital, many};
+use crate::report::{conditions, describe, terminal, timeline};
+use crate::systems::clients::left;
+use crate::trial::checklist::{State, Topic};
+use crate::trial::situation::Situations;
+
+/// A pass has at most this many lines, and so has each of the first `BUGS` bugs.
+const PASS: usize = 12;
+const BUG: usize = 15;
+pub(crate) const BUGS: usize = 3;
+
+/// What a summary needs besides the results.
+pub(crate) struct Style<'a> {
+    /// The name under which the user has called schism.
+    pub program: &'a str,
+    pub width: usize,
+    pub charset: Charset,
+    /// Returns what else is known of the bug with this fingerprint, after a blank.
+    pub state: &'a dyn Fn(&str) -> String,
+}
+
+/// Whether it is a proven fault. The kinds that only select rounds are none themselves.
+fn is_injected(record: &FaultRecord) -> bool {
+    let sources = [Kind::Crashes, Kind::Operations, Kind::Rounds];
+    is_fault(&record.fault)
+        && record.record().proven
+        && sources.iter().all(|kind| kind.row().name != record.fault)
+}
+
+fn path(path: &Path) -> String {
+    quote(&path.to_string_lossy())
+}
+
+impl Found {
+    pub(crate) fn title(&self, number: usize, style: &Style<'_>) -> Vec<String> {
+        let trials = (self.trials.len() > 1).then(|| format!("{} trials, ", self.trials.len()));
+        let (print, trials) = (&self.bug.fingerprint, trials.unwrap_or_default());
+        let title = format!(
+            "{} ({trials}fingerprint {print}){}",
+            capital(&self.name),
+            (style.state)(print)
+        );
+        clip(&format!("{number}. "), &title, style.width.min(WIDEST), 2)
+    }
+
+    /// Returns the command that shows it again, and how well that works.
+    fn reproduction(&self, program: &str) -> [String; 2] {
+        let causes = &self.bug.causes;
+        let how = match causes.variants.first().filter(|_| causes.trial.is_some()) {
+            Some(own) => format!(
+                "Reproduce it ({} of {} runs fail, {} s each):",
+                own.shown, own.runs, causes.seconds
+            ),
+            None if causes.missed > 0 => {
+                format!("It was {}. Its trial is:", not_reproduced(causes.missed))
+            }
+            None => "Run its trial again:".to_owned(),
+        };
+        [
+            format!("   {how}"),
+            format!("     {program} run {}", path(&self.trial())),
+        ]
+    }
+
+    fn block(&self, number: usize, style: &Style<'_>) -> Vec<String> {
+        let (width, verdict) = (style.width.min(WIDEST), &self.run.verdict);
+        let sentence = |text: &str, most| clip("   ", text, width, most);
+        let gist = match (&self.account, &self.bug.line) {
+            (Some(account), Some(line)) if account.is_crash => {
+                format!("{} It logged: {line}", account.gist)
+            }
+            (Some(account), _) => account.gist.clone(),
+            (None, _) => self.result(),
+        };
+        let mut head = [self.title(number, style), sentence(&gist, 4)].concat();
+        let mut advice = self.advice();
+        let cause = advice.iter().position(|(label, _)| *label == "cause");
+        head.extend(cause.into_iter().flat_map(|at| sentence(&advice[at].1, 2)));
+        advice.retain(|(label, _)| !["cause", "measured", "model"].contains(label));
+        advice.sort_by_key(|(label, _)| *label == "unsynced");
+        // A line of a system file is of no use unless it is whole.
+        let is_whole = |label: &str| label.starts_with("if ");
+        let advice = advice
+            .iter()
+            .enumerate()
+            .filter(|(at, (label, _))| *at == 0 || is_whole(label));
+        let mut tail = Vec::from_iter(advice.flat_map(|(_, (label, text))| {
+            sentence(
+                &format!("{}: {text}", capital(label)),
+                if is_whole(label) { BUG } else { 3 },
+            )
+        }));
+        tail.extend(self.reproduction(style.program));
+        let room = (BUG - 1).saturating_sub(head.len() + tail.len()).max(3);
+        let events = match (
+            &self.account,
+            self.bug.findings.first().and_then(|id| verdict.finding(id)),
+        ) {
+            (Some(account), _) => account.events(&self.run, width, room),
+            (None, Some(finding)) => {
+                let bars = timeline::recorded_bars(&self.run, finding);
+                let proof = terminal::describe(verdict, finding, &bars, width - 3, style.charset);
+                let lines = proof
+                    .lines()
+                    .filter(|line| !line.trim().is_empty())
+                    .take(room);
+                lines.flat_map(|line| sentence(line, 1)).collect()
+            }
+            (None, None) => Vec::new(),
+        };
+        let gap =
+            Vec::from_iter((!events.is_empty() && events.len() + 2 <= room).then(String::new));
+        head.truncate((BUG - 1).saturating_sub(events.len() + tail.len()).max(2));
+        [vec![String::new()], head, gap.clone(), events, gap, tail].concat()
+    }
+}
+
+impl Set<'_> {
+    /// Returns the bugs that decide the result. One that fails nothing is told only if there is no other.
+    pub(crate) fn told(&self) -> Vec<&Found> {
+        let all = self.found.iter().enumerate();
+        Vec::from_iter(
+            all.filter(|(at, found)| *at == 0 || !found.word.passes())
+                .map(|(_, found)| found),
+        )
+    }
+
+    /// Returns the whole verdicts, since the rows of a campaign lack their faults.
+    fn whole_runs(&self) -> Vec<RunVerdict> {
+        Vec::from_iter(self.runs.iter().map(|row| {
+            match campaign::read(&place(&self.directory, row)) {
+                Ok(AnyVerdict::Run(run)) => *run,
+                _ => row.clone(),
+            }
+        }))
+    }
+
+    /// Returns the sentences below the headline.
+    fn outcome(&self, runs: &[RunVerdict]) -> String {
+        let first = &self.rows[0];
+        let result = match self.word {
+            Word::Held => {
+                let operations: i64 = runs.iter().map(RunVerdict::operations).sum();
+                let faults = runs.iter().flat_map(|run| &run.faults);
+                let faults = faults.filter(|one| is_injected(one)).count();
+                format!(
+                    "No promise was broken in {} and {}.",
+                    many(operations, "operation"),
+                    many(faults, "fault")
+                )
+            }
+            _ if !self.found.is_empty() => self.found[0].result(),
+            _ if self.rows.len() > 1 || first.word.passes() => self.headline(),
+            _ => {
+                let why =
+                    Some(first.remark()).filter(|why| !why.is_empty() && !first.word.is_untested());
+                describe::result(first.run)
+                    + &String::from_iter(why.map(|why| format!(" {}.", capital(&why))))
+            }
+        };
+        let of_found = self
+            .found
+            .first()
+            .map_or(first.run, |found| &found.run.verdict);
+        let mut remarks = conditions::remarks(of_found);
+        remarks.retain(|remark| !result.contains(&remark[1..]));
+        [vec![result], remarks].concat().join(" ")
+    }
+
+    /// Returns what was tested and what was not, each with its label.
+    fn coverage(&self, runs: &[RunVerdict], doubts: &[String]) -> Vec<(&'static str, String)> {
+        let listed = |names: BTreeSet<&str>| Vec::from_iter(names).join(", ");
+        let entries = |has: &dyn Fn(State, Topic) -> bool| {
+            let all = self.checklist.entries.iter();
+            listed(
+                all.filter(|one| has(one.state, one.item.kind))
+                    .map(|one| &*one.item.name)
+                    .collect(),
+            )
+        };
+        let claims = |verdict| {
+            let all = runs.iter().flat_map(|run| &run.claims);
+            BTreeSet::from_iter(
+                all.filter(|one| one.verdict == verdict)
+                    .map(|one| &*one.claim),
+            )
+        };
+        let (held, violated) = (claims(Verdict::Held), claims(Verdict::Violated));
+        let faults = runs.iter().flat_map(|run| &run.faults);
+        let faults = faults.filter(|one| is_injected(one));
+        let mut left = vec![
+            entries(&|state, topic| {
+                matches!(state, State::Waived | State::Skipped) && topic != Topic::Node
+            }),
+            listed(&(&claims(Verdict::Undecided) - &held) - &violated),
+        ];
+        left.extend((self.planned > runs.len()).then(|| {
+            format!(
+                "{} that a longer --time would add",
+                many(self.planned - runs.len(), "trial")
+            )
+        }));
+        left.retain(|words| !words.is_empty());
+        let allowed = self
+            .rows
+            .iter()
+            .filter_map(|row| Some((&row.name, describe::harms(row.run, row.run.violations().1)?)));
+        let allowed = allowed.min().map(|(trial, harm)| match self.rows.len() {
+            1 => harm,
+            _ => format!("{harm}, in {trial}"),
+        });
+        let mut notes = doubts.to_vec();
+        notes.extend(self.situations.as_ref().and_then(Situations::caveat));
+        notes.extend(
+            self.assumption()
+                .map(|_| "The system file states no claims, so these were assumed.".to_owned()),
+        );
+        notes.extend(BTreeSet::from_iter(
+            runs.iter().flat_map(|run| run.exposure().workarounds),
+        ));
+        let all = [
+            ("Allowed", allowed.unwrap_or_default()),
+            ("Checked", listed(&held - &violated)),
+            ("Faults", listed(faults.map(|one| &*one.fault).collect())),
+            (
+                "Procedures",
+                entries(&|state, topic| (state, topic) == (State::Checked, Topic::Procedure)),
+            ),
+            ("Not tested", left.join("; ")),
+            ("Note", notes.join(" ")),
+        ];
+        all.into_iter()
+            .filter(|(_, text)| !text.is_empty())
+            .collect()
+    }
+
+    /// Returns the same for a page, with the options that all runs had.
+    pub(crate) fn tested(&self) -> Vec<(&'static str, String)> {
+        let runs = self.whole_runs();
+        let options = runs[0]
+            .environment
+            .configuration
+            .as_object()
+            .into_iter()
+            .flatten();
+        let common = options.filter(|(name, value)| {
+            *value != ""
+                && runs
+                    .iter()
+                    .all(|run| run.environment.configuration[name] == **value)
+        });
+        let words =
+            common.map(|(name, value)| format!("{name}={}", value.to_string().trim_matches('"')));
+        // A path is of no use to a reader elsewhere.
+        let options = words
+            .filter(|word| !word.contains("=/"))
+            .reduce(|all, one| format!("{all}, {one}"));
+        let mut all = self.coverage(&runs, &[]);
+        all.extend(options.map(|options| ("Options", options)));
+        all
+    }
+
+    /// Returns the lines that say what to do about a result without a verdict.
+    fn open_points(&self) -> Vec<(&'static str, String)> {
+        let failing = self
+            .rows
+            .iter()
+            .skip(1)
+            .filter(|row| !row.word.passes() && row.finding.is_none());
+        let trials = failing
+            .take(BUGS)
+            .map(|row| ("Also", format!("{}: {}", row.name, row.remark())));
+        let open = self
+            .checklist
+            .lines()
+            .into_iter()
+            .filter(|(state, _)| *state == State::Open);
+        let remedies = self
+            .remedies()
+            .into_iter()
+            .map(|(_, text)| ("To decide", text));
+        trials
+            .chain(open.map(|(_, text)| ("Not tested", text)))
+            .chain(remedies)
+            .collect()
+    }
+
+    /// Returns the first line.
+    pub(crate) fn title(&self) -> String {
+        let extent = match (self.word, self.rows.len()) {
+            (Word::Violated, _) if !self.found.is_empty() => {
+                let bugs = self
+                    .told()
+                    .iter()
+                    .filter(|found| found.word == Word::Violated)
+                    .count();
+                let others = Some(self.told().len() - bugs).filter(|count| *count > 0);
+                format!(
+                    ": {}{}",
+                    many(bugs, "bug"),
+                    String::from_iter(others.map(|count| format!(", {count} undecided")))
+                )
+            }
+            (_, 1) if self.planned <= 1 => format!(", {}", self.rows[0].name),
+            _ => format!(", {}", self.share()),
+        };
+        format!(
+            "{}  {}{extent}   exit {}",
+            self.word.as_str(),
+            self.product(),
+            self.code
+        )
+    }
+
+    /// Returns the summary, without its first line and its last two. `doubts` are those of the first contact.
+    pub(crate) fn body(&self, doubts: &[String], style: &Style<'_>) -> Vec<String> {
+        let width = style.width.min(WIDEST);
+        let labelled = |(label, text): &(&str, String), most| {
+            clip(&format!("  {label:<12}"), text, width, most)
+        };
+        let (runs, mut lines) = (self.whole_runs(), Vec::new());
+        if self.word != Word::Violated || self.found.is_empty() {
+            lines = clip(
+                "  ",
+                &self.outcome(&runs),
+                width,
+                if self.code == 0 { 3 } else { BUG },
+            );
+        }
+        // A bug that passes is the point of a single trial, but only a remark on a whole system.
+        if self.code != 0 || self.rows.len() == 1 && !self.found.is_empty() {
+            let blocks = self.told().into_iter().take(BUGS).zip(1..);
+            lines.extend(blocks.flat_map(|(found, number)| found.block(number, style)));
+        } else {
+            let all = self.coverage(&runs, doubts);
+            let mut spare = (PASS - 3).saturating_sub(lines.len() + all.len());
+            let mut blocks = Vec::from_iter(all.iter().rev().map(|one| {
+                let block = labelled(one, 1 + spare.min(2));
+                spare -= block.len() - 1;
+                block
+            }));
+            blocks.extend((spare > 0).then(|| vec![String::new()]));
+            lines.extend(blocks.into_iter().rev().flatten());
+        }
+        if !self.word.passes() && self.word != Word::Violated {
+            lines.extend(self.open_points().iter().flat_map(|one| labelled(one, BUG)));
+        }
+        // Test data that is left on the user's system must not go unnoticed.
+        let places = self.runs.iter().map(|run| place(&self.directory, run));
+        let notes = places.flat_map(|place| left::notes(&place, &style.program, &path(&place)));
+        lines.extend(notes.flat_map(|note| labelled(&("Note", note), BUG)));
+        lines
+    }
+
+    /// Returns the last lines. `missing` says why runs are missing.
+    pub(crate) fn links(&self, missing: Option<&str>, style: &Style<'_>) -> Vec<String> {
+        let mut lines = Vec::from_iter((self.code != 0).then(String::new));
+        lines.extend(
+            missing
+                .into_iter()
+                .flat_map(|why| clip("  Missing     ", why, style.width.min(WIDEST), BUG)),
+        );
+        let page = self.directory.join(REPORT);
+        lines.extend(
+            page.exists()
+                .then(|| format!("  Report      {}", path(&page))),
+        );
+        let label = if self.told().len() > BUGS {
+            "All bugs"
+        } else {
+            "Details"
+        };
+        lines.push(format!(
+            "  {label:<12}{} show {}",
+            style.program,
+            path(&self.directory)
+        ));
+        lines
+    }
+
+    /// Returns the whole summary.
+    pub(crate) fn brief(
+        &self,
+        doubts: &[String],
+        missing: Option<&str>,
+        style: &Style<'_>,
+    ) -> String {
+        let title = wrap(
+            &crate::report::escape::one_line(&self.title()),
+            "  ",
+            style.width.min(WIDEST),
+        );
+        [
+            vec![title],
+            self.body(doubts, style),
+            self.links(missing, style),
+        ]
+        .concat()
+        .join("\n")
+    }
+}
