@@ -42,7 +42,7 @@ impl Builder<'_> {
         let mut related = String::new();
         if let Some(image) = recipe.container() {
             (self.progress)(&format!("unpacking {image}"));
-            return crate::hosts::oci::unpack(image, self.files)
+            return crate::hosts::oci::unpack(image, self.files, &self.cache.join(super::POOL))
                 .map(|()| related)
                 .map_err(|error| ImageError::step(format!("unpack {image}"), error));
         }

@@ -25,6 +25,7 @@ mod tool;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -257,6 +258,12 @@ const RECIPE: &str = "recipe.toml";
 const FILES: &str = "files";
 /// The directory of the layers with the user's own files and container images. All other layers hold only downloads, so CI can cache them.
 const OWN: &str = "own";
+/// The files of all container images, each once. Their layers have hard links to them.
+const POOL: &str = "own/pool";
+/// Beyond so many container images, or so many bytes of them, those that were unused for longest are removed.
+const MOST_IMAGES: (usize, u64) = (40, 8 << 30);
+/// A run may still need an image that was used so recently.
+const IN_USE: Duration = Duration::from_secs(6 * 3600);
 
 /// The layers of this machine, in a directory of their own.
 #[derive(Clone, Debug)]
@@ -366,7 +373,37 @@ impl Images {
         fs::write(stage.join(RECIPE), text).map_err(failed)?;
         remove(&place).map_err(failed)?;
         fs::rename(&stage, &place).map_err(failed)?;
+        if recipe.container().is_some() {
+            self.bound_containers(MOST_IMAGES, IN_USE)?;
+        }
         Ok(layer(&place))
+    }
+
+    pub(super) fn bound_containers(
+        &self,
+        (count, bytes): (usize, u64),
+        in_use: Duration,
+    ) -> Result<(), ImageError> {
+        let mut all = self.list()?;
+        all.retain(|layer| layer.recipe.container().is_some());
+        all.sort_by_key(|layer| layer.unused);
+        while (self.sweep_pool() > bytes || all.len() > count)
+            && let Some(oldest) = all.pop_if(|layer| layer.unused >= in_use)
+        {
+            remove(&oldest.place)
+                .map_err(|error| ImageError::step("remove an old image", error))?;
+        }
+        Ok(())
+    }
+
+    /// Removes the files that no layer has any more, and returns the bytes of the others.
+    fn sweep_pool(&self) -> u64 {
+        let pool = self.directory.join(POOL);
+        let files = fs::read_dir(&pool).into_iter().flatten().flatten();
+        files
+            .filter(|file| file.metadata().is_ok_and(|about| about.nlink() == 1))
+            .for_each(|file| drop(fs::remove_file(file.path())));
+        size(&pool)
     }
 
     /// Only a build finds out which packages of the machine matter, and notes them in this file.
@@ -511,6 +548,7 @@ impl Images {
         for rest in ["unfinished", "wheels", "apt", "conda", "tools", "systems"] {
             remove(&self.directory.join(rest)).map_err(failed)?;
         }
+        self.sweep_pool();
         Ok(gone)
     }
 }

@@ -10,7 +10,7 @@ mod tree;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
@@ -18,7 +18,7 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Data;
 
-pub(crate) use self::source::{Source, located};
+pub(crate) use self::source::{Source, located, normalized};
 pub(crate) use self::tree::{Entry, Kind, Root, Tree};
 use crate::hosts::docker::project::short_hash;
 use crate::hosts::image::Recipe;
@@ -178,15 +178,19 @@ pub(crate) fn config(root: &Path, image: &str) -> io::Result<Data> {
     )?)?)
 }
 
-/// Fills a layer with an image.
-pub(crate) fn unpack(image: &str, layer: &Path) -> io::Result<()> {
+/// Fills a layer with an image. Its files are hard links to those in the `pool`, so equal files of all images are stored once.
+pub(crate) fn unpack(image: &str, layer: &Path, pool: &Path) -> io::Result<()> {
     let (to, work) = (place(layer, image), tempfile::tempdir_in(layer)?);
     // Any user of a host must be able to read its files, and no other user of this machine.
     fs::set_permissions(layer, fs::Permissions::from_mode(0o700))?;
     fs::create_dir_all(&to)?;
+    fs::DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(pool)?;
     let (opened, mut tree) = (
         Source::find(image)?.open(work.path())?,
-        tree::Builder::new(work.path()),
+        tree::Builder::new(work.path(), pool),
     );
     opened.each_layer(|layer| tree.apply(layer))?;
     fs::write(

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use oci_spec::distribution::Reference;
 use serde_json::Value as Data;
 use sha2::{Digest, Sha256};
 
@@ -59,11 +60,10 @@ pub(crate) fn located(image: &str, directory: &Path) -> String {
     }
 }
 
-/// Without what engines add to a name.
-fn short(name: &str) -> &str {
-    let name = name.split_once("/library/").map_or(name, |(_, own)| own);
-    name.trim_start_matches("localhost/")
-        .trim_end_matches(":latest")
+/// With the registry and the tag that engines add to a name. Podman calls its own store `localhost`.
+pub(crate) fn normalized(name: &str) -> String {
+    let reference = name.trim_start_matches("localhost/").parse::<Reference>();
+    reference.map_or(name.to_owned(), |reference| reference.whole())
 }
 
 fn printed(program: &str, words: &[&str]) -> io::Result<String> {
@@ -100,7 +100,11 @@ impl Source {
             if listed
                 .map_err(|why| invalid(format!("{SEARCHED} names {}: {why}", path.display())))?
                 .iter()
-                .any(|(names, _)| names.iter().any(|name| short(name) == short(image)))
+                .any(|(names, _)| {
+                    names
+                        .iter()
+                        .any(|name| normalized(name) == normalized(image))
+                })
             {
                 return Ok(Self::Stored(path, Some(image.to_owned())));
             }
@@ -272,13 +276,13 @@ impl Blob {
     }
 }
 
-struct Hashed<R> {
+pub(super) struct Hashed<R> {
     inner: R,
-    hash: Sha256,
+    pub hash: Sha256,
     size: u64,
 }
 
-fn hashed<R>(inner: R) -> Hashed<R> {
+pub(super) fn hashed<R>(inner: R) -> Hashed<R> {
     Hashed {
         inner,
         hash: Sha256::new(),
@@ -421,7 +425,7 @@ impl Store {
     fn choose(&self, wanted: Option<&str>) -> io::Result<Data> {
         let all = self.list()?;
         let is = |name: &String, wanted: &str| {
-            short(name) == short(wanted) || name.ends_with(&format!(":{wanted}"))
+            normalized(name) == normalized(wanted) || name.ends_with(&format!(":{wanted}"))
         };
         match Vec::from_iter(all.iter().filter(|(names, _)| {
             wanted.is_none_or(|wanted| names.iter().any(|name| is(name, wanted)))

@@ -1,5 +1,6 @@
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -56,7 +57,7 @@ fn layout(place: &Path, layers: &[&[&str]]) {
 
 fn files(image: &Path) -> io::Result<Vec<String>> {
     let (to, image) = (tempfile::tempdir().unwrap(), image.to_str().unwrap());
-    unpack(image, to.path())?;
+    unpack(image, to.path(), &to.path().join("pool"))?;
     let mut tree: Tree = serde_json::from_slice(&fs::read(place(to.path(), image).join(TREE))?)?;
     tree.0
         .retain(|_, entry| matches!(entry.kind, Kind::File(_)));
@@ -154,7 +155,7 @@ fn links_lead_into_the_image_also_when_they_are_followed_from_outside() {
     ];
     layout(image.path(), &[&["real/file"], &links]);
     let image = image.path().to_str().unwrap();
-    unpack(image, layer.path()).unwrap();
+    unpack(image, layer.path(), &layer.path().join("pool")).unwrap();
     let root = place(&layer.path().canonicalize().unwrap(), image).join(FILES);
     for link in ["up", "absolute", "inner", "real/chain"] {
         assert_eq!(root.join(link).canonicalize().unwrap(), root.join("real"));
@@ -211,4 +212,37 @@ fn an_entry_point_of_its_own_drops_the_command_of_the_image() {
         ],
         ["enter serve", "enter own", "own"]
     );
+}
+
+#[test]
+fn the_cache_holds_a_file_once_and_drops_the_oldest_images() {
+    let [cache, old, new] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let images = crate::hosts::image::Images::new(cache.path().to_owned());
+    for (place, edit) in [(&old, "old"), (&new, "new")] {
+        layout(place.path(), &[&["base"], &[edit]]);
+        let recipe = Recipe::of_container(place.path().to_str().unwrap());
+        images.provide(&recipe, &mut |_| {}).unwrap();
+    }
+    let stored = || fs::read_dir(cache.path().join("own/pool")).unwrap().count();
+    assert_eq!(stored(), 3);
+    images
+        .bound_containers((1, u64::MAX), Duration::MAX)
+        .unwrap();
+    assert_eq!(stored(), 3, "both may be in use");
+    images
+        .bound_containers((1, u64::MAX), Duration::ZERO)
+        .unwrap();
+    assert_eq!((stored(), images.list().unwrap().len()), (2, 1));
+}
+
+#[test]
+fn a_name_has_several_spellings() {
+    for (one, other, is_same) in [
+        ("redis", "docker.io/library/redis:latest", true),
+        ("bitnami/redis:7", "docker.io/bitnami/redis:7", true),
+        ("mine:1", "localhost/mine:1", true),
+        ("redis:7", "example.test/library/redis:7", false),
+    ] {
+        assert_eq!(normalized(one) == normalized(other), is_same, "{other}");
+    }
 }

@@ -3,18 +3,20 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
+use sha2::Digest;
 use tar::EntryType;
 
-use super::source::{MOST_BYTES, invalid};
+use super::source::{MOST_BYTES, hashed, invalid};
 
 const MOST_ENTRIES: usize = 2_000_000;
 /// As in Linux.
 const MOST_LINKS: usize = 40;
+const MOST_NAMES: u64 = 10_000;
 const LONGEST_PATH: usize = 4096;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,15 +125,18 @@ pub(super) struct Builder {
     tree: Tree,
     /// Has the contents, by number.
     work: PathBuf,
+    /// Has the files of all images, by their digests.
+    pool: PathBuf,
     count: usize,
     bytes: u64,
 }
 
 impl Builder {
-    pub(super) fn new(work: &Path) -> Self {
+    pub(super) fn new(work: &Path, pool: &Path) -> Self {
         Self {
             tree: Tree::default(),
             work: work.to_owned(),
+            pool: pool.to_owned(),
             count: 0,
             bytes: 0,
         }
@@ -214,18 +219,26 @@ impl Builder {
                 }));
             }
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                let mut file = File::create(self.work.join(self.count.to_string()))?;
-                let size = io::copy(entry, &mut file)?;
-                file.set_permissions(Permissions::from_mode(if header.mode()? & 0o111 == 0 {
+                let own = self.work.join(self.count.to_string());
+                let (mut file, mut content) = (File::create(&own)?, hashed(entry));
+                let size = io::copy(&mut content, &mut file)?;
+                let mode = if header.mode()? & 0o111 == 0 {
                     0o644
                 } else {
                     0o755
-                }))?;
+                };
+                file.set_permissions(Permissions::from_mode(mode))?;
                 // Python and Java compare it with that in their caches.
-                file.set_modified(
-                    SystemTime::UNIX_EPOCH
-                        + Duration::from_secs(header.mtime().unwrap_or(0).min(u32::MAX.into())),
-                )?;
+                let time = header.mtime().unwrap_or(0).min(u32::MAX.into());
+                file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_secs(time))?;
+                let digest = hex::encode(content.hash.finalize());
+                let pooled = self.pool.join(format!("{digest}-{mode:o}-{time}"));
+                // A file system limits the links to one file.
+                match pooled.metadata() {
+                    Ok(about) if about.nlink() > MOST_NAMES => {}
+                    Ok(_) => fs::remove_file(&own).and_then(|()| fs::hard_link(pooled, own))?,
+                    Err(_) => fs::hard_link(own, pooled)?,
+                }
                 Kind::File(size)
             }
             _ => return Ok(None),
