@@ -30,6 +30,10 @@ pub(crate) struct Workload {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<serde_json::Value>")]
     pub in_lab: Vec<Service>,
+    /// Set by schism: what its runs do otherwise than `docker compose up`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<serde_json::Value>")]
+    pub differences: Vec<Difference>,
     /// The name of its project, if that is attached.
     pub project: Option<String>,
     /// The StatefulSet whose pods are the nodes.
@@ -65,6 +69,24 @@ pub(crate) struct Service {
     pub port: Option<u16>,
     /// The database on it, if that is not the one under test.
     pub untested: Option<String>,
+}
+
+/// Something that a run does otherwise than `docker compose up`. Its verdict names that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) struct Difference {
+    pub text: String,
+    /// Whether it leaves a pass undecided.
+    pub may_hide_loss: bool,
+}
+
+impl Difference {
+    pub(crate) fn new(text: String) -> Self {
+        Self {
+            text,
+            may_hide_loss: false,
+        }
+    }
 }
 
 /// The exit status of a container that got SIGKILL.

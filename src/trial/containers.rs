@@ -63,6 +63,17 @@ impl Scenario {
         docker::open(nodes, &opening).await
     }
 
+    /// What its runs do otherwise than `docker compose up`: either what may hide a loss, or the rest.
+    pub(super) fn differences(&self, may_hide_loss: bool) -> impl Iterator<Item = String> {
+        let all = self
+            .system
+            .described()
+            .into_iter()
+            .flat_map(SystemFile::differences);
+        all.filter(move |one| one.may_hide_loss == may_hide_loss)
+            .map(|one| one.text.clone())
+    }
+
     /// The role of each container, if runs start them.
     pub(crate) fn project(&self) -> Option<String> {
         let system = self.system.described()?;
@@ -133,6 +144,12 @@ impl Scenario {
         if !untested.is_empty() {
             lines.push(format!("  {:<12} {}", "not tested", untested.join(", ")));
         }
+        lines.extend(
+            system
+                .differences()
+                .iter()
+                .map(|one| format!("  {:<12} {}", "difference", one.text)),
+        );
         Some(lines.join("\n"))
     }
 }

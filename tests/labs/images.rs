@@ -10,7 +10,7 @@ const COMPOSE: &str = r#"
 x-store: &store
   image: images:1
   command: ["${BUG}"]
-  healthcheck: { test: [CMD, python3, -c, "import socket; socket.create_connection(('localhost', 7000))"] }
+  healthcheck: { test: [CMD, python3, -c, "import socket; socket.create_connection(('localhost', 7000))"], interval: 1s, retries: 60 }
 services:
   first: { <<: *store, volumes: ["./mine:/data"], networks: { own: { ipv4_address: 172.29.0.9 } } }
   job:

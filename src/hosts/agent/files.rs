@@ -13,7 +13,7 @@ use crate::hosts::remote::{Command, quote};
 use crate::hosts::{DbError, Node};
 
 /// Exists while a node is watched, also if its tracer has died.
-const WATCHING: &str = "/run/schism-agent/watching";
+pub(super) const WATCHING: &str = "/run/schism-agent/watching";
 pub(crate) const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 /// Has another id at each read.
 pub(crate) const FRESH_ID: &str = "/proc/sys/kernel/random/uuid";
@@ -213,6 +213,8 @@ pub(super) struct Scope {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Order {
     Watch(Scope),
+    /// Adds to [`Scope::ignored`].
+    Ignore(Vec<String>),
     /// Traces a process and all that it starts. What a step starts is a server only once the step has ended.
     Follow {
         process: i32,

@@ -71,7 +71,7 @@ fn contents(name: &str, entry: &Data) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 /// The small files below a path. Links inside it are not followed, since a container sees only their text.
-fn read_all(top: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+pub(super) fn read_all(top: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let (mut open, mut all) = (vec![top.to_owned()], Vec::new());
     while let Some(path) = open.pop() {
         open.extend(isolate::mounts::entries(&path).filter(|inner| !inner.is_symlink()));

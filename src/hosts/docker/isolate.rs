@@ -5,7 +5,7 @@
 
 pub(super) mod mounts;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde_json::{Map, Value as Data, json};
@@ -185,7 +185,7 @@ pub(super) fn isolated(model: &Data, volumes: &Volumes, place: &Place<'_>) -> Re
             .cloned()
             .unwrap_or_default();
         mounts.replace(&unit.service, &mut service)?;
-        let aliases = aliases(model, unit, place.original);
+        let names = names_by_network(model, unit, place.original);
         follow_units(&mut service, &units);
         for key in [
             "container_name",
@@ -212,7 +212,11 @@ pub(super) fn isolated(model: &Data, volumes: &Volumes, place: &Place<'_>) -> Re
             service.remove("network_mode");
         }
         if !service.contains_key("network_mode") {
-            name_on_networks(&mut service, &aliases);
+            let mut own = networks(&model["services"][&unit.service]);
+            for (network, names) in names {
+                own[&network]["aliases"] = json!(names);
+            }
+            service.insert("networks".into(), own.into());
         }
         if unit.can_be_node {
             let mut own = json!({
@@ -264,7 +268,7 @@ pub(super) fn isolated(model: &Data, volumes: &Volumes, place: &Place<'_>) -> Re
 }
 
 /// The names by which the others know a container.
-pub(super) fn aliases(model: &Data, unit: &Unit, project: &str) -> Vec<String> {
+fn aliases(model: &Data, unit: &Unit, project: &str) -> Vec<String> {
     let Unit {
         service, number, ..
     } = unit;
@@ -285,20 +289,37 @@ pub(super) fn aliases(model: &Data, unit: &Unit, project: &str) -> Vec<String> {
     )
 }
 
-fn name_on_networks(service: &mut Map<String, Data>, aliases: &[String]) {
-    let mut networks = match service.remove("networks") {
-        Some(Data::Object(networks)) if !networks.is_empty() => networks,
-        _ => Map::from_iter([("default".to_owned(), Data::Null)]),
-    };
-    for network in networks.values_mut() {
-        let all = std::collections::BTreeSet::from_iter(
-            texts(&network["aliases"])
-                .map(str::to_owned)
-                .chain(aliases.iter().cloned()),
-        );
-        network["aliases"] = json!(all);
-    }
-    service.insert("networks".into(), networks.into());
+/// Those of a service, or of the whole file.
+pub(super) fn networks(of: &Data) -> Map<String, Data> {
+    let named = of["networks"].as_object().filter(|all| !all.is_empty());
+    named
+        .cloned()
+        .unwrap_or_else(|| Map::from_iter([("default".to_owned(), Data::Null)]))
+}
+
+/// The names of a container on each of its networks. An engine also resolves each as `NAME.NETWORK`.
+pub(super) fn names_by_network(
+    model: &Data,
+    unit: &Unit,
+    project: &str,
+) -> BTreeMap<String, Vec<String>> {
+    let all = networks(&model["services"][&unit.service])
+        .into_iter()
+        .map(|(key, own)| {
+            let network = &model["networks"][&key];
+            let usual = if network["external"] == true {
+                key.clone()
+            } else {
+                format!("{project}_{key}")
+            };
+            let suffix = network["name"].as_str().unwrap_or(&usual);
+            let aliases = texts(&own["aliases"]).map(str::to_owned);
+            let plain = BTreeSet::from_iter(aliases.chain(self::aliases(model, unit, project)));
+            let qualified = plain.iter().map(|name| format!("{name}.{suffix}"));
+            let names = plain.iter().cloned().chain(qualified).collect();
+            (key, names)
+        });
+    all.collect()
 }
 
 /// Has what names a service name its containers.
@@ -396,12 +417,23 @@ volumes: {kept: {external: true, name: theirs}}",
         let project = isolated(&model, &Volumes::new(), &place).unwrap();
         let services = &project["services"];
         assert!(
-            !project.to_string().contains("theirs") && !project.to_string().contains("ports"),
+            !project.to_string().contains("\"theirs") && !project.to_string().contains("ports"),
             "{project}"
         );
         assert_eq!(
             services[holder("db")]["networks"]["outer"]["aliases"],
-            json!(["db", "first", "mine", "shop-db-1", "shop_db_1"])
+            json!([
+                "db",
+                "first",
+                "mine",
+                "shop-db-1",
+                "shop_db_1",
+                "db.theirs",
+                "first.theirs",
+                "mine.theirs",
+                "shop-db-1.theirs",
+                "shop_db_1.theirs"
+            ])
         );
         assert_eq!(services[holder("db")]["dns"], json!(["127.0.0.1"]));
         assert_eq!(

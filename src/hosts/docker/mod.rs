@@ -4,9 +4,11 @@
 //! `project` starts and removes that. A [`Container`] is a node during a run, in such a project or in one that was
 //! there before. Its network faults are the work of a `sidecar`.
 
+mod build;
 pub(crate) mod compose;
 mod container;
 pub(crate) mod credentials;
+mod differences;
 pub(crate) mod engine;
 mod events;
 mod fleet;

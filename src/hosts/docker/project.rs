@@ -8,7 +8,7 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use serde_json::{Value as Data, json};
+use serde_json::Value as Data;
 use sha2::{Digest, Sha256};
 
 use super::engine::{self, Inspected};
@@ -17,7 +17,8 @@ use super::guardian::Guardian;
 pub(crate) use super::isolate::Unit;
 use super::isolate::{self, LABEL, Place, Volumes};
 use super::waiting::Waiting;
-use super::{compose, sidecar};
+use super::{build, compose, differences, sidecar};
+use crate::hosts::containers::Difference;
 use crate::hosts::footprint::nonce;
 
 /// How long the services may take to become healthy, and the jobs to end.
@@ -64,49 +65,27 @@ impl File {
         self.model["services"].as_object_mut().into_iter().flatten()
     }
 
-    /// Builds images under tags of schism, so that the user's tags stay as they are.
     fn build(&mut self) -> Result<(), String> {
         let prefix = format!(
             "schism-build-{}",
             short_hash(self.path.as_os_str().as_encoded_bytes())
         );
-        let (mut built, mut tags) = (serde_json::Map::new(), BTreeMap::new());
-        for (name, service) in self
-            .services()
-            .filter(|(_, service)| !service["build"].is_null())
-        {
-            let tag = format!("{prefix}-{}", name.to_lowercase());
-            tags.extend(
-                service["image"]
-                    .as_str()
-                    .map(|own| (own.to_owned(), tag.clone())),
-            );
-            service["image"] = tag.into();
-            service["build"]
-                .as_object_mut()
-                .map(|build| build.remove("tags"));
-            let mut own = service.as_object().cloned().unwrap_or_default();
-            own.retain(|key, _| ["build", "image", "platform"].contains(&key.as_str()));
-            built.insert(name.clone(), own.into());
-        }
-        for (_, service) in self.services() {
-            if let Some(tag) = service["image"].as_str().and_then(|own| tags.get(own)) {
-                service["image"] = tag.clone().into();
-            }
-        }
-        if built.is_empty() {
-            return Ok(());
-        }
+        let project = name(&self.path, &self.model);
+        let (model, builds) = build::plan(&mut self.model, &project, &prefix);
         let mut waiting = Waiting::new();
-        let done = self.compose(
-            &prefix,
-            &json!({"services": built}),
-            &["build"],
-            Stdio::null(),
-            None,
-            &mut || waiting.because(|| Some("Compose builds the images".to_owned())),
-        );
-        done.map_err(|why| format!("an image cannot be built: {why}"))
+        build::run(&builds, |service| {
+            let mut meanwhile =
+                || waiting.because(|| Some(format!("Compose builds the image of {service}")));
+            let done = self.compose(
+                &prefix,
+                &model,
+                &["build", service],
+                Stdio::null(),
+                None,
+                &mut meanwhile,
+            );
+            done.map_err(|why| format!("the image of {service} cannot be built: {why}"))
+        })
     }
 
     /// Pulls the images that are missing, and notes their volumes.
@@ -355,6 +334,10 @@ impl Project {
     /// Keeps it for the next [`start`](Self::start) of its file.
     pub(crate) fn spare(self) {
         *held(&SPARE) = Some(self);
+    }
+
+    pub(crate) fn differences(&self) -> Vec<Difference> {
+        differences::anywhere(&self.file.model)
     }
 
     pub(crate) fn units(&self) -> Vec<Unit> {

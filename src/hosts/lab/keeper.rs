@@ -121,6 +121,7 @@ fn boot(spec: &LabSpec, user_namespace: bool) -> Result<Booted, LabError> {
         disks: spec.disks.then_some(spec.nodes),
     };
     blueprint.merge_images()?;
+    blueprint.make_shared()?;
     for node in 1..=spec.nodes {
         blueprint.make_data(node)?;
     }
@@ -168,7 +169,7 @@ fn make_scratch() -> Result<PathBuf, LabError> {
     // Shared memory serves where every such directory is in use: it belongs to no user's files.
     let scratch = PathBuf::from(places.iter().find(is_empty).unwrap_or(&"/dev/shm"));
     node::mount_tmpfs(&scratch, &format!("mode=700,{}", super::memory::size()?))?;
-    for directory in ["keys", "nodes", "logs", "volatile"] {
+    for directory in ["keys", "nodes", "logs", "volatile", "proc"] {
         fs::create_dir(scratch.join(directory))
             .map_err(|e| LabError::step("make the lab's directory", e))?;
     }

@@ -42,12 +42,12 @@ pub(crate) mod memory;
 #[cfg(target_os = "linux")]
 mod node;
 #[cfg(target_os = "linux")]
-mod outside;
+pub(super) mod outside;
 pub(crate) mod place;
 #[cfg(target_os = "linux")]
 mod sshd;
 #[cfg(target_os = "linux")]
-mod sys;
+pub(super) mod sys;
 pub(crate) mod tools;
 #[cfg(target_os = "linux")]
 mod union;

@@ -24,8 +24,8 @@ use super::idmap::NodeIds;
 use super::sshd::Sshd;
 use super::tools::Borrowed;
 use super::{LabError, disk, link, place, sys, union};
-use crate::hosts::agent;
 use crate::hosts::image::Layer;
+use crate::hosts::{agent, oci};
 
 /// What all nodes of a lab have in common.
 pub(super) struct Blueprint {
@@ -90,6 +90,13 @@ impl Blueprint {
             }
         }
         Ok(())
+    }
+
+    /// Makes the directory that all nodes share.
+    pub(super) fn make_shared(&self) -> Result<(), LabError> {
+        let shared = self.scratch.join("shared");
+        fs::create_dir(&shared).map_err(|e| LabError::step("make the shared directory", e))?;
+        self.hand_over(&shared, 0o700)
     }
 
     /// Where a node's sshd logs.
@@ -242,6 +249,8 @@ fn make_places(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
     for (place, _) in VOLATILE {
         bind_writable(&kept_name(&volatile, place), Path::new(place))?;
     }
+    fs::create_dir(oci::SHARED).map_err(|e| LabError::step("make the shared directory", e))?;
+    bind_writable(&blueprint.scratch.join("shared"), Path::new(oci::SHARED))?;
     // The mounts below hide a schism in a home directory. Without this one, each node would get an upload.
     if File::create(agent::IN_LAB).is_ok() {
         drop(bind(&agent::binary(), Path::new(agent::IN_LAB)));
@@ -259,6 +268,10 @@ fn make_places(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
         unmount(blueprint.data(other), UnmountFlags::DETACH)
             .map_err(|e| LabError::step("leave the disks of others alone", e))?;
     }
+    // The kernel gives a container its own /proc only if the node has one over which nothing is mounted.
+    let flags = MountFlags::RDONLY | MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    mount("proc", blueprint.scratch.join("proc"), "proc", flags, None)
+        .map_err(|e| LabError::step("mount /proc", e))?;
     // The lab's own directory holds the login key.
     hide(&blueprint.scratch)
 }

@@ -206,7 +206,7 @@ fn end(keeper: Pid) {
 }
 
 /// A status as a shell would say it.
-pub(super) fn code_of(status: WaitStatus) -> u8 {
+pub(crate) fn code_of(status: WaitStatus) -> u8 {
     match (status.exit_status(), status.terminating_signal()) {
         (Some(code), _) => u8::try_from(code).unwrap_or(u8::MAX),
         (None, Some(signal)) => code_of_signal(signal),

@@ -15,7 +15,7 @@ use rustix::process::Pid;
 use rustix::thread::UnshareFlags;
 
 /// Which side of a fork this is.
-pub(super) enum Fork {
+pub(crate) enum Fork {
     /// The new process.
     Child,
     /// The old one, with the id of the new.
@@ -32,12 +32,12 @@ const WATCHED: [libc::c_int; 5] = [
 ];
 
 /// The calling thread's signal mask before [`block_signals`].
-pub(super) struct SignalMask(libc::sigset_t);
+pub(crate) struct SignalMask(libc::sigset_t);
 
 /// A signal that arrived.
-pub(super) struct Arrived {
+pub(crate) struct Arrived {
     /// Its number.
-    pub(super) number: i32,
+    pub(crate) number: i32,
     /// Whether the kernel sent it to a whole terminal group (Ctrl-C), so that every process in
     /// the group has it already.
     pub(super) from_terminal: bool,
@@ -63,7 +63,7 @@ fn refuse_threads() -> io::Result<()> {
 }
 
 /// Forks; the child continues here as the first process of those new namespaces.
-pub(super) fn fork_into(namespaces: UnshareFlags) -> io::Result<Fork> {
+pub(crate) fn fork_into(namespaces: UnshareFlags) -> io::Result<Fork> {
     refuse_threads()?;
     let flags = i64::from(namespaces.bits()) | i64::from(libc::SIGCHLD);
     #[expect(unsafe_code, reason = "clone with namespace flags has no safe wrapper")]
@@ -91,7 +91,7 @@ fn whose(pid: i32) -> io::Result<Fork> {
 }
 
 /// Moves this process into new namespaces.
-pub(super) fn unshare(namespaces: UnshareFlags) -> io::Result<()> {
+pub(crate) fn unshare(namespaces: UnshareFlags) -> io::Result<()> {
     refuse_threads()?;
     #[expect(
         unsafe_code,
@@ -115,7 +115,7 @@ fn watched_set() -> libc::sigset_t {
 }
 
 /// Holds back the watched signals, to be read from [`signal_fd`] instead.
-pub(super) fn block_signals() -> io::Result<SignalMask> {
+pub(crate) fn block_signals() -> io::Result<SignalMask> {
     let mut old = MaybeUninit::uninit();
     #[expect(unsafe_code, reason = "the signal mask has no safe wrapper")]
     // SAFETY: both sets outlive the call. SIGCHLD gets its default action, because a caller that
@@ -141,7 +141,7 @@ impl SignalMask {
 }
 
 /// Lets the watched signals through again.
-pub(super) fn unblock_signals() {
+pub(crate) fn unblock_signals() {
     #[expect(unsafe_code, reason = "the signal mask has no safe wrapper")]
     // SAFETY: the set outlives the call; a valid set cannot be refused.
     unsafe {
@@ -150,7 +150,7 @@ pub(super) fn unblock_signals() {
 }
 
 /// A descriptor from which the blocked signals are read.
-pub(super) fn signal_fd() -> io::Result<OwnedFd> {
+pub(crate) fn signal_fd() -> io::Result<OwnedFd> {
     #[expect(unsafe_code, reason = "signalfd has no safe wrapper")]
     // SAFETY: the set outlives the call, and a descriptor that is returned is ours alone.
     unsafe {
@@ -163,7 +163,7 @@ pub(super) fn signal_fd() -> io::Result<OwnedFd> {
 }
 
 /// The next signal that arrived, if any.
-pub(super) fn next_signal(fd: &OwnedFd) -> Option<Arrived> {
+pub(crate) fn next_signal(fd: &OwnedFd) -> Option<Arrived> {
     let mut info = MaybeUninit::<libc::signalfd_siginfo>::uninit();
     let size = size_of::<libc::signalfd_siginfo>();
     #[expect(unsafe_code, reason = "a signal arrives as a C structure")]

@@ -5,27 +5,24 @@ use std::io;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use super::{Condition, Container, Placed, ROOT, STATE};
+use super::health::Probation;
+use super::{Condition, Container, Neighbours, Placed, ROOT};
 use crate::hosts::agent::IN_LAB;
+use crate::hosts::docker::waiting::Waiting;
 use crate::hosts::footprint::{DATA, HOME, MARK, SERVER};
-use crate::hosts::remote::{Command, on_all, quote};
+use crate::hosts::remote::{Command, RemoteError, on_all, quote};
 use crate::hosts::{Node, lab, uncaught};
-use crate::secrets::scrub;
+use crate::secrets::{scrub, scrub_file};
 
 const START_LIMIT: Duration = Duration::from_secs(300);
 const POLL: Duration = Duration::from_millis(300);
-/// How often a container with a restart policy may exit before it is ready.
-pub(crate) const RESTARTS: u32 = 8;
+/// A health check gets this beyond its timeout, for the way to its host.
+const SLACK: Duration = Duration::from_secs(5);
 
-pub(crate) fn backoff(restarts: u32) -> Duration {
-    Duration::from_millis(100 << restarts.min(RESTARTS))
-}
-
-/// A shell command: runs the container of this label. SIGTERM becomes its stop signal, which only its main process gets.
+/// A shell command: runs the container of this label, in place of the shell.
 pub(crate) fn command(label: &str, arguments: &str) -> String {
     format!(
-        "set -- {}\nsetsid {IN_LAB} agent container run {label} \"$@\" & main=$!\n\
-         trap 'kill -$(cat {STATE}/{label}/signal) $main; wait $main; exit' TERM\nwait $main",
+        "set -- {}\nexec {IN_LAB} agent container run {label} \"$@\"",
         arguments.trim().replace("\\\n", " ").replace('\n', " ")
     )
 }
@@ -33,6 +30,12 @@ pub(crate) fn command(label: &str, arguments: &str) -> String {
 /// A shell command: runs the words after it in that container.
 pub(crate) fn inside(label: &str) -> String {
     format!("{IN_LAB} agent container exec {label}")
+}
+
+/// The id that the user has outside of the lab. Inside it, the user's files seem to belong to root.
+fn id_outside(map: &str) -> String {
+    let map = std::fs::read_to_string(format!("/proc/self/{map}")).unwrap_or_default();
+    map.split_whitespace().nth(1).unwrap_or("0").to_owned()
 }
 
 /// A container on its host. It has the files of a command of `process.run` with that label.
@@ -50,20 +53,17 @@ impl Launch<'_> {
     }
 
     /// Builds its root in this directory, unless that is there and of the same image.
-    pub(crate) async fn furnish(
-        &self,
-        directory: &str,
-        hosts: Vec<(IpAddr, Vec<String>)>,
-    ) -> Result<(), String> {
+    pub(crate) async fn furnish(&self, directory: &str, all: &Neighbours) -> Result<(), String> {
         let (label, container) = (&self.label, self.container.clone());
         let placed = serde_json::json!(Placed {
+            hosts: container.hosts(self.node.address, all),
             container,
             root: format!("{directory}/{label}{ROOT}").into(),
-            hosts
         });
+        let [user, group] = ["uid_map", "gid_map"].map(id_outside);
         let ask = |verb: &str, input: Vec<u8>| {
             self.run(
-                Command::args([IN_LAB, "agent", "container", verb, label])
+                Command::args([IN_LAB, "agent", "container", verb, label, &user, &group])
                     .stdin(input)
                     .timeout(START_LIMIT),
             )
@@ -76,6 +76,14 @@ impl Launch<'_> {
                     .map_err(|error| format!("its files cannot be copied: {error}"))?,
             )
             .await?;
+        }
+        if self
+            .container
+            .mounts
+            .values()
+            .any(|one| one.shared.is_some())
+        {
+            ask("share", Vec::new()).await?;
         }
         Ok(())
     }
@@ -98,14 +106,14 @@ impl Launch<'_> {
     }
 
     /// Starts it as no server: it is not traced, and gets no faults.
-    pub(crate) async fn spawn(&self, hosts: Vec<(IpAddr, Vec<String>)>) -> Result<(), String> {
-        self.furnish(DATA, hosts).await?;
+    pub(crate) async fn spawn(&self, all: &Neighbours) -> Result<(), String> {
+        self.furnish(DATA, all).await?;
         let label = &self.label;
         let run = quote(&format!(
-            "{}; echo $? >{SERVER}/{label}/status",
+            "({}); echo $? >{SERVER}/{label}/status",
             command(label, "")
         ));
-        self.run(Command::shell(format!("rm -rf {SERVER}/{label}; mkdir -p {SERVER}/{label} {HOME}/server || exit\n{MARK}=1 setsid sh -c {run} </dev/null >>{HOME}/server/{label}.log 2>&1 &"))).await.map(drop)
+        self.run(Command::shell(format!("rm -rf {SERVER}/{label}; mkdir -p {SERVER}/{label} {HOME}/server || exit\n{MARK}=1 setsid sh -c {run} </dev/null >{HOME}/server/{label}.log 2>&1 &"))).await.map(drop)
     }
 
     /// None while it runs.
@@ -134,118 +142,122 @@ impl Launch<'_> {
         .ok()
     }
 
-    async fn is_healthy(&self) -> bool {
-        let Some(check) = self
-            .container
-            .health
-            .as_ref()
-            .filter(|check| !check.is_empty())
-        else {
-            return true;
-        };
-        let check = Command::private_shell(format!(
-            "exec {} {}",
-            inside(&self.label),
-            Vec::from_iter(check.iter().map(|word| quote(word))).join(" ")
-        ));
-        self.run(
-            check.timeout(
-                self.container
-                    .health_timeout
-                    .unwrap_or_default()
-                    .max(Command::TIMEOUT),
-            ),
-        )
-        .await
-        .is_ok()
+    /// An error says why its health check has failed.
+    async fn check_health(&self) -> Result<(), String> {
+        let check = &self.container.health;
+        let words = Vec::from_iter(check.command().iter().map(|word| quote(word))).join(" ");
+        let command = Command::private_shell(format!("exec {} {words} >&2", inside(&self.label)));
+        let command = command.as_root().timeout(check.timeout() + SLACK);
+        match self.node.remote.run(&command).await {
+            Ok(_) => Ok(()),
+            Err(RemoteError::Failed { stderr_tail, .. }) => {
+                let last = stderr_tail.trim().lines().last().unwrap_or_default();
+                Err(format!("its check says {:?}", scrub(last)))
+            }
+            Err(_) => Err("its check takes too long".to_owned()),
+        }
+    }
+
+    /// The end of what it has printed, without secrets.
+    pub(crate) async fn log(&self) -> String {
+        let tail = format!("tail -n 100000 {HOME}/server/{}.log", self.label);
+        scrub_file(&self.run(Command::shell(tail)).await.unwrap_or_default())
     }
 
     /// A sentence with the end of its log.
     pub(crate) async fn failure(&self, what: &str) -> String {
-        let log = self
-            .run(Command::shell(format!(
-                "tail -n 100 {HOME}/server/{}.log | cut -c -200",
-                self.label
-            )))
-            .await
-            .unwrap_or_default();
+        let log = self.log().await;
+        let last = uncaught::last_messages(&log, 3).into_iter();
+        let last = Vec::from_iter(last.map(|line| format!("{line:.200}"))).join(" | ");
+        let last = last.replace(char::is_control, " ");
         format!(
-            "the service {} {what}; its log ends: {}",
-            self.container.name,
-            scrub(&uncaught::last_messages(&log, 3).join(" | ")).replace(char::is_control, " ")
+            "the service {} {what}; its log ends: {last}",
+            self.container.name
         )
     }
 }
 
 /// Starts each container when those that it depends on allow it. Returns when all are healthy, and the jobs have ended.
+///
+/// Only the first start of a project says what it waits for, and gives up on a container that is unhealthy. In later
+/// ones the tracer slows the servers down, which must not count against them.
 pub(crate) async fn start_all<F: Future<Output = Result<(), String>>>(
     all: &[Launch<'_>],
     jobs: &[String],
+    is_first: bool,
     start: impl Fn(usize) -> F,
 ) -> Result<(), String> {
-    let (begun, mut reached, mut restarts) = (
-        Instant::now(),
-        BTreeMap::<&str, Condition>::new(),
-        vec![(0, None); all.len()],
-    );
+    let (mut progressed, mut waiting) = (Instant::now(), Waiting::new());
+    let mut started = BTreeMap::<&str, (Condition, Probation<'_>)>::new();
     loop {
-        let has = |name: &str, wanted: Condition| {
-            reached
-                .get(name)
-                .is_some_and(|own| *own as u8 >= wanted as u8)
+        let has = |name: &str, wanted| started.get(name).is_some_and(|(own, _)| *own >= wanted);
+        let is_job = |one: &Launch<'_>| jobs.contains(&one.container.name);
+        let late = all.iter().filter(|one| match is_job(one) {
+            true => !has(&one.container.name, Condition::Completed),
+            false => !has(&one.container.name, Condition::Healthy),
+        });
+        let Some(late) = late.max_by_key(|one| has(&one.container.name, Condition::Started)) else {
+            return Ok(());
         };
-        let goal = |name: &String| {
-            if jobs.contains(name) {
-                Condition::Completed
-            } else {
-                Condition::Healthy
+        let what = match started.get(&*late.container.name) {
+            Some((Condition::Started, Probation { why: Some(why), .. })) => {
+                format!("is not healthy yet: {why}")
             }
+            Some((Condition::Started, _)) => "awaits its first health check".to_owned(),
+            Some(_) => "has not ended yet".to_owned(),
+            None => "waits for the services that it depends on".to_owned(),
         };
-        let late = all
-            .iter()
-            .filter(|one| !has(&one.container.name, goal(&one.container.name)));
-        match late.max_by_key(|one| has(&one.container.name, Condition::Started)) {
-            None => return Ok(()),
-            Some(late) if begun.elapsed() > START_LIMIT => {
-                return Err(late
-                    .failure(&format!(
-                        "did not become healthy or end within {START_LIMIT:?}"
-                    ))
-                    .await);
-            }
-            Some(_) => {}
+        if progressed.elapsed() > START_LIMIT {
+            let what = format!("{what}, after {} s", START_LIMIT.as_secs());
+            return Err(late.failure(&what).await);
+        }
+        if is_first && has(&late.container.name, Condition::Started) {
+            waiting.because(|| Some(format!("{} {what}", late.container.name)));
         }
         let due = Vec::from_iter((0..all.len()).filter(|at| {
             let own = &all[*at].container;
             !has(&own.name, Condition::Started)
-                && restarts[*at].1 < Some(Instant::now())
                 && own.after.iter().all(|(name, wanted)| has(name, *wanted))
         }));
         on_all(&due, |at| start(*at)).await?;
-        reached.extend(
-            due.iter()
-                .map(|at| (&*all[*at].container.name, Condition::Started)),
-        );
+        for own in due.iter().map(|at| &all[*at].container) {
+            progressed = Instant::now();
+            started.insert(
+                &own.name,
+                (Condition::Started, Probation::new(&own.health, progressed)),
+            );
+        }
         tokio::time::sleep(POLL).await;
-        for (one, (count, again)) in all.iter().zip(&mut restarts) {
-            let Some(state) = reached.get_mut(&*one.container.name) else {
+        for one in all {
+            let name = &one.container.name;
+            let Some((state, probation)) = started.get_mut(&**name) else {
                 continue;
             };
             match one.status().await? {
                 Some(0) => *state = Condition::Completed,
-                Some(_) if one.container.restarts && *count < RESTARTS => {
-                    (*count, *again) = (*count + 1, Some(Instant::now() + backoff(*count)));
-                    reached.remove(&*one.container.name);
-                }
                 Some(status) => {
                     return Err(one
                         .failure(&format!("failed with exit status {status}"))
                         .await);
                 }
-                None if *state == Condition::Started && one.is_healthy().await => {
-                    *state = Condition::Healthy
+                None if *state != Condition::Started => {}
+                None if one.container.health.command().is_empty() => *state = Condition::Healthy,
+                None if Instant::now() < probation.due => {}
+                None => match one.check_health().await {
+                    Ok(()) => *state = Condition::Healthy,
+                    Err(why) => probation.fail(Instant::now(), why),
+                },
+            }
+            let needs_it =
+                |other: &Launch<'_>| other.container.after.get(name) == Some(&Condition::Healthy);
+            if *state == Condition::Started && probation.is_unhealthy() {
+                if !all.iter().any(needs_it) {
+                    // Compose does not wait for it either.
+                    *state = Condition::Healthy;
+                } else if is_first {
+                    let why = probation.why.take().unwrap_or_default();
+                    return Err(one.failure(&format!("is unhealthy: {why}")).await);
                 }
-                None => {}
             }
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! `source` finds an image, and `tree` unpacks it into a layer. The agent builds a root from that, and runs the entry point there.
 
+pub(crate) mod health;
 pub(crate) mod launch;
 mod source;
 #[cfg(test)]
@@ -12,12 +13,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 use std::{fs, io};
 
+use rustix::process::Resource;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Data;
 
+use self::health::Check;
 pub(crate) use self::source::{Source, located, normalized};
 pub(crate) use self::tree::{Entry, Kind, Root, Tree};
 use crate::hosts::docker::project::short_hash;
@@ -29,8 +31,13 @@ const PREFIX: &str = "container image ";
 pub(crate) const ROOT: &str = ".container";
 /// On a host: a directory for each container, with its settings.
 pub(crate) const STATE: &str = "/run/schism-containers";
+/// On a host: a directory that all hosts of the lab share. It has the copies of images, and the [`VOLUMES`].
+pub(crate) const SHARED: &str = "/run/schism-shared";
+/// What several containers mount.
+pub(crate) const VOLUMES: &str = "/run/schism-shared/volumes";
 /// Begins the variables that a container gets from its launcher.
 pub(crate) const PASSED: &str = "SCHISM_PASS_";
+pub(crate) const SHM: &str = "/dev/shm";
 pub(crate) const FILES: &str = "root";
 pub(crate) const TREE: &str = "tree.json";
 pub(crate) const CONFIG: &str = "config.json";
@@ -46,25 +53,81 @@ pub(crate) struct Container {
     pub user: Option<String>,
     pub directory: Option<String>,
     pub stop_signal: Option<String>,
-    /// An empty one turns that of the image off.
-    pub health: Option<Vec<String>>,
-    pub health_timeout: Option<Duration>,
-    pub volumes: Vec<PathBuf>,
-    /// Directories that each start empties.
-    pub scratch: Vec<PathBuf>,
+    pub health: Check,
+    pub mounts: BTreeMap<PathBuf, Mount>,
     /// By their places in it: files and directories of the control node, of which it gets copies.
     pub files: BTreeMap<PathBuf, PathBuf>,
     /// By which others find it. The first is its host name.
     pub names: Vec<String>,
+    /// Its names on each of its networks. Without networks it finds all containers, and all find it.
+    pub networks: BTreeMap<String, Vec<String>>,
+    pub domain: Option<String>,
     pub address: Option<IpAddr>,
     pub ports: Vec<u16>,
     /// The containers that it waits for.
     pub after: BTreeMap<String, Condition>,
-    /// Whether it starts again if it exits before it is ready.
-    pub restarts: bool,
+    pub restart: Restart,
+    /// Whether its launcher outlasts it, so that a fault on all nodes finds a process. Its restarts then have no limit.
+    pub is_bystander: bool,
+    /// Whether its entry point is process 1, which gets only the signals that it handles.
+    pub is_init: bool,
+    pub limits: Limits,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// What a container may do.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Limits {
+    pub has_read_only_root: bool,
+    pub has_no_new_privileges: bool,
+    /// The soft and the hard limit of each resource. None is unlimited.
+    pub resources: BTreeMap<String, [Option<u64>; 2]>,
+    pub sysctls: BTreeMap<String, String>,
+    pub added_groups: Vec<String>,
+    pub added_capabilities: Vec<String>,
+    pub dropped_capabilities: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Mount {
+    pub content: Content,
+    pub is_read_only: bool,
+    /// Its name among the [`VOLUMES`], if other containers have it too.
+    pub shared: Option<String>,
+}
+
+impl Mount {
+    pub(crate) fn of(content: Content) -> Self {
+        Self {
+            content,
+            ..Self::default()
+        }
+    }
+}
+
+/// What a mount has at first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Content {
+    /// What the image has at that place.
+    #[default]
+    Volume,
+    /// The same, in place of a directory with the user's data. If the image has nothing there, all users can write to it.
+    Data,
+    /// A copy of the user's file or directory.
+    Copy,
+    /// Nothing, at each start. It is a tmpfs with these options.
+    Memory(String),
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Restart {
+    #[default]
+    Never,
+    /// At most so many times, if there is a number.
+    OnFailure(Option<u32>),
+    Always,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Condition {
     Started,
     Healthy,
@@ -76,25 +139,28 @@ pub(crate) enum Condition {
 pub(crate) struct Placed {
     pub container: Container,
     pub root: PathBuf,
-    pub hosts: Vec<(IpAddr, Vec<String>)>,
+    /// The text of its `/etc/hosts`.
+    pub hosts: String,
+}
+
+/// All containers of a lab, each with its address.
+pub(crate) type Neighbours = [(IpAddr, Container)];
+
+/// The resource that `ulimits` calls so, if a lab can limit it.
+pub(crate) fn resource(name: &str) -> Option<Resource> {
+    Some(match name {
+        "nofile" => Resource::Nofile,
+        "nproc" => Resource::Nproc,
+        "memlock" => Resource::Memlock,
+        "core" => Resource::Core,
+        "stack" => Resource::Stack,
+        "fsize" => Resource::Fsize,
+        _ => return None,
+    })
 }
 
 pub(crate) fn words(list: &Data) -> Option<Vec<String>> {
     Vec::deserialize(list).ok()
-}
-
-/// The command of a health check, as images and Compose write it.
-pub(crate) fn health_command(test: &Data) -> Option<Vec<String>> {
-    let shell = |line: &str| ["/bin/sh", "-c", line].map(str::to_owned).to_vec();
-    test.as_str().map(shell).or_else(|| {
-        words(test)?.split_first().map(|(kind, rest)| {
-            if kind == "CMD-SHELL" {
-                shell(&rest.join(" "))
-            } else {
-                rest.to_vec()
-            }
-        })
-    })
 }
 
 impl Container {
@@ -125,7 +191,12 @@ impl Container {
                 .entry(name.to_owned())
                 .or_insert_with(|| value.to_owned());
         }
-        self.volumes.extend(keys("Volumes").map(PathBuf::from));
+        for path in keys("Volumes") {
+            self.mounts.entry(path.into()).or_default();
+        }
+        self.mounts
+            .entry(SHM.into())
+            .or_insert(Mount::of(Content::Memory(String::new())));
         self.ports.extend(
             keys("ExposedPorts")
                 .filter_map(|port| port.trim_end_matches("/tcp").parse::<u16>().ok()),
@@ -134,11 +205,33 @@ impl Container {
             user: self.user.or_else(|| text("User")),
             directory: self.directory.or_else(|| text("WorkingDir")),
             stop_signal: self.stop_signal.or_else(|| text("StopSignal")),
-            health: self
-                .health
-                .or_else(|| health_command(&config["Healthcheck"]["Test"])),
+            health: self.health.completed(&config["Healthcheck"]),
             ..self
         }
+    }
+
+    /// The text of its `/etc/hosts`. It has the names on the networks that it shares with each neighbour.
+    fn hosts(&self, address: IpAddr, all: &Neighbours) -> String {
+        let qualified = self
+            .domain
+            .iter()
+            .map(|domain| format!("{}.{domain} ", self.names[0]));
+        let (qualified, own) = (String::from_iter(qualified), self.names.join(" "));
+        let mut text = format!("127.0.0.1 localhost\n{address} {qualified}{own}\n");
+        for (address, other) in all.iter().filter(|(_, other)| other.name != self.name) {
+            let common = other
+                .networks
+                .iter()
+                .filter(|(name, _)| self.networks.contains_key(*name));
+            let names = match self.networks.is_empty() || other.networks.is_empty() {
+                true => other.names.clone(),
+                false => common.flat_map(|(_, names)| names.clone()).collect(),
+            };
+            if !names.is_empty() {
+                text += &format!("{address} {}\n", names.join(" "));
+            }
+        }
+        text
     }
 
     pub(crate) fn words(&self) -> Vec<String> {

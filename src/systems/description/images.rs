@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::SystemFile;
 use super::process::{Process, StopSignal};
 use super::roles::Role;
-use crate::hosts::containers::Service;
+use crate::hosts::containers::{Difference, Service};
 use crate::hosts::docker::in_lab::{self, Project};
 use crate::hosts::image::Recipe;
 use crate::hosts::oci::{self, Container, PASSED, launch};
@@ -71,6 +71,11 @@ impl SystemFile {
     /// The nodes of a Compose file that runs in a lab, those with the data first.
     pub(crate) fn services_in_lab(&self) -> &[Service] {
         self.group.as_ref().map_or(&[], |group| &group.in_lab)
+    }
+
+    /// What its runs do otherwise than `docker compose up`.
+    pub(crate) fn differences(&self) -> &[Difference] {
+        self.group.as_ref().map_or(&[], |group| &group.differences)
     }
 
     pub(crate) fn project_in_lab(&self) -> Project {

@@ -110,6 +110,7 @@ impl Operator {
                 serde_json::json!(times).to_string().into_bytes(),
             ));
         }
+        kept.extend(self.logs_of_jobs(nodes).await);
         kept
     }
 

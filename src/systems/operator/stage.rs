@@ -685,18 +685,10 @@ impl Stage {
 
     /// Waits until a node answers. A server that has ended is not waited for.
     pub(super) async fn await_answer(&self, node: &Node, limit: Duration) -> Result<(), DbError> {
-        let restarts = std::sync::atomic::AtomicU32::new(0);
         let answers = until(limit, || async {
             let answers = self.answers(node).await;
             if let Err(ended) = self.check_servers(node).await {
-                return match self
-                    .restart_container(node, restarts.fetch_add(1, Ordering::Relaxed))
-                    .await
-                {
-                    Ok(true) => Err(format!("failed to {ended}")),
-                    _ if self.role().is_bystander() => Ok(Ok(())),
-                    _ => Ok(Err(ended)),
-                };
+                return Ok(Err(ended));
             }
             if let Some(container) = node
                 .container()

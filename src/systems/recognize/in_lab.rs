@@ -1,8 +1,11 @@
 //! Surveys a Compose project in a lab. Only a whole process can enter one, so this program is started again for it.
 
+use std::fs::Permissions;
 use std::io::{Read, Write};
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
@@ -153,21 +156,49 @@ async fn look(
     }));
     let hosts = Vec::from_iter(
         all.iter()
-            .map(|one| (one.node.address, one.container.names.clone())),
+            .map(|one| (one.node.address, one.container.clone())),
     );
-    launch::start_all(&all, &[], |at| all[at].spawn(hosts.clone())).await?;
-    let mut seen = Vec::new();
-    for (one, _) in all
-        .iter()
-        .zip(&project)
-        .filter(|(_, (unit, _))| unit.can_be_node)
-    {
-        seen.push((one.node, Surveyed::in_lab(one, &hosts).await));
+    let survey = async {
+        launch::start_all(&all, &[], true, |at| all[at].spawn(&hosts)).await?;
+        let mut seen = Vec::new();
+        for (one, _) in all
+            .iter()
+            .zip(&project)
+            .filter(|(_, (unit, _))| unit.can_be_node)
+        {
+            seen.push((one.node, Surveyed::in_lab(one).await));
+        }
+        Survey::new(seen, wanted).finish().await
+    };
+    match survey.await {
+        Ok((parts, shipped)) => Ok((
+            parts,
+            shipped.as_ref().map(settings::write),
+            secrets::export(),
+        )),
+        Err(why) => Err(match keep_logs(&all).await {
+            Ok(place) => format!(
+                "{why}; the logs of all containers are in {}",
+                place.display()
+            ),
+            Err(_) => why,
+        }),
     }
-    let (parts, shipped) = Survey::new(seen, wanted).finish().await?;
-    Ok((
-        parts,
-        shipped.as_ref().map(settings::write),
-        secrets::export(),
-    ))
+}
+
+/// There is no run yet whose directory could take them.
+async fn keep_logs(all: &[Launch<'_>]) -> std::io::Result<PathBuf> {
+    let mut place = tempfile::Builder::new();
+    let place = place
+        .prefix("schism-logs-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir()?
+        .keep();
+    for one in all {
+        std::fs::write(
+            place.join(format!("{}.log", one.container.name)),
+            one.log().await,
+        )?;
+    }
+    Ok(place)
 }

@@ -115,10 +115,15 @@ impl SystemFile {
         ) {
             Err(Refusal::Wrong(why)) => return Err(why),
             Err(Refusal::NeedsEngine(why)) => why,
-            Ok(project) => match self.take_project(Some((&project, &images)), consent) {
-                Err(why) => why,
-                taken => return taken,
-            },
+            Ok((project, differences)) => {
+                match self.take_project(Some((&project, &images)), consent) {
+                    Err(why) => why,
+                    taken => {
+                        self.group.get_or_insert_default().differences = differences;
+                        return taken;
+                    }
+                }
+            }
         };
         if chosen.is_some() {
             return Err(format!("it cannot run in a lab: {why}"));
@@ -146,7 +151,7 @@ impl SystemFile {
         if self.name.is_empty() {
             self.name = compose::system_name(&file);
         }
-        let mut jobs = Vec::new();
+        let (mut jobs, mut differences) = (Vec::new(), Vec::new());
         let mut all = match &own {
             None => group.containers(&self.directory)?,
             Some(file) => {
@@ -155,6 +160,7 @@ impl SystemFile {
                     None => {
                         let project = Project::start(file)?;
                         let units = project.units();
+                        differences = project.differences();
                         project.spare();
                         units
                     }
@@ -230,6 +236,9 @@ impl SystemFile {
         }
         self.assign(roles, data);
         self.group = own.map(|_| Workload::of_compose(group.compose.unwrap_or_default(), jobs));
+        if let Some(group) = &mut self.group {
+            group.differences = differences;
+        }
         if lab.is_some() {
             hosts.sort_by_key(|host| !self.carries(&host.name, self.data_role()));
             let service = |mut host: Host| Service {
@@ -247,7 +256,7 @@ impl SystemFile {
     pub(super) fn find_project(&self, file: &Path, consent: Consent) -> Result<(), String> {
         let images = Images::usual()
             .ok_or("there is no HOME to keep its images below; set SCHISM_IMAGES")?;
-        let project = docker::in_lab::read(file, &images)
+        let (project, _) = docker::in_lab::read(file, &images)
             .map_err(|(Refusal::Wrong(why) | Refusal::NeedsEngine(why))| why)?;
         if let Some(gone) = self
             .services_in_lab()

@@ -141,6 +141,7 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
         .map(str::to_owned)
         .or_else(|| super::procedures::untested(facts))
         .or_else(|| tally?.untested.clone())
+        .or_else(|| facts.plan.differences(true).next())
 }
 
 fn unfelt_partition(facts: &Facts<'_>) -> Option<String> {
@@ -265,5 +266,6 @@ fn notes(facts: &Facts<'_>, unmet: &[(Topic, Doubt)]) -> Vec<String> {
         }),
     ];
     let of_faults = facts.seen().into_iter().flat_map(Seen::notes);
-    notes.into_iter().flatten().chain(of_faults).collect()
+    let all = notes.into_iter().flatten().chain(of_faults);
+    all.chain(facts.plan.differences(false)).collect()
 }

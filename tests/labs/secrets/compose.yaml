@@ -5,7 +5,7 @@ x-store: &store
   command: [--password, canary-command-26]
   environment: { MASTER_KEY: canary-variable-22 }
   env_file: [store.env]
-  healthcheck: { test: [CMD, sh, -c, "PGPASSWORD=canary-health-28 python3 -V"] }
+  healthcheck: { test: [CMD, sh, -c, "PGPASSWORD=canary-health-28 python3 -V"], interval: 1s }
   secrets: [signing, { source: binary, target: other }]
   configs: [{ source: settings, target: /app/settings.yaml }]
   volumes: ["./start.py:/app/start.py:ro", "./keys:/app/keys:ro"]

@@ -90,11 +90,12 @@ fn assert_files_stay_out(place: &Place, keys: &str) {
 #[test]
 fn mounts_stay_out_of_the_disks() {
     let place = image();
-    let service = "{ image: 'images:1', volumes: ['./conf:/app/conf'], \
-                   entrypoint: [sh, -c, 'python3 /app/conf/start.py /app/conf && exec enter does-not-sync'] }";
+    let second = "{ image: 'images:1', command: does-not-sync }";
+    let first = "{ image: 'images:1', volumes: ['./conf:/app/conf'], \
+                 entrypoint: [sh, -c, 'python3 /app/conf/start.py /app/conf && exec enter does-not-sync'] }";
     place.file(
         "compose.yaml",
-        &format!("services: {{ first: {service}, second: {service} }}"),
+        &format!("services: {{ first: {first}, second: {second} }}"),
     );
     assert_files_stay_out(&place, COMPOSE);
 }

@@ -70,7 +70,7 @@ const WITHOUT: [(&str, &str); 7] = [
          compose.deploy compose.ports compose.expose compose.dns compose.dns_search compose.dns_opt compose.init compose.tty \
          compose.stdin_open compose.pull_policy compose.platform compose.stop_grace_period compose.shm_size compose.ulimits \
          compose.sysctls compose.cap_add compose.cap_drop compose.read_only compose.mem_limit compose.mem_reservation \
-         compose.memswap_limit compose.cpus compose.cpu_shares compose.attach",
+         compose.memswap_limit compose.cpus compose.cpu_shares compose.cpuset compose.group_add compose.attach",
     ),
     (
         "A lab neither reads nor stores it.",
@@ -104,13 +104,10 @@ fn each_key_for_files_or_variables_has_a_case() {
         let schema = place.run(0, &format!("schema {kind}"));
         keys.extend(keys_of(top, &serde_json::from_str(&schema).unwrap()));
     }
-    let of_compose = include_str!("../../../src/hosts/docker/service-keys.txt").lines();
-    let of_compose = of_compose.filter(|line| !line.starts_with('#'));
-    keys.extend(
-        of_compose
-            .flat_map(str::split_whitespace)
-            .map(|key| format!("compose.{key}")),
-    );
+    let of_compose = include_str!("../../../src/hosts/docker/keys.txt").split_whitespace();
+    let of_services =
+        of_compose.filter_map(|path| path.strip_prefix("services.*.")?.split(['.', '=']).next());
+    keys.extend(of_services.map(|key| format!("compose.{key}")));
 
     let cases = (PLANTED.iter().map(|(keys, _)| keys)).chain(WITHOUT.iter().map(|(_, keys)| keys));
     let cases = BTreeSet::from_iter(cases.flat_map(|keys| keys.split(' ').map(str::to_owned)));

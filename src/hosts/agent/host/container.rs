@@ -2,59 +2,70 @@
 //!
 //! The root is a plain directory, so the tracer and the copies of disks see it as any other data. Its mounts exist only for its processes.
 
+mod mounts;
+mod process;
 mod resolver;
 mod root;
+mod supervisor;
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
-use std::os::unix::process::CommandExt;
+use std::os::fd::AsFd;
+use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::Command;
 
-use rustix::mount::{MountFlags, mount, mount_bind_recursive};
-use rustix::process::{Gid, Uid};
+use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use rustix::thread::{
+    ThreadNameSpaceType as Namespaces, UnshareFlags, move_into_thread_name_spaces,
+};
 
 use super::disk::ledger::{Ledger, Origin};
-use crate::hosts::footprint::BACKUP;
-use crate::hosts::oci::{self, PASSED, Placed, Root, STATE};
+use crate::hosts::lab;
+use crate::hosts::oci::{self, Placed, Root, STATE};
 
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const SETTINGS: &str = "settings.json";
-/// The directories of the host that a container sees, if they exist.
-const OF_HOST: [&str; 4] = ["/proc", "/sys", "/dev", BACKUP];
+/// Has the id of the container's main process.
+const PID: &str = "pid";
+/// The owner that a lab shows for the files of all other users.
+const OVERFLOW: u64 = 65_534;
 
-pub(super) fn main() -> io::Result<()> {
+/// Returns the exit status.
+pub(super) fn main() -> io::Result<u8> {
     let words = Vec::from_iter(std::env::args().skip(3));
     let [verb, label, words @ ..] = &words[..] else {
-        return resolver::serve();
+        return resolver::serve().map(|()| 0);
     };
     let state = Path::new(STATE).join(label);
     if verb == "place" {
-        return place(serde_json::from_reader(io::stdin().lock())?, &state);
+        return place(serde_json::from_reader(io::stdin().lock())?, &state).map(|()| 0);
     }
     let mut placed: Placed = serde_json::from_slice(&fs::read(state.join(SETTINGS))?)?;
-    if verb == "copy" {
-        return copy(&placed);
-    }
-    enter(&placed, verb == "run")?;
     match &**verb {
-        "read" => io::copy(
-            &mut File::open(words.concat())?.take(1 << 20),
-            &mut io::stdout(),
-        )
-        .map(drop),
-        "exec" => exec(&placed, words),
+        "copy" => copy(&placed, words).map(|()| 0),
+        "share" => mounts::share(&placed).map(|()| 0),
+        "read" => {
+            enter(&placed, &state)?;
+            io::copy(
+                &mut File::open(words.concat())?.take(1 << 20),
+                &mut io::stdout(),
+            )
+            .map(|_| 0)
+        }
+        "exec" => {
+            enter(&placed, &state)?;
+            let status = process::command(&placed.container, words)?.status();
+            let status = status.map_err(|error| process::failure(words, &error))?;
+            let code = status.code().or(status.signal().map(|signal| 128 + signal));
+            Ok(code
+                .and_then(|code| code.try_into().ok())
+                .unwrap_or(u8::MAX))
+        }
         _ => {
-            // It may open /dev/stdout as another user.
-            drop(fs::set_permissions(
-                "/proc/self/fd/1",
-                fs::Permissions::from_mode(0o666),
-            ));
             placed.container.command = Some(words.to_vec())
                 .filter(|words| !words.is_empty())
                 .or(placed.container.command);
-            exec(&placed, &placed.container.words())
+            supervisor::run(&placed, &state.join(PID))
         }
     }
 }
@@ -68,92 +79,80 @@ fn place(mut placed: Placed, state: &Path) -> io::Result<()> {
         writeln!(io::stdout(), "new")?;
     }
     let own = &placed.container;
-    let hosts = String::from_iter(
-        placed
-            .hosts
-            .iter()
-            .map(|(address, names)| format!("{address} {}\n", names.join(" "))),
-    );
     let files = [
-        ("hosts", format!("127.0.0.1 localhost\n{hosts}")),
-        ("hostname", format!("{}\n", own.names[0])),
-        ("resolv.conf", format!("nameserver {}\n", resolver::ADDRESS)),
+        ("/etc/hosts", placed.hosts.clone()),
+        ("/etc/hostname", format!("{}\n", own.names[0])),
+        (
+            "/etc/resolv.conf",
+            format!("nameserver {}\n", resolver::ADDRESS),
+        ),
+        ("/.dockerenv", String::new()),
     ];
     let root = Root(&placed.root);
     fs::create_dir_all(root.resolve("/etc")?)?;
     for (name, text) in files {
-        let file = root.name(&format!("/etc/{name}"))?;
+        let file = root.name(name)?;
         drop(fs::remove_file(&file));
         fs::write(file, text)?;
     }
-    OF_HOST
+    mounts::OF_HOST
         .iter()
         .try_for_each(|path| fs::create_dir_all(root.resolve(path)?))?;
     fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)
         .create(state)?;
-    fs::write(
-        state.join("signal"),
-        own.stop_signal
-            .as_deref()
-            .unwrap_or("TERM")
-            .trim_start_matches("SIG"),
-    )?;
+    fs::write(state.join(resolver::HOSTS), &placed.hosts)?;
     fs::write(state.join("new"), serde_json::to_vec(&placed)?)?;
     fs::rename(state.join("new"), state.join(SETTINGS))?;
     drop(fs::write(
         "/proc/sys/net/ipv4/ip_unprivileged_port_start",
         "0",
     ));
-    resolver::start(&hosts)
+    resolver::start()
 }
 
-fn enter(
-    Placed {
-        container, root, ..
-    }: &Placed,
-    is_start: bool,
-) -> io::Result<()> {
-    super::sys::isolate()?;
-    rustix::system::sethostname(container.names[0].as_bytes())?;
-    let image = oci::place("/".as_ref(), &container.image).join(oci::FILES);
-    let shared = root::Built::read(root)?
-        .shared
-        .into_iter()
-        .map(|path| (image.join(&path[1..]), path));
-    for (from, to) in shared
-        .chain(OF_HOST.map(|path| (path.into(), path.to_owned())))
-        .filter(|(from, _)| from.exists())
-    {
-        mount_bind_recursive(from, Root(root).resolve(&to)?)
-            .map_err(|error| io::Error::other(format!("{to} cannot be mounted: {error}")))?;
+/// Joins the container if it runs, and else makes its mounts anew.
+fn enter(placed: &Placed, state: &Path) -> io::Result<()> {
+    let main = fs::read_to_string(state.join(PID))
+        .ok()
+        .and_then(|id| id.parse().ok());
+    let is_inside =
+        |id: &i32| fs::read_link(format!("/proc/{id}/root")).is_ok_and(|root| root == placed.root);
+    if let Some(main) = main.filter(is_inside).and_then(Pid::from_raw) {
+        let mut all = Namespaces::MOUNT | Namespaces::HOST_NAME_AND_NIS_DOMAIN_NAME;
+        all.set(Namespaces::PROCESS_ID, placed.container.is_init);
+        move_into_thread_name_spaces(pidfd_open(main, PidfdFlags::empty())?.as_fd(), all)?;
+    } else {
+        lab::sys::unshare(UnshareFlags::NEWNS | UnshareFlags::NEWUTS)?;
+        mounts::make(placed)?;
     }
-    if is_start {
-        mount(
-            "shm",
-            Root(root).resolve("/dev/shm")?,
-            "tmpfs",
-            MountFlags::NODEV,
-            c"mode=1777",
-        )?;
-    }
-    std::os::unix::fs::chroot(root)?;
-    std::env::set_current_dir(
-        Path::new("/").join(container.directory.as_deref().unwrap_or_default()),
-    )
+    change_root(placed)
 }
 
-/// Unpacks the user's files with their owners, as a bind mount would show them.
-fn copy(placed: &Placed) -> io::Result<()> {
+fn change_root(placed: &Placed) -> io::Result<()> {
+    std::os::unix::fs::chroot(&placed.root)?;
+    let directory = placed.container.directory.as_deref().unwrap_or_default();
+    std::env::set_current_dir(Path::new("/").join(directory))
+}
+
+/// Unpacks the user's files with their owners, as a bind mount would show them. `outside` has the user's own ids.
+fn copy(placed: &Placed, outside: &[String]) -> io::Result<()> {
     let mut ledger = Ledger::open()?;
-    enter(placed, false)?;
+    let owner = |id: u64, outside: &String| match id {
+        0 => outside.parse::<u16>().ok().map(u32::from),
+        OVERFLOW if outside != "0" => Some(0),
+        _ => u16::try_from(id).ok().map(u32::from),
+    };
+    change_root(placed)?;
     for entry in tar::Archive::new(io::stdin().lock()).entries()? {
         let mut entry = entry?;
-        let path = Path::new("/").join(entry.path()?);
+        let (path, header) = (Path::new("/").join(entry.path()?), entry.header().clone());
         entry.unpack_in("/")?;
-        let [user, group] = [entry.header().uid()?, entry.header().gid()?]
-            .map(|id| u16::try_from(id).ok().map(u32::from));
+        let (user, group) = (
+            owner(header.uid()?, &outside[0]),
+            owner(header.gid()?, &outside[1]),
+        );
         std::os::unix::fs::lchown(&path, user, group)?;
         let about = path.symlink_metadata()?;
         if about.is_file() {
@@ -165,77 +164,4 @@ fn copy(placed: &Placed) -> io::Result<()> {
         }
     }
     ledger.save()
-}
-
-/// The lines of a file such as `/etc/passwd`.
-fn table(file: &str, fields: usize) -> Vec<Vec<String>> {
-    let text = fs::read_to_string(file).unwrap_or_default();
-    text.lines()
-        .map(|line| Vec::from_iter(line.split(':').map(str::to_owned)))
-        .filter(|line| line.len() >= fields)
-        .collect()
-}
-
-/// Takes `USER[:GROUP]`, and returns the home directory.
-fn become_user(wanted: &str) -> io::Result<String> {
-    let (user, group) = wanted
-        .split_once(':')
-        .map_or((wanted, None), |(user, group)| (user, Some(group)));
-    let (users, groups) = (table("/etc/passwd", 6), table("/etc/group", 4));
-    let account = users.iter().find(|line| line[0] == user || line[2] == user);
-    let id = |all: &[Vec<String>], name: &str| {
-        let number = all
-            .iter()
-            .find(|line| line[0] == name)
-            .map_or(if name == "root" { "0" } else { name }, |line| &line[2]);
-        number.parse::<u16>().map(u32::from).map_err(|_| {
-            io::Error::other(format!(
-                "the image has no user or group {name}; name one of its own, or an id below 65536"
-            ))
-        })
-    };
-    let (uid, gid) = (
-        Uid::from_raw(id(&users, user)?),
-        Gid::from_raw(id(
-            &groups,
-            group.or(account.map(|line| &*line[3])).unwrap_or("0"),
-        )?),
-    );
-    let others = groups.iter().filter(|line| {
-        group.is_none() && account.is_some_and(|own| line[3].split(',').any(|name| name == own[0]))
-    });
-    rustix::thread::set_thread_groups(&Vec::from_iter(
-        others
-            .flat_map(|line| id(&[], &line[2]))
-            .map(Gid::from_raw)
-            .chain([gid]),
-    ))?;
-    rustix::thread::set_thread_res_gid(gid, gid, gid)?;
-    rustix::thread::set_thread_res_uid(uid, uid, uid)?;
-    Ok(account.map_or("/", |line| &line[5]).to_owned())
-}
-
-fn exec(Placed { container, .. }: &Placed, words: &[String]) -> io::Result<()> {
-    let (program, arguments) = words
-        .split_first()
-        .ok_or_else(|| io::Error::other("the image has no command; give it one"))?;
-    let home = become_user(container.user.as_deref().unwrap_or("0"))?;
-    // schism finds its processes by its own variables.
-    let passed = std::env::vars().filter(|(name, _)| {
-        name.starts_with("SCHISM_") || ["LSAN_OPTIONS", "PYTHONUNBUFFERED"].contains(&&**name)
-    });
-    let error = Command::new(program)
-        .args(arguments)
-        .env_clear()
-        .envs([
-            ("PATH", PATH),
-            ("HOME", &home),
-            ("HOSTNAME", &container.names[0]),
-        ])
-        .envs(&container.env)
-        .envs(passed.map(|(name, value)| (name.trim_start_matches(PASSED).to_owned(), value)))
-        .exec();
-    Err(io::Error::other(format!(
-        "the image cannot run {program}: {error}"
-    )))
 }

@@ -48,13 +48,11 @@ pub(super) fn main() -> u8 {
         Some("serve") => serve(),
         Some(word @ ("container" | "disk")) => {
             let done = match word {
-                "disk" => disk::main(),
+                "disk" => disk::main().map(|()| 0),
                 _ => container::main(),
             };
-            return done.map_or_else(
-                |error| writeln!(io::stderr(), "{error}").map_or(1, |()| 126),
-                |()| 0,
-            );
+            return done
+                .unwrap_or_else(|error| writeln!(io::stderr(), "{error}").map_or(1, |()| 126));
         }
         Some("trace-server") => run_traced(false),
         Some("trace-step") => run_traced(true),
@@ -95,13 +93,7 @@ fn pass_on() -> io::Result<()> {
 /// Becomes the command in the remaining arguments, which stops for the tracer at its file calls.
 fn run_traced(is_step: bool) -> io::Result<()> {
     let process = std::process::id().cast_signed();
-    let mut server = UnixStream::connect(format!("{PLACE}/socket"))?;
-    server.write_all(&serde_json::to_vec(&Request::Files(Order::Follow {
-        process,
-        is_step,
-    }))?)?;
-    server.shutdown(Shutdown::Write)?;
-    serde_json::from_reader::<_, Response>(server)?.map_err(io::Error::other)?;
+    tell_tracer(Order::Follow { process, is_step })?;
     let mut words = std::env::args_os().skip(3);
     let mut command = Command::new(words.next().unwrap_or_default());
     // A host that is a container may forbid mounts.
@@ -117,6 +109,14 @@ fn run_traced(is_step: bool) -> io::Result<()> {
     );
     sys::filter_calls(&mut command, files::filter()?);
     Err(command.args(words).exec())
+}
+
+fn tell_tracer(order: Order) -> io::Result<()> {
+    let mut server = UnixStream::connect(format!("{PLACE}/socket"))?;
+    server.write_all(&serde_json::to_vec(&Request::Files(order))?)?;
+    server.shutdown(Shutdown::Write)?;
+    let response = serde_json::from_reader::<_, Response>(server)?;
+    response.map(drop).map_err(io::Error::other)
 }
 
 fn renew_boot_id() -> io::Result<()> {

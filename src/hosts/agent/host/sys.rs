@@ -422,18 +422,21 @@ pub(super) fn cover(target: &str, source: &str) -> io::Result<()> {
     Ok(mount_bind(source, target)?)
 }
 
-/// Gives this process mounts and a host name of its own, and the signals that a shell ignores in the background.
-pub(super) fn isolate() -> io::Result<()> {
-    // SAFETY: they take no pointer, install no handler, and leave descriptors alone.
-    check(unsafe {
-        libc::signal(libc::SIGINT, libc::SIG_DFL);
-        libc::signal(libc::SIGQUIT, libc::SIG_DFL);
-        libc::unshare(libc::CLONE_NEWNS | libc::CLONE_NEWUTS)
-    })?;
-    Ok(mount_change(
-        "/var/lib",
-        MountPropagationFlags::PRIVATE | MountPropagationFlags::REC,
-    )?)
+/// Gives all signals their default action. A shell ignores some in the background, and the C library two of its own.
+pub(super) fn reset_signals() {
+    let default = [0_u64; 4];
+    for signal in 1..=64 {
+        // SAFETY: zeros are the default action, which the kernel only reads. It refuses SIGKILL and SIGSTOP.
+        unsafe {
+            libc::syscall(
+                libc::SYS_rt_sigaction,
+                signal,
+                default.as_ptr(),
+                0_usize,
+                8_usize,
+            )
+        };
+    }
 }
 
 /// Interrupts the system call in which a thread of this process waits.

@@ -92,6 +92,19 @@ pub(super) fn spawn() -> Handle {
     }
 }
 
+/// Whether process 1 of a container has crashed. While it is traced, the kernel would have it repeat the faulty instruction forever.
+fn is_fatal_to_init(thread: Tracee, signal: i32) -> bool {
+    let field = |name| procfs::field(thread.0, "status", name).unwrap_or_default();
+    let is_fault = matches!(
+        signal,
+        libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE | libc::SIGTRAP
+    );
+    is_fault
+        && u64::from_str_radix(&field("SigCgt"), 16)
+            .is_ok_and(|caught| caught >> (signal - 1) & 1 == 0)
+        && field("NStgid").ends_with("\t1")
+}
+
 #[derive(Default)]
 struct Tracer {
     files: Option<Files>,
@@ -466,6 +479,10 @@ impl Tracer {
                     self.thread(child);
                 }
                 Resume::With(0)
+            }
+            Event::Stopped(Resume::With(signal)) if is_fatal_to_init(id, *signal) => {
+                drop(id.resume(Resume::With(0), Until::Detached));
+                return self.handle(id, &Event::Exited { is_killed: true });
             }
             Event::Stopped(how) => *how,
             Event::Syscall => {

@@ -7,6 +7,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Map, Value as Data, json};
+use walkdir::WalkDir;
+
+use super::super::in_lab::memory;
+use super::super::project::short_hash;
+use crate::hosts::containers::Difference;
+use crate::hosts::oci::{self, Container, Content};
 
 /// The paths that the image of each service declares as volumes.
 pub(in super::super) type Volumes = BTreeMap<String, Vec<String>>;
@@ -170,7 +176,7 @@ impl<'a> Mounts<'a> {
         // A new volume belongs to the user of the image.
         let has_own_user = !settings["user"].is_null();
         if source.is_dir() && !mount.is_read_only && self.holds_data(service, &mount.target) {
-            let named = named_files(settings, &source);
+            let named = named_files(settings, &source, &mount.target);
             if named.is_empty() && !has_own_user {
                 return Ok(volume);
             }
@@ -183,7 +189,12 @@ impl<'a> Mounts<'a> {
                     .metadata()
                     .and_then(|own| chown(&copy, Some(own.uid()), Some(own.gid()))),
             );
-            named.iter().try_for_each(|file| copy_to(file, &copy))?;
+            for inner in named {
+                let to = copy.join(&inner);
+                fs::create_dir_all(to.parent().unwrap_or(&copy))
+                    .map_err(|error| error.to_string())?;
+                copy_to(&source.join(inner), &to)?;
+            }
         } else {
             let mut left = MOST_BYTES;
             fits(&source, &mut left).ok_or("it has more than 1 GB")?;
@@ -214,7 +225,7 @@ impl<'a> Mounts<'a> {
                 .any(|volume| volume.starts_with(target) || Path::new(target).starts_with(volume))
                 || target.starts_with("/var/lib/")
                 || target.starts_with("/bitnami")
-                || last.contains("data"))
+                || ["data", "archive"].iter().any(|word| last.contains(word)))
     }
 
     /// The volumes of the project. All are new, but for an external one that nothing writes to.
@@ -242,20 +253,31 @@ impl<'a> Mounts<'a> {
     }
 }
 
-/// The files of a directory that the settings of a service name.
-fn named_files(service: &Data, directory: &Path) -> Vec<PathBuf> {
-    let settings = json!([
-        service["command"],
-        service["entrypoint"],
-        service["environment"]
-    ])
-    .to_string();
-    entries(directory)
-        .filter(|file| {
-            file.is_file()
-                && settings.contains(&*file.file_name().unwrap_or_default().to_string_lossy())
-        })
-        .collect()
+/// The configuration in a data directory, by relative paths: the files that the settings of a service name.
+/// One in a directory such as `conf` comes with that whole directory, since it may include its neighbours.
+fn named_files(service: &Data, directory: &Path, target: &str) -> BTreeSet<PathBuf> {
+    let keys = ["command", "entrypoint", "environment"];
+    let settings = Data::from_iter(keys.map(|key| service[key].clone())).to_string();
+    let files = WalkDir::new(directory)
+        .min_depth(1)
+        .max_depth(4)
+        .into_iter()
+        .flatten();
+    let named = files
+        .filter(|file| file.path().is_file())
+        .filter_map(|file| {
+            let inner = file.path().strip_prefix(directory).ok()?;
+            let (text, parent) = (inner.to_str()?, inner.parent()?);
+            let is_apart = ["conf", "etc"]
+                .iter()
+                .any(|word| parent.to_string_lossy().contains(word));
+            let is_named = settings.contains(text)
+                || is_apart && settings.contains(&format!("{target}/{}", parent.display()));
+            is_named.then(|| if is_apart { parent } else { inner }.to_owned())
+        });
+    let named = BTreeSet::from_iter(named);
+    let is_outermost = |one: &&PathBuf| !one.ancestors().skip(1).any(|above| named.contains(above));
+    named.iter().filter(is_outermost).cloned().collect()
 }
 
 /// The user's files and directories that containers get by bind mounts, unless they are too large for a lab.
@@ -268,7 +290,11 @@ pub(in super::super) fn of_user(model: &Data) -> BTreeSet<PathBuf> {
     for (_, service) in super::services(model) {
         for mount in mounts(service).filter(Mount::is_bind) {
             let source = Path::new(&mount.source);
-            found.extend(named_files(service, source));
+            found.extend(
+                named_files(service, source, &mount.target)
+                    .iter()
+                    .map(|inner| source.join(inner)),
+            );
             if !all.is_data_directory(&mount) && fits(source, &mut { MOST_IN_LAB }).is_some() {
                 found.insert(source.to_owned());
             }
@@ -277,12 +303,12 @@ pub(in super::super) fn of_user(model: &Data) -> BTreeSet<PathBuf> {
     found
 }
 
-/// Gives a container in a lab its volumes, and copies of the user's files. Hosts share no directory.
+/// Gives a container in a lab its volumes, and copies of the user's files.
 pub(in super::super) fn in_lab(
     model: &Data,
     declared: &Volumes,
     name: &str,
-    own: &mut crate::hosts::oci::Container,
+    own: &mut Container,
 ) -> Result<(), String> {
     let (all, service) = (
         Mounts::new(model, declared, Path::new("")),
@@ -291,45 +317,70 @@ pub(in super::super) fn in_lab(
     let mut left = MOST_IN_LAB;
     for written in service["volumes"].as_array().into_iter().flatten() {
         let Some(mount) = Mount::of(written) else {
-            let list = if written["type"] == "tmpfs" {
-                &mut own.scratch
-            } else {
-                &mut own.volumes
+            let one = match written["type"] == "tmpfs" {
+                true => memory(&written["tmpfs"]["size"])
+                    .unwrap_or(oci::Mount::of(Content::Memory(String::new()))),
+                false => oci::Mount::default(),
             };
-            list.extend(
-                written
-                    .as_str()
-                    .or(written["target"].as_str())
-                    .map(PathBuf::from),
-            );
+            let target = written.as_str().or(written["target"].as_str());
+            own.mounts.extend(target.map(|target| (target.into(), one)));
             continue;
         };
         let (source, target) = (Path::new(&mount.source), PathBuf::from(&mount.target));
-        let is_data = !mount.is_bind() || !source.exists() || all.is_data_directory(&mount);
         let users = super::units(model).into_iter().filter(|unit| {
             mounts(&model["services"][&unit.service]).any(|other| other.source == mount.source)
         });
-        if is_data && (users.count() > 1 || all.writer(&mount.source).is_none()) {
-            return Err(format!(
-                "the service {name} shares the volume {}",
-                mount.source
-            ));
-        } else if is_data {
-            let named = named_files(service, source)
-                .into_iter()
-                .filter(|_| mount.is_bind());
+        let writer = all.writer(&mount.source);
+        let is_shared = users.count() > 1 && writer.is_some();
+        let content = if !mount.is_bind() || !source.exists() {
+            Content::Volume
+        } else if all.is_data_directory(&mount) {
+            let named = named_files(service, source, &mount.target);
             own.files.extend(
-                named.map(|file| (target.join(file.file_name().unwrap_or_default()), file)),
+                named
+                    .iter()
+                    .map(|inner| (target.join(inner), source.join(inner))),
             );
-            own.volumes.push(target);
+            Content::Data
         } else if (source.is_dir() || source.is_file()) && fits(source, &mut left).is_some() {
-            own.files.insert(target, source.to_owned());
+            own.files.insert(target.clone(), source.to_owned());
+            Content::Copy
         } else {
             return Err(format!(
                 "the service {name} mounts {}, which cannot be copied to each host",
                 mount.source
             ));
+        };
+        // A power loss spares what is shared, so it would test nothing there.
+        let has_database = declared[name]
+            .iter()
+            .any(|volume| Path::new(volume).starts_with(&target))
+            || mount
+                .target
+                .rsplit('/')
+                .next()
+                .is_some_and(|last| last.contains("data"));
+        if is_shared && !mount.is_read_only && content != Content::Copy && has_database {
+            return Err(format!(
+                "the service {name} keeps its data in {}, which it shares",
+                mount.source
+            ));
         }
+        if writer.is_none() && !model["volumes"][&mount.source]["external"].is_null() {
+            return Err(format!(
+                "the service {name} reads the external volume {}",
+                mount.source
+            ));
+        }
+        let shared = is_shared.then(|| short_hash(mount.source.as_bytes()));
+        own.mounts.insert(
+            target,
+            oci::Mount {
+                content,
+                is_read_only: mount.is_read_only,
+                shared,
+            },
+        );
     }
     for (kind, place) in [("configs", "/"), ("secrets", "/run/secrets")] {
         for one in service[kind].as_array().into_iter().flatten() {
@@ -337,13 +388,54 @@ pub(in super::super) fn in_lab(
             let file = model[kind][source]["file"]
                 .as_str()
                 .ok_or_else(|| format!("{source} under {kind} is no file"))?;
-            own.files.insert(
-                Path::new(place).join(one["target"].as_str().unwrap_or(source)),
-                file.into(),
+            let target = Path::new(place).join(one["target"].as_str().unwrap_or(source));
+            own.files.insert(target.clone(), file.into());
+            own.mounts.insert(
+                target,
+                oci::Mount {
+                    is_read_only: true,
+                    ..oci::Mount::of(Content::Copy)
+                },
             );
         }
     }
     Ok(())
+}
+
+/// How the sharing of files among these containers of a lab differs from that on an engine.
+pub(in super::super) fn sharing<'a>(
+    model: &Data,
+    all: impl Iterator<Item = &'a Container>,
+) -> Vec<Difference> {
+    let shared = all
+        .flat_map(|own| &own.mounts)
+        .filter(|(_, one)| one.shared.is_some());
+    let shared = Vec::from_iter(BTreeSet::from_iter(
+        shared.map(|(path, _)| path.display().to_string()),
+    ));
+    let mut found = Vec::from_iter((!shared.is_empty()).then(|| {
+        format!(
+            "power losses and disk faults spare what containers share: {}",
+            shared.join(", ")
+        )
+    }));
+    let binds = Vec::from_iter(
+        super::services(model)
+            .flat_map(|(_, service)| mounts(service))
+            .filter(Mount::is_bind),
+    );
+    let is_nested = |inner: &&Mount| {
+        let has_it = |outer: &Mount| {
+            outer.source != inner.source && Path::new(&inner.source).starts_with(&outer.source)
+        };
+        binds
+            .iter()
+            .any(|outer| has_it(outer) && !(outer.is_read_only && inner.is_read_only))
+    };
+    found.extend(binds.iter().find(is_nested).map(|inner| {
+        format!("{} and a directory above it are mounted as separate copies, so a write to one does not show in the other", inner.source)
+    }));
+    found.into_iter().map(Difference::new).collect()
 }
 
 pub(in super::super) fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> {
@@ -410,5 +502,26 @@ mod tests {
         assert_eq!(service["volumes"][1], format!("{copy}-1:/data:ro,z"));
         assert!(Path::new(&format!("{copy}-1/old")).exists());
         assert_eq!(service["volumes"][2]["type"], "volume");
+    }
+
+    #[test]
+    fn the_configuration_in_a_data_directory_stays() {
+        let place = tempfile::tempdir().unwrap();
+        for file in [
+            "conf/redis.conf",
+            "conf/included",
+            "top.acl",
+            "dump.rdb",
+            "log/0.aof",
+        ] {
+            let file = place.path().join(file);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "").unwrap();
+        }
+        let service = json!({"command": "redis-server /data/conf/redis.conf --aclfile top.acl"});
+        assert_eq!(
+            named_files(&service, place.path(), "/data"),
+            ["conf".into(), "top.acl".into()].into()
+        );
     }
 }

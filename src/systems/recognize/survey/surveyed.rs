@@ -1,8 +1,7 @@
 //! A container as the survey sees it, on an engine or in a lab.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::net::SocketAddr;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -10,7 +9,7 @@ use tokio::net::TcpStream;
 use super::RESPONSE;
 use crate::hosts::docker::engine::Inspected;
 use crate::hosts::docker::{Container, project, settings};
-use crate::hosts::oci::launch::{self, Launch};
+use crate::hosts::oci::launch::Launch;
 use crate::hosts::remote::Command;
 use crate::hosts::sockets::{self, Socket};
 
@@ -18,22 +17,15 @@ pub(in super::super) enum Surveyed<'a> {
     Engine(&'a Container),
     Lab {
         launch: &'a Launch<'a>,
-        hosts: &'a [(IpAddr, Vec<String>)],
         settings: BTreeMap<String, String>,
-        restarts: AtomicU32,
     },
 }
 
 impl<'a> Surveyed<'a> {
-    pub(in super::super) async fn in_lab(
-        launch: &'a Launch<'a>,
-        hosts: &'a [(IpAddr, Vec<String>)],
-    ) -> Self {
+    pub(in super::super) async fn in_lab(launch: &'a Launch<'a>) -> Self {
         Self::Lab {
             launch,
-            hosts,
             settings: settings::learn_in_lab(launch).await,
-            restarts: AtomicU32::new(0),
         }
     }
 
@@ -46,25 +38,12 @@ impl<'a> Surveyed<'a> {
                     .filter(|_| must_start)
                     .map_or(Ok(state), Err)
             }
-            Self::Lab {
-                launch,
-                hosts,
-                restarts,
-                ..
-            } => {
-                let status = launch.status().await?;
-                if let Some(status @ 1..) = status {
-                    let count = restarts.fetch_add(1, Ordering::Relaxed);
-                    if !launch.container.restarts || count >= launch::RESTARTS {
-                        return Err(launch
-                            .failure(&format!("failed with exit status {status}"))
-                            .await);
-                    }
-                    tokio::time::sleep(launch::backoff(count)).await;
-                    launch.spawn(hosts.to_vec()).await?;
-                }
-                Ok(Inspected::in_lab(&launch.container, status == Some(0)))
-            }
+            Self::Lab { launch, .. } => match launch.status().await? {
+                Some(status @ 1..) => Err(launch
+                    .failure(&format!("failed with exit status {status}"))
+                    .await),
+                status => Ok(Inspected::in_lab(&launch.container, status.is_some())),
+            },
         }
     }
 

@@ -1,5 +1,6 @@
 //! Serves the names of containers by DNS, at Docker's address for that. Proxies do not read `/etc/hosts`.
 
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, UdpSocket};
 use std::os::fd::OwnedFd;
 use std::process::{Command, Stdio};
@@ -8,15 +9,20 @@ use std::{fs, io};
 use crate::hosts::oci::STATE;
 
 pub(super) const ADDRESS: &str = "127.0.0.11";
+/// The copy of its `/etc/hosts` among the settings of a container.
+pub(super) const HOSTS: &str = "hosts";
 const HEADER: usize = 12;
 
-fn file() -> String {
-    format!("{STATE}/.hosts")
+/// The names that the containers of this host know.
+fn hosts() -> io::Result<String> {
+    let all = fs::read_dir(STATE)?.flatten();
+    Ok(all
+        .flat_map(|state| fs::read_to_string(state.path().join(HOSTS)))
+        .collect())
 }
 
 /// Unless it runs already. It ends with its lab.
-pub(super) fn start(hosts: &str) -> io::Result<()> {
-    fs::write(file(), hosts)?;
+pub(super) fn start() -> io::Result<()> {
     let Ok(socket) = UdpSocket::bind((ADDRESS, 53)) else {
         return Ok(());
     };
@@ -37,7 +43,7 @@ pub(super) fn serve() -> io::Result<()> {
     );
     loop {
         let (length, client) = socket.recv_from(&mut query)?;
-        if let Some(response) = respond(&query[..length], &fs::read_to_string(file())?) {
+        if let Some(response) = respond(&query[..length], &hosts()?) {
             drop(socket.send_to(&response, client));
         }
     }
@@ -54,8 +60,9 @@ fn respond(query: &[u8], hosts: &str) -> Option<Vec<u8>> {
     let lines = hosts
         .lines()
         .filter(|line| line.split(' ').any(|own| own.eq_ignore_ascii_case(&name)));
-    let mut addresses =
-        Vec::from_iter(lines.filter_map(|line| line.split(' ').next()?.parse::<Ipv4Addr>().ok()));
+    let mut addresses = BTreeSet::from_iter(
+        lines.filter_map(|line| line.split(' ').next()?.parse::<Ipv4Addr>().ok()),
+    );
     let code = if addresses.is_empty() { 3 } else { 0 };
     addresses.retain(|_| question.ends_with(&[0, 1, 0, 1]));
     let mut response = [

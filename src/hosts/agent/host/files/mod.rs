@@ -156,6 +156,7 @@ impl Files {
                 }
                 self.servers.follow(process, is_step);
             }
+            Order::Ignore(paths) => self.names.ignore(paths),
             Order::Settle => self.disk.settle(),
             Order::AllowUring => self.uring = Uring::Allowed,
             Order::Report => {

@@ -47,7 +47,15 @@ impl Names {
         }
     }
 
+    pub(super) fn ignore(&mut self, mut paths: Vec<String>) {
+        paths.retain(|path| !self.scope.ignored.contains(path));
+        self.scope.ignored.extend(paths);
+    }
+
     pub(super) fn is_data(&self, path: &Path) -> bool {
+        if is_below(path, &self.scope.ignored) {
+            return false;
+        }
         let path = as_seen(path);
         let bytes = path.as_os_str().as_bytes();
         let [b'/', ..] = bytes else { return false };
