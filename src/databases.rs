@@ -194,6 +194,8 @@ pub(crate) struct Container {
     pub greeting: Option<Greeting>,
     /// Beside another database it is that one's coordinator.
     pub coordinates: bool,
+    /// The name of its program, if that promotes no replica by itself. A project that runs nothing else has a fixed primary.
+    pub never_fails_over: Option<String>,
     /// They are tried in order, and then none.
     pub logins: Vec<Credentials>,
     /// Its clients name a user even without a password.

@@ -420,6 +420,7 @@ impl SystemFile {
         if own.claims.is_empty() {
             own.claims = known.claims;
         }
+        own.failover = own.failover.or(known.failover);
         own.survives = own.survives.take().or(known.survives);
         for (claim, event) in known.except_after {
             own.except_after.entry(claim).or_insert(event);

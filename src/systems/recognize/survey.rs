@@ -15,8 +15,8 @@ use crate::hosts::docker::engine::Inspected;
 use crate::hosts::docker::waiting::Waiting;
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::sockets::{self, State};
-use crate::systems::description::SystemFile;
 use crate::systems::description::roles::OTHER;
+use crate::systems::description::{Failover, SystemFile};
 
 const POLL: Duration = Duration::from_millis(400);
 const RESPONSE: Duration = Duration::from_millis(400);
@@ -29,6 +29,8 @@ const QUIET: [Duration; 3] = [
 ];
 /// How long the init scripts of a database may take.
 const START_LIMIT: Duration = Duration::from_secs(300);
+/// Programs that only wait for a server.
+const WRAPPERS: [&str; 5] = ["sh", "bash", "docker-init", "tini", "dumb-init"];
 /// Programs that pass a database's protocol on. Not every protocol shows that.
 const PROXIES: [&str; 9] = [
     "proxy",
@@ -227,13 +229,17 @@ impl<'a> Survey<'a> {
                 since = Instant::now();
             }
             if since.elapsed() >= reading.patience || begun.elapsed() > START_LIMIT {
-                return reading.obstacle.map_or(
-                    Ok((
-                        reading.parts,
-                        reading.database.and_then(|name| self.clients.remove(name)),
-                    )),
-                    Err,
-                );
+                if let Some(why) = reading.obstacle {
+                    return Err(why);
+                }
+                let mut shipped = reading.database.and_then(|name| self.clients.remove(name));
+                if let Some(shipped) = &mut shipped {
+                    shipped.promises.failover = self
+                        .has_fixed_primary(&reading)
+                        .await
+                        .then_some(Failover::Manual);
+                }
+                return Ok((reading.parts, shipped));
             }
             waiting.because(|| match reading.unsettled.join(", ") {
                 _ if !starting.is_empty() => Some(format!("no database listens yet on {starting}")),
@@ -243,6 +249,40 @@ impl<'a> Survey<'a> {
             });
             tokio::time::sleep(POLL).await;
         }
+    }
+
+    /// Whether nothing runs that could promote a replica. Any other service or program might.
+    async fn has_fixed_primary(&self, reading: &Reading) -> bool {
+        let database = databases::all()
+            .iter()
+            .find(|one| Some(one.name) == reading.database);
+        let Some(program) = database.and_then(|one| one.container.never_fails_over.as_ref()) else {
+            return false;
+        };
+        let is_alone = async |(seen, part): &(&Seen<'_>, &Part)| {
+            // The server itself runs other programs for a moment, such as its archive command.
+            for _ in 0..5 {
+                let all = seen.container.programs().await;
+                if all.contains(program)
+                    && all
+                        .iter()
+                        .all(|one| one == program || WRAPPERS.contains(&&**one))
+                {
+                    return part.role == self.wanted.data;
+                }
+                tokio::time::sleep(POLL / 4).await;
+            }
+            false
+        };
+        let services = self
+            .seen
+            .iter()
+            .zip(&reading.parts)
+            .filter(|(_, part)| part.role != JOB);
+        self.wanted.is_starting
+            && !ask_all(&Vec::from_iter(services), is_alone)
+                .await
+                .contains(&false)
     }
 
     async fn look(&mut self) -> Result<(), String> {

@@ -7,8 +7,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::RESPONSE;
-use crate::hosts::docker::engine::Inspected;
+use crate::hosts::docker::engine::{self, Inspected};
 use crate::hosts::docker::{Container, project, settings};
+use crate::hosts::footprint::DATA;
+use crate::hosts::oci::ROOT;
 use crate::hosts::oci::launch::Launch;
 use crate::hosts::remote::Command;
 use crate::hosts::sockets::{self, Socket};
@@ -60,6 +62,27 @@ impl<'a> Surveyed<'a> {
                     .collect())
             }
         }
+    }
+
+    /// The names of its processes, or none if they cannot be listed.
+    pub(super) async fn programs(&self) -> Vec<String> {
+        let table = match self {
+            Self::Engine(container) => match container.inspect().await {
+                Ok(state) => engine::call(&["top", state.name(), "-o", "pid,comm"]),
+                Err(why) => Err(why),
+            },
+            Self::Lab { launch, .. } => {
+                let root = format!("{DATA}/{}{ROOT}", launch.label);
+                let list = format!(
+                    "echo; for one in /proc/[0-9]*; do [ ! $one/root -ef {root} ] || cat $one/comm; done; :"
+                );
+                launch.run(Command::shell(list)).await
+            }
+        };
+        let table = table.unwrap_or_default();
+        let rows = table.lines().skip(1);
+        rows.filter_map(|row| Some(row.split_whitespace().last()?.to_owned()))
+            .collect()
     }
 
     /// What it responds at once.
