@@ -9,6 +9,7 @@ mod conformance;
 mod crashes;
 mod databases;
 mod defaults;
+mod engine;
 mod faults;
 mod findings;
 mod fresh;
