@@ -15,9 +15,10 @@ services:
   first: { <<: *store, volumes: ["./mine:/data"], networks: { own: { ipv4_address: 172.29.0.9 } } }
   job:
     image: images:1
+    networks: [own]
     entrypoint: python3 -c "import socket; assert socket.create_connection(('first', 7000)).getpeername()[0] == '172.29.0.9'"
     depends_on: { first: { condition: service_healthy } }
-  second: { <<: *store, depends_on: { job: { condition: service_completed_successfully } } }
+  second: { <<: *store, networks: [own], depends_on: { job: { condition: service_completed_successfully } } }
 networks: { own: { ipam: { config: [{ subnet: 172.29.0.0/24 }] } } }
 "#;
 
@@ -96,6 +97,29 @@ fn a_missing_fsync_is_found_wherever_the_store_runs() {
         std::fs::read(place.0.join("mine/wal")).unwrap(),
         b"not a log\n"
     );
+}
+
+#[test]
+fn a_missing_fsync_in_a_shared_directory_is_no_pass() {
+    let place = with_image(STORE.0);
+    let service = |name: &str| {
+        format!(
+            "{name}: {{ image: 'images:1', volumes: ['both:/both'], working_dir: /both/{name}, command: does-not-sync }}"
+        )
+    };
+    let services = [service("first"), service("second")].join(", ");
+    place.file(
+        "compose.yaml",
+        &format!("services: {{ {services} }}\nvolumes: {{ both: {{}} }}"),
+    );
+    let keys = "deploy = true\nhosts = { compose = 'compose.yaml', on = 'lab' }\nsteps.leads = '[ $INDEX = 1 ]'\n\
+                client.final-reads = 'leader'\nexplore.failover = 'manual'";
+    place.file("a.toml", &system(keys));
+    let said = output(
+        2,
+        &mut schism(&place, "run a.toml --only power-loss --follow-up 0s"),
+    );
+    has(&said, &["/both,"]);
 }
 
 #[test]

@@ -213,8 +213,8 @@ pub(super) struct Scope {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Order {
     Watch(Scope),
-    /// Adds to [`Scope::ignored`].
-    Ignore(Vec<String>),
+    /// Names directories that other nodes have too, each with whether a server may keep data there. No fault touches them.
+    Share(Vec<(String, bool)>),
     /// Traces a process and all that it starts. What a step starts is a server only once the step has ended.
     Follow {
         process: i32,

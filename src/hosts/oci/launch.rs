@@ -113,7 +113,7 @@ impl Launch<'_> {
             "({}); echo $? >{SERVER}/{label}/status",
             command(label, "")
         ));
-        self.run(Command::shell(format!("rm -rf {SERVER}/{label}; mkdir -p {SERVER}/{label} {HOME}/server || exit\n{MARK}=1 setsid sh -c {run} </dev/null >{HOME}/server/{label}.log 2>&1 &"))).await.map(drop)
+        self.run(Command::shell(format!("rm -rf {SERVER}/{label}; mkdir -p {SERVER}/{label} {HOME}/server && : >{HOME}/server/{label}.log || exit\n{MARK}=1 setsid sh -c {run} </dev/null >>{HOME}/server/{label}.log 2>&1 &"))).await.map(drop)
     }
 
     /// None while it runs.

@@ -5,7 +5,8 @@ can() { say "$1" "if { $2; } >/dev/null 2>&1; then echo yes; else echo no; fi"; 
 
 say process 'echo $$ $PPID'
 can survives-a-signal-without-a-handler 'kill -TERM $$'
-say signals 'grep SigIgn /proc/$$/status'
+# crun passes on two higher signals that its own caller ignores.
+say ignored-signals 'grep SigIgn /proc/$$/status | tail -c 8'
 say processes 'for one in /proc/[0-9]*/comm; do grep -sx sshd $one; done'
 say user 'id -u; id -g; id -G; umask; pwd; echo $HOME; uname -n'
 say privileges 'grep -E "^(CapEff|CapBnd|NoNewPrivs)" /proc/$$/status'

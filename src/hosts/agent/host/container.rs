@@ -133,7 +133,9 @@ fn enter(placed: &Placed, state: &Path) -> io::Result<()> {
 fn change_root(placed: &Placed) -> io::Result<()> {
     std::os::unix::fs::chroot(&placed.root)?;
     let directory = placed.container.directory.as_deref().unwrap_or_default();
-    std::env::set_current_dir(Path::new("/").join(directory))
+    let directory = Path::new("/").join(directory);
+    // It may lie in a shared volume that another container has filled.
+    fs::create_dir_all(&directory).and_then(|()| std::env::set_current_dir(directory))
 }
 
 /// Unpacks the user's files with their owners, as a bind mount would show them. `outside` has the user's own ids.

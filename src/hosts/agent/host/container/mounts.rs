@@ -55,11 +55,11 @@ pub(super) fn share(placed: &Placed) -> io::Result<()> {
                 target.display()
             )));
         }
-        places.push(own.display().to_string());
+        places.push((own.display().to_string(), !placed.container.is_bystander));
     }
     // A node's power loss must not undo writes that other nodes have seen.
     match fs::exists(WATCHING)? {
-        true => super::super::tell_tracer(Order::Ignore(places)),
+        true => super::super::tell_tracer(Order::Share(places)),
         false => Ok(()),
     }
 }

@@ -156,7 +156,7 @@ impl Files {
                 }
                 self.servers.follow(process, is_step);
             }
-            Order::Ignore(paths) => self.names.ignore(paths),
+            Order::Share(paths) => self.names.shared.extend(paths),
             Order::Settle => self.disk.settle(),
             Order::AllowUring => self.uring = Uring::Allowed,
             Order::Report => {
@@ -374,7 +374,17 @@ impl Files {
             Err(touched) if thread.position().is_ok() => self.note_ring(touched),
             _ => {}
         }
-        let Some((call, intent)) = calls::decode(&self.decoder(thread), &at) else {
+        self.names.met_shared.take();
+        let decoded = calls::decode(&self.decoder(thread), &at);
+        if let Some(place) = self.names.met_shared.take()
+            && self.servers.is_server(process)
+            && !servers::only_copies(process)
+        {
+            self.blindness = Some(format!(
+                "schism cannot undo what a server writes to {place}, since other containers share it"
+            ));
+        }
+        let Some((call, intent)) = decoded else {
             return;
         };
         let ops = match intent {

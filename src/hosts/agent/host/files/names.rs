@@ -34,6 +34,10 @@ pub(super) struct Names {
     cache: BTreeMap<(OsString, bool), String>,
     /// Most calls are on the same file as the one before.
     last_data: RefCell<Vec<u8>>,
+    /// The directories that other nodes have too, each with whether a server may keep data there.
+    pub shared: BTreeMap<String, bool>,
+    /// One of those that may have data, if a call was about it.
+    pub met_shared: RefCell<Option<String>>,
 }
 
 impl Names {
@@ -47,13 +51,11 @@ impl Names {
         }
     }
 
-    pub(super) fn ignore(&mut self, mut paths: Vec<String>) {
-        paths.retain(|path| !self.scope.ignored.contains(path));
-        self.scope.ignored.extend(paths);
-    }
-
     pub(super) fn is_data(&self, path: &Path) -> bool {
-        if is_below(path, &self.scope.ignored) {
+        let mut shared = self.shared.iter();
+        if let Some((place, may_have_data)) = shared.find(|(place, _)| path.starts_with(place)) {
+            let place = as_seen(place.as_ref()).display().to_string();
+            self.met_shared.replace(may_have_data.then_some(place));
             return false;
         }
         let path = as_seen(path);

@@ -13,6 +13,17 @@ const UTILITIES: &str = "sh ash bash dash ksh zsh busybox coreutils setpriv sets
     timeout flock stdbuf taskset prlimit xargs find cat chmod chown cp dd install ln mkdir mktemp mv rm rmdir sed \
     gawk mawk envsubst tar tee touch gosu su-exec tini dumb-init lab-agent";
 
+/// Whether a process only copies or compresses files, as the archive command of a database does.
+pub(super) fn only_copies(process: i32) -> bool {
+    let mut names = UTILITIES
+        .split(' ')
+        .chain(["gzip", "lz4", "zstd", "xz", "rsync"]);
+    let program = fs::read_link(format!("/proc/{process}/exe"));
+    program
+        .ok()
+        .is_none_or(|program| names.any(|name| program.ends_with(name)))
+}
+
 #[derive(Clone, Copy, Default)]
 struct Origin {
     /// The step that started it, while that runs.
