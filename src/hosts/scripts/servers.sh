@@ -2,7 +2,7 @@
 # build PID...: checksums of the binary and the command of the first process that is no shell.
 build() {
   for one; do
-    case $(readlink "/proc/$one/exe") in */dash | */bash | */sh | */runuser | */sleep | '') continue ;; esac
+    case $(readlink "/proc/$one/exe") in */dash | */bash | */sh | */runuser | */lab-agent | */sleep | '') continue ;; esac
     cksum <"/proc/$one/exe" | cut -d ' ' -f 1
     { cat "/proc/$one/cmdline"; grep -zE '^(CLASS|PYTHON|NODE_)PATH=' "/proc/$one/environ"; } | cksum | cut -d ' ' -f 1
     return
