@@ -67,7 +67,13 @@ impl Scenario {
 
     /// The same trial with real disks in place of the tracer. Crash points cannot do without that.
     pub(crate) fn on_real_disks(&self) -> Option<Self> {
-        let can = self.uses_lab() && self.watches_files() && !self.has_rounds();
+        // What containers share is on no node's disk, so a real power loss would spare it too.
+        let shares_files = self.system.is(|system| {
+            let project = system.project_in_lab();
+            let mut mounts = project.iter().flat_map(|(_, own)| own.mounts.values());
+            mounts.any(|one| one.shared.is_some())
+        });
+        let can = self.uses_lab() && self.watches_files() && !self.has_rounds() && !shares_files;
         can.then(|| Self {
             lab_disks: true,
             ..self.clone()
