@@ -78,7 +78,11 @@ pub(crate) fn trials(
 ) -> Result<Vec<Scenario>, String> {
     let builder = Builder::new(base, speaks, &[])?;
     let mut workloads = Suite::Standard.workloads();
-    let workload = workloads.find(|one| Properties::of(one).runs_with(speaks));
+    let workload = match base.system.described() {
+        Some(_) => workloads.find(|one| Properties::of(one).runs_with(speaks)),
+        // A reference mode names its workload, since one that merges values has no single value to read.
+        None => Some(&*base.load.workload),
+    };
     let trials = built_in("standard/modes").into_iter().map(|template| {
         let mut trial = builder.build(&template.plan, workload.expect("the builder has found one"));
         let node = if base.system.has_leader() {
