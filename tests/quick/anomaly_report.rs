@@ -189,7 +189,8 @@ fn the_page_of_levels_links_each_anomaly_and_clears_no_invalid_run() {
         .unwrap();
     let cells: Vec<&str> = row.split("<td").collect();
     has(cells[1], &["not seen"]);
-    has(cells[2], &["postgresql-repeatable-read-s1/report.html#F1"]);
+    has(cells[2], &["href=\"#example-G2-item\""]);
+    has(&page, &["id=\"example-G2-item\""]);
     has(cells[3], &["not valid"]);
 }
 

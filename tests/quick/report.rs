@@ -82,7 +82,7 @@ fn every_section_stands_on_the_page_of_a_whole_run() {
         "files",
     ] {
         assert!(
-            page.contains(&format!("<section id=\"{id}\"")),
+            page.contains(&format!(" id=\"{id}\" aria-labelledby")),
             "{id} is missing"
         );
     }

@@ -186,8 +186,8 @@ pub(super) fn definition(anomaly: &str) -> Markup {
     let base = anomaly::split_order(anomaly).map_or(anomaly, |(base, _)| base);
     if let Some((_, meaning)) = checkers::About::of_anomaly(base).next() {
         page.add(
-            r#"<p class="note">Definition of <i>{}</i>: {}</p>"#,
-            &[&anomaly::title(base), &Prose(&meaning)],
+            r#"<p class="note">Definition of {}</p>"#,
+            &[&Prose(&meaning)],
         );
     }
     page

@@ -100,7 +100,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
         &[],
     );
     for (label, text) in set.tested() {
-        page.add("<dt>{}</dt><dd>{}</dd>", &[&label, &text]);
+        page.add("<dt>{}</dt><dd>{}</dd>", &[&label, &Prose(&text)]);
     }
     page.add("</dl></section>", &[]);
     if let Some(list) = super::checklist::checklist_table(&set.checklist) {
