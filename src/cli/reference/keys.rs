@@ -30,6 +30,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     (SYSTEM, "Image", "Image"),
     (SYSTEM, "Quote", "`[[promise]]`"),
     (SYSTEM, "ImageFor", "`[[image-for]]`"),
+    (SYSTEM, "NamedMode", "`[[mode]]`"),
     (SYSTEM, "Refusal", "`[[refusal]]`"),
     (SYSTEM, "Probing", "`[probe]`"),
     (SYSTEM, "Guarantees", "`[promises]`"),
