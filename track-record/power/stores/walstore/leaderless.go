@@ -66,7 +66,7 @@ func (r *replica) read(key string) result {
 	latest, unanimous := newest(cells)
 	if !unanimous {
 		repair := message{Kind: msgPut, Key: key, Cell: latest}
-		if r.has(backgroundRepair) {
+		if r.hasBug(backgroundRepair) {
 			go r.askMajority(repair)
 		} else if r.askMajority(repair) == nil {
 			return refused
@@ -76,7 +76,7 @@ func (r *replica) read(key string) result {
 }
 
 func (r *replica) write(key string, c cell) result {
-	if r.has(wallClockVersions) {
+	if r.hasBug(wallClockVersions) {
 		c.Version = r.wallClock().UnixMicro()
 	} else {
 		cells := r.askMajority(message{Kind: msgGet, Key: key})

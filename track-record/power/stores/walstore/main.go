@@ -24,7 +24,7 @@ type env struct {
 
 func (e env) majority() int { return e.size/2 + 1 }
 
-func (e env) has(bug string) bool { return strings.Contains(","+e.bug+",", ","+bug+",") }
+func (e env) hasBug(bug string) bool { return strings.Contains(","+e.bug+",", ","+bug+",") }
 
 func (e env) must(err error) {
 	if err != nil {

@@ -100,7 +100,7 @@ func (r *raft) commitTo(index int) {
 		}
 	}
 	if r.commit-r.saved >= compactEvery {
-		if r.has(indexSavedApart) {
+		if r.hasBug(indexSavedApart) {
 			r.must(r.store.replaceFile(appliedName, []record{{Applied: r.commit}}))
 		}
 		r.checkpoint()

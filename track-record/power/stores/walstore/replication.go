@@ -93,7 +93,7 @@ func (r *raft) replicate(l *leadership, peer, previous int) {
 
 func (r *raft) advance() {
 	for index := r.last().Index; index > r.commit && r.entry(index).At.Term == r.Term; index-- {
-		if r.quorum(func(self bool, p progress) bool { return p.match >= index || self && r.has(earlySelfAck) }) {
+		if r.quorum(func(self bool, p progress) bool { return p.match >= index || self && r.hasBug(earlySelfAck) }) {
 			r.commitTo(index)
 		}
 	}
@@ -116,7 +116,7 @@ func (r *raft) confirmedWithin(span time.Duration) bool {
 
 // now times a leader's contact with its followers.
 func (r *raft) now() time.Time {
-	if r.has(wallClockLease) {
+	if r.hasBug(wallClockLease) {
 		return r.wallClock()
 	}
 	return time.Now()
@@ -161,7 +161,7 @@ func (r *raft) follow(m message) (index int, matches bool) {
 
 func (r *raft) install(base position, cells table) {
 	log.Printf("installing a snapshot at index %d", base.Index)
-	if !r.has(snapshotMerged) {
+	if !r.hasBug(snapshotMerged) {
 		r.cells = table{}
 	}
 	r.cells.putAll(cells)

@@ -29,7 +29,7 @@ func (r *raft) execute(c command) result {
 			case err == nil:
 				res = answer.Result
 			case c.Op == opRead || errors.Is(err, errNotSent):
-			case r.has(forwardRetried):
+			case r.hasBug(forwardRetried):
 				failure = unknown
 			default:
 				res = unknown
@@ -59,11 +59,11 @@ func (r *raft) serve(c command, deadline time.Time) result {
 
 // read takes the value at the commit index, and then confirms that this node still leads.
 func (r *raft) read(key string, deadline time.Time) result {
-	if !r.has(earlyRead) && !r.awaitAsLeader(deadline, func() bool { return r.entry(r.commit).At.Term == r.Term }) {
+	if !r.hasBug(earlyRead) && !r.awaitAsLeader(deadline, func() bool { return r.entry(r.commit).At.Term == r.Term }) {
 		return refused
 	}
 	res := r.cells[key].read()
-	if r.has(wallClockLease) && r.confirmedWithin(lease) {
+	if r.hasBug(wallClockLease) && r.confirmedWithin(lease) {
 		return res
 	}
 	r.lead.round++

@@ -37,7 +37,7 @@ func (s *storage) restore(replay func(record), checkpoint func()) {
 		name := fmt.Sprintf(snapshotName, s.generation)
 		records = s.load(name)
 		complete := len(records) > 0 && records[len(records)-1].End
-		if !complete && !s.has(partialSnapshot) && !s.has(snapshotUnsynced) && !s.has(snapshotInPlace) {
+		if !complete && !s.hasBug(partialSnapshot) && !s.hasBug(snapshotUnsynced) && !s.hasBug(snapshotInPlace) {
 			s.exit(fmt.Errorf("%s is damaged", name))
 		}
 	}
@@ -47,7 +47,7 @@ func (s *storage) restore(replay func(record), checkpoint func()) {
 			records = append(records, s.load(fmt.Sprintf(walName, generation))...)
 		}
 	}
-	if s.has(indexSavedApart) {
+	if s.hasBug(indexSavedApart) {
 		if data, err := s.disk.read(appliedName); err == nil {
 			records = append(records, decode(data)...)
 		}
@@ -56,7 +56,7 @@ func (s *storage) restore(replay func(record), checkpoint func()) {
 		replay(r)
 	}
 	log.Printf("recovered %d records", len(records))
-	if s.has(tornTail) {
+	if s.hasBug(tornTail) {
 		s.openLog(os.O_APPEND)
 		s.must(s.wal.Sync())
 		return
@@ -105,7 +105,7 @@ func (s *storage) flush() bool {
 	if err == nil {
 		err = s.wal.Sync()
 	}
-	if err != nil && s.has(logError) {
+	if err != nil && s.hasBug(logError) {
 		log.Print(err)
 		s.disabled = true
 		return false
@@ -122,15 +122,15 @@ func (s *storage) checkpoint(head record, cells table) {
 	if s.disabled {
 		return
 	}
-	if !s.has(snapshotInPlace) {
+	if !s.hasBug(snapshotInPlace) {
 		s.generation++
 	}
 	save := s.replaceFile
-	if s.has(partialSnapshot) || s.has(snapshotInPlace) {
+	if s.hasBug(partialSnapshot) || s.hasBug(snapshotInPlace) {
 		save = s.writeFile
 	}
 	err := save(fmt.Sprintf(snapshotName, s.generation), s.snapshot(head, cells))
-	if !s.has(snapshotError) {
+	if !s.hasBug(snapshotError) {
 		s.must(err)
 	}
 	s.openLog(os.O_TRUNC)
@@ -143,7 +143,7 @@ func (s *storage) checkpoint(head record, cells table) {
 func (s *storage) snapshot(head record, cells table) []record {
 	records, chunk := []record{head}, table{}
 	for key, c := range cells {
-		if !c.Live && s.has(tombstonePurged) {
+		if !c.Live && s.hasBug(tombstonePurged) {
 			continue
 		}
 		if chunk[key] = c; len(chunk) == cellsPerRecord {
@@ -174,7 +174,7 @@ func (s *storage) writeFile(name string, records []record) error {
 			return err
 		}
 	}
-	if s.has(snapshotUnsynced) {
+	if s.hasBug(snapshotUnsynced) {
 		return nil
 	}
 	return f.Sync()
