@@ -15,8 +15,8 @@ pub(crate) const DEFAULT_TIME: Duration = Duration::from_secs(600);
 pub(crate) const LEAST_FOLLOW_UP: Duration = Duration::from_secs(20);
 /// The time for the crashes, procedures or rounds of a first test, unless the cluster is slow to start.
 const SHORT: Duration = Duration::from_secs(8);
-/// The time that the last crash or round may need to end.
-const LAST_ROUND: Duration = Duration::from_secs(20);
+/// The time that the last crash or round may need to end, with the final reads after it.
+const LAST_ROUND: Duration = Duration::from_secs(35);
 /// How long the labs may keep a core busy if they all start at once.
 const STARTS_PER_CORE: Duration = Duration::from_secs(15);
 /// A crash trial gets the time of this many starts of its cluster, within the limit.

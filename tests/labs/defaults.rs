@@ -267,8 +267,16 @@ fn two_interrupted_elections_show_figure_8() {
 
 #[test]
 fn cuts_of_elections_are_proven() {
-    let only = "--only interrupted-elections --time 50s";
-    run(RAFT, &[], only, 0, &["HELD", "interrupted election"]);
+    // The trial is short by itself, since a limit of time would leave it undecided on a busy machine.
+    let trial = include_str!("../../trials/standard/lab/18-interrupted-elections.toml")
+        .replace("system = \"raft\"", "system = \"system.toml\"")
+        .replace("\"75s\"", "\"20s\"")
+        .replace("\"200s\"", "\"20s\"");
+    let place = run(RAFT, &[], "--only interrupted-elections --plan", 0, &[]);
+    let mut command = place.command(&format!("run {}", place.file("short.toml", &trial)));
+    let said = output(0, command.envs(std::env::vars()));
+    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    has(&said, &["HELD", "interrupted election"]);
 }
 
 #[test]
