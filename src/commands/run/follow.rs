@@ -135,8 +135,13 @@ pub(super) fn all(
     }
     let work = |repeater: &mut Repeater<'_>| {
         for case in &mut cases {
-            case.causes.disks_show_it = [Claim::NO_CRASH, Claim::NO_LOST_WRITES]
-                .contains(&case.signature.claim)
+            // The first finding of a lost write may be a stale read.
+            let verdict = verdict_in(&case.place)?;
+            let is_on_disk = [Claim::NO_CRASH, Claim::NO_LOST_WRITES]
+                .into_iter()
+                .filter_map(|claim| verdict.claim(claim))
+                .any(|of| of.findings.iter().any(|id| case.bug.findings.contains(id)));
+            case.causes.disks_show_it = is_on_disk
                 && !repeater.is_stopped()
                 && disks_show_it(&case.place, begun + time / 4);
         }
