@@ -35,6 +35,10 @@ pub(crate) fn narrate(fault: &str, who: &str, was: &str) -> (String, String) {
             format!("traffic of {who} was held"),
             "that traffic was released".to_owned(),
         ),
+        "cut-transfer" => (
+            format!("the transfer to {who} was cut by a reset"),
+            format!("{who} could connect again"),
+        ),
         "stalled-disk" => (
             format!("the disk of {who} stalled"),
             format!("the disk of {who} worked again"),

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A change to the load. A trial file can name only the first six.
+/// A change to the load. A trial file can name only the first seven.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -25,6 +25,8 @@ pub(crate) enum Load {
     Large,
     /// Queues run empty.
     Drain,
+    /// Only requests that the server refuses, until a snapshot is due.
+    Refused,
     /// Compare-and-sets become plain writes, because a later transaction can hide a torn one.
     #[schemars(skip)]
     BlindWrites,
@@ -53,6 +55,8 @@ pub(crate) struct Steering {
     pub event: Switch,
     pub read_back: Arc<ReadBack>,
     pub round_end: RoundEnd,
+    /// How many requests the servers have refused under [`Load::Refused`].
+    pub refused: Number,
 }
 
 impl Steering {

@@ -101,11 +101,14 @@ impl Scenario {
             Ingredient::Victim(NodeRole::OtherRole) => self.node_count() > nodes,
             Ingredient::On(NodeRole::OtherRole) => false,
             Ingredient::Missed(Missed::Writes | Missed::Snapshot | Missed::Thousands)
-            | Ingredient::Moment(Moment::CatchUp) => nodes > 1,
+            | Ingredient::Moment(Moment::CatchUp)
+            | Ingredient::Fault(Fault::CutTransfer) => nodes > 1,
+            Ingredient::Load(Load::Refused) => !facts.in_memory,
             Ingredient::Missed(Missed::Election | Missed::Everything) => {
                 has_quorums && has_leader && !facts.in_memory
             }
-            Ingredient::Moment(Moment::Election) => has_quorums && has_leader,
+            Ingredient::Moment(Moment::Election)
+            | Ingredient::Aftermath(Aftermath::VictimLeads) => has_quorums && has_leader,
             Ingredient::Moment(Moment::PeerCatchUp) => nodes > 1 && !facts.needs_majority,
             Ingredient::Procedure(procedure @ (Procedure::Resize | Procedure::Upgrade)) => {
                 rounds.procedures == [procedure.listed().clone()]
@@ -185,9 +188,11 @@ impl Scenario {
             .filter(|(_, rounds)| rounds.round.is_empty())
         {
             // The first round measures how long a failover takes, which times the faults of the others.
-            let mut first = menu.failovers();
-            for _ in 0..OF_ONE_CLUSTER {
-                let round = first.take().as_ref().unwrap_or(&menu).draw(rng);
+            let (mut first, mut rare) = (menu.failovers(), menu.rare_rounds().into_iter());
+            for at in 0..OF_ONE_CLUSTER {
+                let fixed = (at % 2 == 1).then(|| rare.next()).flatten();
+                let round =
+                    fixed.unwrap_or_else(|| first.take().as_ref().unwrap_or(&menu).draw(rng));
                 // A new member has no past, so a cluster that replaced them all the time would never get old.
                 if round.procedure == Procedure::Replace {
                     menu.0.remove(&Ingredient::Procedure(Procedure::Replace));
@@ -268,6 +273,7 @@ fn all(system: &SystemFile) -> Vec<Ingredient> {
         Load::Quiet,
         Load::Large,
         Load::Drain,
+        Load::Refused,
     ];
     (procedures.map(Ingredient::Procedure))
         .chain([false, true].map(Ingredient::Thrice))
@@ -292,7 +298,9 @@ fn kind_of(one: &Ingredient) -> Option<Kind> {
         | Ingredient::Aftermath(Aftermath::RestartVictim | Aftermath::KillAll) => Some(Kind::Kill),
         Ingredient::Moment(Moment::Election)
         | Ingredient::Missed(Missed::Writes | Missed::Snapshot | Missed::Thousands)
-        | Ingredient::Aftermath(Aftermath::VictimServes) => Some(Kind::Partition),
+        | Ingredient::Aftermath(Aftermath::VictimServes | Aftermath::VictimLeads) => {
+            Some(Kind::Partition)
+        }
         Ingredient::Aftermath(Aftermath::StopAll) => Some(Kind::Stop),
         Ingredient::Aftermath(Aftermath::PowerOffAll) => Some(Kind::PowerLoss),
         _ => None,
@@ -306,6 +314,7 @@ fn names(one: &Ingredient) -> Vec<String> {
         Ingredient::Procedure(Procedure::Action(_)) => &["operations", "actions", "action"],
         Ingredient::Procedure(_) => &["operations"],
         Ingredient::Missed(Missed::Election | Missed::Everything) => &["partition"],
+        Ingredient::Fault(Fault::CutTransfer) => &["partition", "reset"],
         Ingredient::Fault(fault) if fault.is_at_call() => &["crashes"],
         _ => &[],
     };

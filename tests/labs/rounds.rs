@@ -106,6 +106,41 @@ fn a_round_kills_the_leader_as_a_follower_catches_up() {
 }
 
 #[test]
+fn a_round_cuts_a_transfer_follows_refusals_with_a_crash_and_lets_its_victim_lead() {
+    let rounds = "round = [{ missed = 'snapshot', fault = 'cut-transfer', moment = 'catch-up' }, { load = 'refused', fault = 'kill' }, { aftermath = 'victim-leads' }]";
+    let place = Place::new("rounds");
+    place.file("t.toml", &format!("name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nload = {{ workload = 'register', clients = 6, rate = 50, time = '3m', until-recovered = true }}\n\
+         fault = [{{ kind = 'rounds', target = 'random', at = '1s', patience = '20s', {rounds} }}]"));
+    output(
+        0,
+        place
+            .command("run t.toml --into out")
+            .envs(std::env::vars()),
+    );
+    let verdict: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(place.0.join("out/t-s1/verdict.json")).unwrap())
+            .unwrap();
+    // The record of a round loses each value that did not take effect.
+    let played = &verdict["figures"]["exposure"]["played"]["rounds"];
+    assert_eq!(
+        [&played[0]["fault"], &played[1]["load"]],
+        ["cut-transfer", "refused"]
+    );
+    // Which node wins the election is up to etcd.
+    assert!(
+        played[2]["aftermath"]
+            .as_str()
+            .unwrap()
+            .starts_with("victim-"),
+        "{played}"
+    );
+    has(
+        &verdict["faults"].to_string(),
+        &["a transfer was reset after"],
+    );
+}
+
+#[test]
 fn a_round_kills_the_leader_that_its_action_has_made() {
     let place = Place::new("rounds");
     place.file("t.toml", "name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nload = { workload = 'register', clients = 6, rate = 50, time = '2m', until-recovered = true }\n\

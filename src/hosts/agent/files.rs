@@ -90,6 +90,8 @@ pub(crate) struct Trap {
     pub at_any: Vec<(Side, Call)>,
     /// but for these.
     pub except: Vec<Site>,
+    /// It also spares these, whichever code makes the call.
+    pub spared: Vec<Point>,
     /// Whether it only springs after a write that a power loss can tear.
     pub needs_tear: bool,
     /// How long the other threads go on while the caller is held, as if the call were slow.

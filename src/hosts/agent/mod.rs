@@ -89,6 +89,8 @@ pub(crate) struct Delay {
 pub(crate) struct Hold {
     pub device: String,
     pub pass_bytes: usize,
+    /// Whether it cuts one bulk transfer instead: after `pass_bytes` unless that is 0, and at the latest before its last byte.
+    pub cuts_transfer: bool,
     /// What comes from these TCP ports is a probe. It does not pass, and is not counted.
     pub probe_ports: Vec<u16>,
 }

@@ -14,7 +14,10 @@ use crate::nemesis::on_hosts::Site;
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Hold {
     pub from: Senders,
-    pass_bytes: usize,
+    pub pass_bytes: usize,
+    /// A round sets this to cut one bulk transfer, while all other data passes.
+    #[serde(skip_serializing_if = "crate::settings::is_default")]
+    cuts_transfer: bool,
 }
 
 impl Injection for Hold {
@@ -31,6 +34,7 @@ impl Injection for Hold {
         let job = agent::Job::Hold(agent::Hold {
             device: HELD.to_owned(),
             pass_bytes: self.pass_bytes,
+            cuts_transfer: self.cuts_transfer,
             probe_ports: site.peers(&self.from).map(|peer| peer.ssh_port).collect(),
         });
         divert(site, name, &self.from, job).await?;
@@ -54,7 +58,11 @@ impl Injection for Hold {
 impl Hold {
     /// A peer's SSH server accepts a connection, and its greeting does not arrive.
     async fn prove(&self, site: &Site<'_>) -> Result<(), Failure> {
-        let Some(peer) = site.peers(&self.from).next() else {
+        let Some(peer) = site
+            .peers(&self.from)
+            .next()
+            .filter(|_| !self.cuts_transfer)
+        else {
             return Ok(());
         };
         let calm = site.spot.calm();

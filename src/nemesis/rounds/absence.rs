@@ -1,10 +1,14 @@
-//! Chooses the victim of a round, and has it miss writes behind a partition before its fault.
+//! Chooses the victim of a round, has it miss writes behind a partition, and cuts the transfer that brings them.
 
 use std::time::Duration;
+
+use rand::RngExt;
 
 use super::cluster::Cluster;
 use super::{End, Fault, Load, Missed, Moment, NodeRole, Round};
 use crate::nemesis::backend::Backend;
+use crate::nemesis::effects::Effect;
+use crate::nemesis::narration::narrate;
 
 /// How long a victim may take to fall as far `behind` as a trial asks, unless the load is much longer.
 pub(super) const LONG_LAG: Duration = Duration::from_secs(75);
@@ -93,12 +97,10 @@ impl<B: Backend> Cluster<'_, B> {
         if round.missed == Missed::Thousands && self.lag(long).await {
             return Ok(Missed::Thousands);
         }
-        // Both are more than a low threshold for snapshots.
-        let short = if round.quorum {
-            (600, self.timeout() / 3)
-        } else {
-            (150, self.timeout())
-        };
+        let short = (
+            Missed::SNAPSHOT,
+            self.timeout() / if round.quorum { 3 } else { 1 },
+        );
         let is_far =
             !matches!(round.missed, Missed::Writes | Missed::Election) && self.lag(short).await;
         let mut has_election =
@@ -114,6 +116,46 @@ impl<B: Backend> Cluster<'_, B> {
             (false, true) => Missed::Election,
             (true, true) => Missed::Everything,
         })
+    }
+
+    /// Lets the partitioned victim return, and resets the connection on which it catches up. Its process stays alive.
+    pub(super) async fn cut_transfer(&self, victim: usize) -> Result<(), End> {
+        self.played().fault = Fault::None;
+        if !self.partitioned().contains(&victim) {
+            return Ok(());
+        }
+        // Further writes would follow the transfer without a pause, and hide where it ends.
+        let rest = self.steering.request(Load::Rest);
+        let (words, _) = narrate("cut-transfer", self.name(victim), "was");
+        // One cut in four comes within the first 4 KB to 1 MB.
+        let is_early = self.rng().random_ratio(1, 4);
+        let early = 2_f64.powf(self.rng().random_range(12.0..20.0)) as usize;
+        let adjust = |scheduled: &mut crate::nemesis::fault::Fault| {
+            scheduled.lasts = self.timeout() * 2 / 3;
+            if let Effect::Hold(hold) = &mut scheduled.effect {
+                hold.pass_bytes = if is_early { early } else { 0 };
+            }
+        };
+        let cut = async {
+            let life = self
+                .inject(Fault::CutTransfer, vec![victim], words.clone(), adjust)
+                .await;
+            if !life.has_missed.get() {
+                self.played().fault = Fault::CutTransfer;
+                self.tell(words.clone());
+            }
+            life.end_part().await;
+        };
+        let returns = async {
+            self.until_applied().await;
+            self.partition(Vec::new()).await
+        };
+        tokio::join!(biased; cut, returns).1?;
+        drop(rest);
+        // A replica that has stored nothing since would only repeat its catch-up after a restart.
+        self.inspect().await?;
+        self.write().await;
+        Ok(())
     }
 
     /// Whether the partitioned nodes miss this many more writes within the limit.

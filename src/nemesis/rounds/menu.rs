@@ -58,7 +58,8 @@ impl Ingredient {
             (Self::Procedure(procedure), Self::Thrice(_)) => {
                 matches!(procedure, Procedure::Action(_))
             }
-            (Self::Fault(Fault::None), Self::Moment(_) | Self::Length(_)) => false,
+            (Self::Fault(Fault::None), Self::Moment(_) | Self::Length(_))
+            | (Self::Fault(Fault::CutTransfer), Self::Length(_)) => false,
             _ => discriminant(self) != discriminant(later),
         }
     }
@@ -68,6 +69,22 @@ impl Ingredient {
         self.uses(later)
             && match (self, later) {
                 (Self::Victim(_), Self::Missed(Missed::Nothing)) => true,
+                // Any write between the refusals and the crash could repair what they have left.
+                (Self::Load(Load::Refused), Self::Missed(missed)) => *missed == Missed::Nothing,
+                (Self::Load(Load::Refused), Self::Moment(moment)) => *moment == Moment::Steady,
+                (Self::Load(Load::Refused), Self::Fault(fault)) => {
+                    matches!(fault, Fault::Stop | Fault::Kill | Fault::PowerLoss)
+                }
+                (Self::Missed(missed), Self::Fault(Fault::CutTransfer)) => {
+                    matches!(
+                        missed,
+                        Missed::Snapshot | Missed::Everything | Missed::Thousands
+                    )
+                }
+                (Self::Victim(NodeRole::Leader), Self::Fault(Fault::CutTransfer)) => elects,
+                (Self::Fault(Fault::CutTransfer), Self::Moment(moment)) => {
+                    *moment == Moment::CatchUp
+                }
                 (Self::Victim(NodeRole::OtherRole), Self::Fault(fault)) => matches!(
                     fault,
                     Fault::None | Fault::Stop | Fault::Kill | Fault::Pause | Fault::Partition
@@ -76,7 +93,7 @@ impl Ingredient {
                     Self::Victim(NodeRole::OtherRole),
                     Self::Missed(_)
                     | Self::Moment(Moment::Start | Moment::CatchUp | Moment::PeerCatchUp)
-                    | Self::Aftermath(Aftermath::VictimServes),
+                    | Self::Aftermath(Aftermath::VictimServes | Aftermath::VictimLeads),
                 )
                 | (Self::Victim(NodeRole::Leader), Self::Moment(Moment::Election))
                 | (
@@ -131,7 +148,40 @@ impl Menu {
             let restart = restarts.choose(rng);
             drawn.extend(values.into_iter().chain(restart).choose(rng));
         }
-        Round::of(drawn.into_iter().cloned())
+        let round = Round::of(drawn.into_iter().cloned());
+        let leads = round
+            .clone()
+            .with(Ingredient::Aftermath(Aftermath::VictimLeads));
+        let changes_member = matches!(
+            round.procedure,
+            Procedure::Replace | Procedure::Resize | Procedure::Upgrade
+        );
+        match changes_member
+            && round.aftermath == Aftermath::Nothing
+            && self.misfit(&leads).is_none()
+        {
+            true => leads,
+            false => round,
+        }
+    }
+
+    /// Returns the rounds that every cluster gets, since they need several values together and the draw would rarely give them.
+    pub(crate) fn rare_rounds(&self) -> Vec<Round> {
+        let cut = Round::of([
+            Ingredient::Missed(Missed::Snapshot),
+            Ingredient::Fault(Fault::CutTransfer),
+            Ingredient::Moment(Moment::CatchUp),
+            Ingredient::Aftermath(Aftermath::RestartVictim),
+        ]);
+        let refused = Round::of([
+            Ingredient::Load(Load::Refused),
+            Ingredient::Fault(Fault::Kill),
+        ]);
+        Vec::from_iter(
+            [refused, cut]
+                .into_iter()
+                .filter(|round| self.misfit(round).is_none()),
+        )
     }
 
     /// Only the rounds that pause or partition the leader of a whole cluster until it is deposed. None if it has no such round.

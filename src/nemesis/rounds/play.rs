@@ -16,6 +16,8 @@ use crate::nemesis::servers::Servers;
 
 /// The number of large values with which a round fills the logs.
 const LARGE_VALUES: u32 = 20;
+/// The number of requests that are refused in a row. It is more than a low threshold for snapshots.
+const REFUSALS: u32 = 1_200;
 
 /// Plays the rounds of one fault of a trial, and leaves their record with the servers' witness.
 pub(in crate::nemesis) async fn play_all<B: Backend>(
@@ -68,6 +70,7 @@ impl<B: Backend> Cluster<'_, B> {
             self.results.borrow_mut().rounds.push(round.clone());
             self.results.borrow_mut().rounds_begun_ms.push(self.stamp());
             self.has_landed.set(false);
+            self.procedures.borrow_mut().changed = None;
             match &round.elections {
                 Some(chain) => Box::pin(self.interrupt_elections(chain)).await?,
                 None => Box::pin(self.play(&round)).await?,
@@ -160,8 +163,8 @@ impl<B: Backend> Cluster<'_, B> {
             self.narrow_quorum(None).await?;
         }
         // The others come later in the round.
-        let is_later =
-            matches!(round.load, Load::Burst | Load::Large) || round.moment == Moment::TornWrite;
+        let is_later = matches!(round.load, Load::Burst | Load::Large | Load::Refused)
+            || round.moment == Moment::TornWrite;
         self.set_load(if is_later { Load::Steady } else { round.load });
         Ok(())
     }
@@ -175,6 +178,26 @@ impl<B: Backend> Cluster<'_, B> {
             }
             Load::Quiet | Load::Trickle | Load::Drain => {
                 self.sleep(POLL + self.up_to(POLL * 3)).await
+            }
+            Load::Refused => {
+                let (refused, _quiet) =
+                    (&self.steering.refused, self.steering.request(Load::Quiet));
+                // Leases and sessions that expire are writes too, so they must be over first.
+                self.sleep(self.timeout() / 4).await?;
+                let before = refused.get();
+                self.set_load(Load::Refused);
+                if self
+                    .within(self.timeout() / 12, |_| refused.get() > before)
+                    .await
+                {
+                    self.within(self.timeout(), |_| refused.get() >= before + REFUSALS)
+                        .await;
+                }
+                if refused.get() == before {
+                    self.played().load = Load::Quiet;
+                }
+                self.set_load(Load::Quiet);
+                self.goes_on()
             }
             _ => Ok(()),
         }
@@ -200,7 +223,7 @@ impl<B: Backend> Cluster<'_, B> {
         // Healthy peers would repair a victim on which the quorum is to depend, and a damaged node is allowed to be unwell.
         let inspects =
             !round.quorum && !matches!(round.procedure, Procedure::Damage | Procedure::Restart);
-        if round.load == Load::Burst {
+        if matches!(round.load, Load::Burst | Load::Refused) {
             self.set_load(Load::Steady);
         }
         if inspects {
@@ -249,19 +272,44 @@ impl<B: Backend> Cluster<'_, B> {
             Aftermath::StopAll => (Fault::Stop, self.all_members()),
             Aftermath::KillAll => (Fault::Kill, self.all_members()),
             Aftermath::PowerOffAll => (Fault::PowerLoss, self.all_members()),
-            Aftermath::VictimServes => {
-                let before = self.tally.borrow().coverage.through_victim;
-                if self.has_quorums() {
-                    self.settle().await?;
-                    self.read_through(node).await?;
-                }
-                if self.tally.borrow().coverage.through_victim == before {
-                    self.played().aftermath = Aftermath::Nothing;
-                }
-                return Ok(());
+            Aftermath::VictimServes => return self.serve(node).await,
+            Aftermath::VictimLeads => {
+                let changed = self.procedures.borrow().changed;
+                return self.lead(changed.unwrap_or(node)).await;
             }
         };
         self.restart(fault, nodes, Duration::ZERO).await
+    }
+
+    /// Lets the quorum depend on this node.
+    async fn serve(&self, node: usize) -> Result<(), End> {
+        let before = self.tally.borrow().coverage.through_victim;
+        if self.has_quorums() {
+            self.settle().await?;
+            self.read_through(node).await?;
+        }
+        let has_served = self.tally.borrow().coverage.through_victim > before;
+        self.played().aftermath = if has_served {
+            Aftermath::VictimServes
+        } else {
+            Aftermath::Nothing
+        };
+        Ok(())
+    }
+
+    /// Makes this node the leader, and then partitions the peers that elected it. It must go on with the others, which it has to
+    /// bring up to date first.
+    async fn lead(&self, node: usize) -> Result<(), End> {
+        self.serve(node).await?;
+        if self.leader.get() != Some(node) || self.partitioned().is_empty() {
+            return Ok(());
+        }
+        let peers = self.minority(self.connected(&[node]));
+        self.heal().await?;
+        self.settle().await?;
+        self.partition(peers).await?;
+        self.played().aftermath = Aftermath::VictimLeads;
+        self.read_back().await
     }
 
     /// Returns a node with this role. A follower is one of `spared` only if there is no other.

@@ -38,6 +38,9 @@ impl<'a, B: Backend> Cluster<'a, B> {
             moment => moment,
         };
         self.steering.event.set(true);
+        if round.fault == Fault::CutTransfer {
+            return Box::pin(self.cut_transfer(victim)).await;
+        }
         // TCP has backed off after a long lag, so a chain in a catch-up also begins with a restart, which makes the victim connect.
         let is_chain = moment == Moment::CatchUp && round.length == Length::Chained;
         if round.quorum && (moment == Moment::Start || is_chain) {

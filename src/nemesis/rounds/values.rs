@@ -49,7 +49,7 @@ values! {
         Nothing,
         /// A few writes.
         Writes,
-        /// Enough writes for a snapshot at low thresholds.
+        /// Six hundred writes, which cause a snapshot at low thresholds.
         Snapshot,
         /// A leader election.
         Election,
@@ -124,6 +124,8 @@ values! {
         Reset,
         /// Its wall clock jumps by an hour, forwards or back.
         Clock,
+        /// The transfer from which it catches up is reset before its last byte, or sometimes earlier.
+        CutTransfer,
     }
 }
 
@@ -157,6 +159,8 @@ values! {
         PowerOffAll,
         /// The quorum depends on the victim, which mostly makes it the leader.
         VictimServes,
+        /// The member that the procedure changed, or else the victim, becomes the leader. Then a peer is partitioned.
+        VictimLeads,
     }
 }
 
@@ -229,6 +233,7 @@ impl Procedure {
 }
 
 impl Missed {
+    pub(super) const SNAPSHOT: usize = 600;
     pub(crate) const THOUSANDS: usize = 6_000;
 }
 
@@ -268,7 +273,7 @@ impl Fault {
             Self::StalledDisk => Kind::DiskSlow,
             Self::Pause => Kind::Pause,
             Self::Partition | Self::LostReplies => Kind::Partition,
-            Self::Hold => Kind::Hold,
+            Self::Hold | Self::CutTransfer => Kind::Hold,
             Self::Slow => Kind::Slow,
             Self::Loss => Kind::Loss,
             Self::Reset => Kind::Reset,
@@ -320,6 +325,7 @@ impl Fault {
             Self::Slow => json!({"up-to-ms": 80, "overtake-percent": 30}),
             Self::Loss => json!({"percent": 33}),
             Self::Clock => json!({"by-ms": if ahead { 3_600_000 } else { -3_600_000 }}),
+            Self::CutTransfer => json!({"cuts-transfer": true}),
             _ => json!({}),
         };
         table["kind"] = self.kind()?.row().name.into();

@@ -117,6 +117,7 @@ impl<G: Generator> Generator for Steered<'_, G> {
             }
         });
         let is_thin = steering.has(Load::Quiet)
+            || steering.has(Load::Refused)
             || steering.has(Load::Trickle)
                 && (ctx.free.len() < ctx.total || ctx.now < self.next_drop);
         let rests = steering.has(Load::Rest) || is_thin && !steering.has(Load::Awaited);

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::nemesis::effects::{Effect, Kind};
+use crate::nemesis::rounds::{Fault, Moment};
 use crate::nemesis::target::Target;
 use crate::systems::client::Route;
 use crate::systems::description::Word;
@@ -31,8 +32,15 @@ pub(crate) fn cas_keys(base: &Scenario, speaks: &[&str]) -> Option<CasKeys> {
 pub(super) fn operations(trial: &mut Scenario, speaks: &[&str]) {
     if trial.system.described().is_some() && Properties::of(&trial.load.workload).has_messages() {
         // A broker replicates each topic or queue apart, and is slow to create one. Only a backlog can be lost.
-        let load = &mut trial.load;
-        (load.keys, load.writes_per_key, load.read_percent) = (2, 100_000, Some(30));
+        // The trial `crash-points` is the exception: it must also meet the calls that create one.
+        let kills_under_load = trial
+            .rounds()
+            .is_some_and(|all| all.by() == Fault::Kill && all.during == [Moment::Steady]);
+        let (load, writes) = (
+            &mut trial.load,
+            if kills_under_load { 100 } else { 100_000 },
+        );
+        (load.keys, load.writes_per_key, load.read_percent) = (2, writes, Some(30));
     }
     if trial.races_transactions() {
         // Most of them abort, and a race of isolation takes thousands that commit.

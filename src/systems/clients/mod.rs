@@ -10,6 +10,7 @@ pub(super) mod large;
 pub(crate) mod left;
 pub(crate) mod program;
 pub(crate) mod redis;
+pub(super) mod refused;
 pub(crate) mod request;
 mod resp;
 mod scratch;

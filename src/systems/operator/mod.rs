@@ -481,6 +481,11 @@ impl Db for Operator {
                 let large = Arc::clone(&self.shared).write_large(Arc::clone(&self.directory));
                 held(&self.watches).push(tokio::spawn(large));
             }
+            let speaks = |f: &&str| held(&self.speaks).iter().any(|word| word == f);
+            if let Some(f) = super::clients::refused::OPERATIONS.into_iter().find(speaks) {
+                let refused = Arc::clone(&self.shared).send_refused(f, Arc::clone(&self.directory));
+                held(&self.watches).push(tokio::spawn(refused));
+            }
             self.inspect().await
         })
     }

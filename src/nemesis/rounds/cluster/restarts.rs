@@ -13,7 +13,7 @@ use crate::hosts::remote::ask_all;
 use crate::nemesis::backend::Backend;
 use crate::nemesis::board::State;
 use crate::nemesis::effects::{Effect, Outage};
-use crate::nemesis::rounds::{Crash, End, Fault, Moment};
+use crate::nemesis::rounds::{Crash, End, Fault, Moment, POLL};
 use crate::nemesis::scheduler::Life;
 use crate::nemesis::servers::Servers;
 
@@ -180,12 +180,37 @@ impl<'a, B: Backend> Cluster<'a, B> {
             },
             id,
         ) = (plan, down.id);
-        self.note_doing(&[victim], if left > 0 { during } else { Moment::Start });
-        let armed = match left {
-            0 => Ok(()),
-            _ => self.arm(&[victim], (plan.fault, during), Some(left)).await,
+        // A trap would also take the calls of the recovery, and that crash could repair what the last one has left. So the victim
+        // first starts without a trap, behind a partition that keeps it from catching up.
+        let was_at_point = self
+            .tally
+            .borrow()
+            .crashes
+            .last()
+            .is_some_and(|crash| crash.at.is_some());
+        let recovers_first = left > 0 && during == Moment::CatchUp && was_at_point;
+        let apart = self
+            .isolate(Vec::from_iter(recovers_first.then_some(victim)), true)
+            .await;
+        let arm = async || {
+            self.note_doing(&[victim], during);
+            self.arm(&[victim], (plan.fault, during), Some(left)).await
+        };
+        self.note_doing(&[victim], Moment::Start);
+        let mut armed = if left > 0 && !recovers_first {
+            arm().await
+        } else {
+            Ok(())
         };
         let serve = async {
+            if recovers_first {
+                self.until_process_exists(victim).await;
+                let restart = self.aim.borrow().points.restart.max(POLL * 2);
+                self.within(restart, |state| has_started(state, Some(id)))
+                    .await;
+                armed = self.count().await.and(arm().await);
+                self.undo(apart).await;
+            }
             armed?;
             self.steering.read_back.ask();
             if left > 0

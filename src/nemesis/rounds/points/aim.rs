@@ -21,8 +21,8 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Known, Points, name};
-use crate::hosts::agent::files::{Call, Side, Site, Trap};
+use super::{Known, Points, name, point};
+use crate::hosts::agent::files::{Call, Point, Side, Site, Trap};
 use crate::nemesis::rounds::{Fault, Moment, Rounds};
 
 /// The side of each call on which most is at stake. Every other pass takes the other side, once the call's points were hit.
@@ -78,6 +78,10 @@ pub(crate) struct Aim<'a> {
     passes: BTreeMap<Moment, Pass>,
     /// The sites that the last traps waited for.
     awaited: BTreeSet<Site>,
+    /// The renames of a catch-up that have had a crash before them, and none after them.
+    half_hit: BTreeSet<Point>,
+    /// Whether a catch-up has passed without a crash. Until then its traps spare the points that earlier clusters have hit.
+    has_seen_catch_up: bool,
     started: Started,
     turn: usize,
     /// After `time`, only points that were never hit are wanted.
@@ -94,6 +98,8 @@ impl<'a> Aim<'a> {
             by: rounds.by(),
             passes: BTreeMap::new(),
             awaited: BTreeSet::new(),
+            half_hit: BTreeSet::new(),
+            has_seen_catch_up: false,
             started: Started::Nobody,
             turn: 0,
             is_overtime: false,
@@ -135,6 +141,7 @@ impl<'a> Aim<'a> {
     fn may_have_more(&self, moment: Moment) -> bool {
         self.passes.get(&moment).is_none_or(|pass| pass.number == 0)
             || self.unstarted_role(moment).is_some()
+            || moment == Moment::CatchUp && !self.half_hit.is_empty()
             || [false, true]
                 .into_iter()
                 .any(|leads| !self.open(moment, leads).is_empty())
@@ -297,11 +304,36 @@ impl<'a> Aim<'a> {
         let except = except.into_iter().cloned().collect();
         let awaited = Vec::from_iter(awaited.iter().map(|(_, site)| (*site).clone()));
         self.awaited.extend(awaited);
-        Trap {
+        let trap = Trap {
             at_any,
             except,
             ..trap
+        };
+        match moment {
+            Moment::CatchUp => self.for_catch_up(trap),
+            _ => trap,
         }
+    }
+
+    /// A catch-up is too costly for several passes, and a rename is where it takes effect. So each rename gets a crash before it, and
+    /// in the next catch-up one after it.
+    fn for_catch_up(&self, mut trap: Trap) -> Trap {
+        for (side, _) in trap
+            .at_any
+            .iter_mut()
+            .filter(|(_, call)| *call == Call::Rename)
+        {
+            *side = Side::Before;
+        }
+        trap.at.extend(
+            self.half_hit
+                .iter()
+                .map(|point| (Side::After, point.clone())),
+        );
+        let tried = self.rounds.tried.iter().filter(|_| !self.has_seen_catch_up);
+        trap.spared
+            .extend(tried.filter_map(|name| point(name.strip_suffix(super::IN_CATCH_UP)?)));
+        trap
     }
 
     /// Whether a trap of this moment ignores the site. The appends of the load would otherwise spring every trap first, while its
@@ -350,7 +382,14 @@ impl<'a> Aim<'a> {
 
     /// Where the last trap sprang.
     pub(crate) fn learn(&mut self, moment: Moment, leads: bool, hit: Option<Site>) {
+        self.has_seen_catch_up |= moment == Moment::CatchUp && hit.is_none();
         if let Some(site) = hit {
+            let is_rename = moment == Moment::CatchUp
+                && site.point.call == Call::Rename
+                && self.by != Fault::DiskError;
+            if is_rename && !self.half_hit.remove(&site.point) {
+                self.half_hit.insert(site.point.clone());
+            }
             let known = self.points.see(moment, &site, leads);
             known.misses = 0;
             if !std::mem::replace(&mut known.is_hit, true) {

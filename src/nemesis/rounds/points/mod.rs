@@ -14,6 +14,8 @@ use crate::settings;
 const ROUTINE: u64 = 20;
 /// A start may go on in the background for this long after the server is ready.
 const AFTER_READY: Duration = Duration::from_secs(3);
+/// This ends the name of a point in a catch-up.
+const IN_CATCH_UP: &str = " in a catch-up";
 
 #[derive(Default)]
 pub(super) struct Known {
@@ -163,7 +165,7 @@ impl Points {
 pub(super) fn name(moment: Moment, point: &Point, commit: usize) -> String {
     let when = match moment {
         Moment::Start => " in a start",
-        Moment::CatchUp => " in a catch-up",
+        Moment::CatchUp => IN_CATCH_UP,
         Moment::Election => " in an election",
         _ => "",
     };

@@ -166,6 +166,7 @@ impl<B: Backend> Cluster<'_, B> {
             )));
         }
         self.procedures.borrow_mut().joined += 1;
+        self.procedures.borrow_mut().changed = Some(node);
         self.agreed(usize::MAX).await.map(drop)
     }
 

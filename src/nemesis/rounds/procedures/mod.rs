@@ -30,6 +30,8 @@ pub(super) struct State {
     pub removed: Vec<usize>,
     /// The node that is being added, and has not been started.
     pub joining: Option<usize>,
+    /// The member that the present round has added, or given another version.
+    pub changed: Option<usize>,
     /// The number of nodes that have joined. The first shows that the file's steps for that work.
     joined: usize,
     is_shrinking: bool,

@@ -68,6 +68,7 @@ impl<B: Backend> Cluster<'_, B> {
             }
         }
         self.subject.set(node);
+        self.procedures.borrow_mut().changed = Some(node).filter(|node| self.is_member(*node));
         Ok(Ok(()))
     }
 

@@ -148,14 +148,14 @@ impl<'a> Procedures<'a> {
         }
     }
 
-    /// Lets the quorum depend on the node that the round has changed, if that is possible and allowed.
+    /// Lets the node that the round has changed lead, or the quorum depend on it, if that is possible and allowed.
     fn with_service(&self, round: Round, progress: &Progress<'_, '_>) -> Round {
         let serves = progress.has_quorums && self.conditions.contains(&Condition::Partition);
         Round {
-            aftermath: if serves {
-                Aftermath::VictimServes
-            } else {
-                Aftermath::Nothing
+            aftermath: match (serves, progress.has_leader) {
+                (true, true) => Aftermath::VictimLeads,
+                (true, false) => Aftermath::VictimServes,
+                (false, _) => Aftermath::Nothing,
             },
             ..round
         }
@@ -249,25 +249,28 @@ impl<'a> Procedures<'a> {
             progress,
         );
         match procedure {
-            // A follower and the leader take turns. A new follower must serve anyway when the leader leaves next.
+            // A follower and the leader take turns.
             Procedure::Replace if done <= usize::from(elects) || has_time => {
                 round.on = if done % 2 == 1 {
                     round.on
                 } else {
                     NodeRole::Follower
                 };
-                Some(if done % 2 == 1 || !elects {
-                    self.with_service(round, progress)
-                } else {
-                    round
-                })
+                Some(self.with_service(round, progress))
             }
             Procedure::Resize
                 if done == 0
                     || !done.is_multiple_of(2 * self.settings.spare() as usize)
                     || within(1) =>
             {
-                Some(round)
+                // The last node that is added gets to lead.
+                let is_grown = (done + 1) % (2 * self.settings.spare() as usize)
+                    == self.settings.spare() as usize;
+                Some(if is_grown {
+                    self.with_service(round, progress)
+                } else {
+                    round
+                })
             }
             Procedure::Damage | Procedure::Restart
                 if done == 0 || within(1) || progress.outcome.has_more && within(OVERRUN) =>

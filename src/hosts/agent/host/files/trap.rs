@@ -78,7 +78,9 @@ impl Trapper {
         }
         let Some(trap) = self.armed.take_if(|trap| {
             let is_wanted = trap.at.iter().any(|at| (at.0, &at.1) == (side, point))
-                || trap.at_any.contains(&(side, point.call)) && !trap.except.contains(site);
+                || trap.at_any.contains(&(side, point.call))
+                    && !trap.except.contains(site)
+                    && !trap.spared.contains(point);
             is_wanted
                 && quiet_since.is_none_or(|since| since.elapsed() >= trap.quiet)
                 && !self.gate.awaits_data()

@@ -275,3 +275,30 @@ fn a_point_that_appears_in_the_second_pass_is_hit_on_its_exposed_side() {
     assert!(sides.contains(&(Side::After, Call::Fsync)), "{sides:?}");
     assert!(sides.contains(&(Side::After, Call::Truncate)), "{sides:?}");
 }
+
+#[test]
+fn a_catch_up_takes_new_points_first_and_both_sides_of_a_rename() {
+    let crashes = Rounds {
+        tried: vec![
+            "create tmp in a catch-up".to_owned(),
+            "fsync tmp".to_owned(),
+        ],
+        ..crashes(60, 60)
+    };
+    let (mut aim, rename) = (Aim::new(&crashes), call("rename tmp", 1, 2).site);
+    let mut trap = |hit: Option<&Site>| {
+        let trap = aim.traps(Moment::CatchUp, &[false], Some(9)).remove(0);
+        aim.learn(Moment::CatchUp, false, hit.cloned());
+        trap
+    };
+    let first = trap(Some(&rename));
+    assert!(first.at_any.contains(&(Side::Before, Call::Rename)) && first.at.is_empty());
+    assert_eq!(first.spared, [point("create tmp").unwrap()]);
+    assert_eq!(
+        trap(Some(&rename)).at,
+        [(Side::After, rename.point.clone())]
+    );
+    let third = trap(None);
+    assert!(third.at.is_empty() && third.except.contains(&rename));
+    assert_eq!(trap(None).spared, []);
+}
