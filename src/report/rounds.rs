@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::bugs::Bug;
 use super::verdict::RunVerdict;
 use super::words::many;
-use crate::nemesis::rounds::{Ingredient, Menu, Round};
+use crate::nemesis::rounds::{Ingredient, Menu, Round, phrase};
 use crate::nemesis::witness::Seen;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
@@ -207,7 +207,7 @@ impl Played {
         let chance: f64 = (0..shown)
             .map(|at| count.saturating_sub(at) as f64 / total.saturating_sub(at).max(1) as f64)
             .product();
-        let values = Vec::from_iter(values.iter().map(ToString::to_string)).join(" and ");
+        let values = phrase(values);
         (shown <= count && chance * all.pairs().len() as f64 <= 0.05).then(|| {
             format!("It occurred in {shown} of the {count} rounds with {values}, and in none of the other {}.", total - count)
         })
@@ -267,7 +267,7 @@ mod tests {
         };
         assert_eq!(
             cause(&[0, 20, 60]).unwrap(),
-            "It occurred in 3 of the 4 rounds with victim=leader and fault=pause, and in none of the other 76."
+            "It occurred in 3 of the 4 rounds with a pause of the leader, and in none of the other 76."
         );
         assert_eq!(
             [cause(&[]), cause(&[20]), cause(&[0, 21, 62])],

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::ablation;
 use super::shrink::{candidates, rounds};
 use super::signature::{Rate, SIGNIFICANT};
-use crate::nemesis::rounds::{Aftermath, Ingredient, Length, Missed, NodeRole, Round};
+use crate::nemesis::rounds::{Ingredient, Missed, Round, phrase};
 use crate::report::causes::{Causes, Variant};
 use crate::report::metric::Metric;
 use crate::report::verdict::RunVerdict;
@@ -44,6 +44,8 @@ pub(crate) struct Reduction {
     tallies: Vec<(Scenario, Tally)>,
     /// How many more runs smaller trials may get.
     pub tries: usize,
+    /// The rounds of other runs that could have shown the bug, if none of those runs did.
+    pub elsewhere: Vec<Round>,
     /// Whether it also looks for fewer nodes, clients and keys, in place of measuring the causes.
     is_thorough: bool,
     /// How long the load of the first run took.
@@ -113,42 +115,6 @@ fn size(plan: &Scenario) -> Option<(usize, usize)> {
     Some((all.len(), all.iter().map(|one| one.notable().len()).sum()))
 }
 
-/// Returns values of a round as the object of "It needs", as in "a pause of the leader".
-fn phrase(values: &[Ingredient]) -> String {
-    let mut rest = values.to_vec();
-    let mut take = |has: fn(&Ingredient) -> bool| rest.extract_if(.., |one| has(one)).next();
-    let fault = take(|one| matches!(one, Ingredient::Fault(_))).map(|fault| {
-        let leader = take(|one| *one == Ingredient::Victim(NodeRole::Leader));
-        let noticed = take(|one| *one == Ingredient::Length(Length::Noticed));
-        format!(
-            "a {}{}{}",
-            fault.words().1.replace('-', " "),
-            leader.map_or("", |_| " of the leader"),
-            noticed.map_or("", |_| " that lasts until the cluster notices it"),
-        )
-    });
-    let others = rest.iter().map(|one| match one {
-        Ingredient::Missed(Missed::Writes) => "a node that missed some writes".to_owned(),
-        Ingredient::Missed(Missed::Snapshot | Missed::Thousands) => {
-            "a node that fell far behind".to_owned()
-        }
-        Ingredient::Missed(Missed::Election) => {
-            "a node that was partitioned while the leader changed".to_owned()
-        }
-        Ingredient::Missed(Missed::Everything) => {
-            "a node that fell far behind while the leader changed".to_owned()
-        }
-        Ingredient::Aftermath(Aftermath::RestartVictim) => "a restart of that node".to_owned(),
-        Ingredient::Aftermath(Aftermath::StopAll | Aftermath::KillAll) => {
-            "a restart of all nodes".to_owned()
-        }
-        Ingredient::Aftermath(Aftermath::PowerOffAll) => "a power loss of all nodes".to_owned(),
-        Ingredient::Procedure(_) => format!("the procedure {}", one.words().1),
-        other => other.to_string(),
-    });
-    Vec::from_iter(fault.into_iter().chain(others)).join(" and ")
-}
-
 impl Reduction {
     /// Begins with a run that violated this claim. `known` is a trial that has shown the same before.
     pub(crate) fn new(
@@ -167,6 +133,7 @@ impl Reduction {
             variants: Vec::new(),
             tallies: Vec::new(),
             tries: usize::MAX,
+            elsewhere: Vec::new(),
             is_thorough,
             load: Duration::from_millis(verdict.total(Metric::LoadMs).unsigned_abs()),
         }
@@ -261,7 +228,8 @@ impl Reduction {
         let is_best = shown == Some(true) && self.best.as_ref().is_none_or(is_smaller);
         if is_best {
             let values = without_each(plan).into_iter();
-            let values = values.map(|(gone, trial)| (format!("without {gone}"), trial));
+            let values =
+                values.map(|(gone, trial)| (format!("without {}", phrase([&gone])), trial));
             self.variants = values.chain(ablation::of(plan, self.load)).collect();
             self.smaller = candidates(plan, self.is_thorough);
             self.best = Some(plan.clone());
@@ -278,14 +246,28 @@ impl Reduction {
         let with = of_rounds(self.tally(best));
         let others = without_each(best).into_iter();
         let others = others.map(|(gone, trial)| (gone, of_rounds(self.tally(&trial))));
-        let (values, rates): (Vec<_>, Vec<_>) = others
-            .filter(|(_, without)| without.shown == 0 && with.fisher(*without) <= SIGNIFICANT)
-            .unzip();
-        let others: u32 = rates.iter().map(|rate| rate.runs).sum();
-        (others > 0).then(|| {
+        let others = Vec::from_iter(others);
+        let is_rarer = |without: &Rate| without.shown == 0 && with.fisher(*without) <= SIGNIFICANT;
+        let needed = others.iter().filter(|(_, without)| is_rarer(without));
+        if let count @ 1.. = needed.clone().map(|(_, rate)| rate.runs).sum::<u32>() {
+            return Some(format!(
+                "It needs {}. It occurred in {with} such rounds, and in none of {count} others.",
+                phrase(needed.map(|(gone, _)| gone))
+            ));
+        }
+        // There was no time to tell the values apart, but all of them together can be compared with the rest of the campaign.
+        let values = only_round(best)?.notable();
+        let lacks = |round: &&Round| values.iter().any(|one| !round.notable().contains(one));
+        let lacking = Rate {
+            shown: others.iter().map(|(_, rate)| rate.shown).sum(),
+            runs: others.iter().map(|(_, rate)| rate.runs).sum::<u32>()
+                + self.elsewhere.iter().filter(lacks).count() as u32,
+        };
+        is_rarer(&lacking).then(|| {
             format!(
-                "It needs {}. It occurred in {with} such rounds, and in none of {others} others.",
-                phrase(&values)
+                "It recurred in {with} rounds with {}, and in none of {} others.",
+                phrase(&values),
+                lacking.runs
             )
         })
     }
@@ -320,7 +302,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::nemesis::rounds::Fault;
+    use crate::nemesis::rounds::{Aftermath, Fault, NodeRole};
 
     /// Reduces a violation in the last of three rounds, on `labs` labs. A run shows it at once, or plays its rounds six times.
     fn reduced(labs: usize, shows: impl Fn(&[Round]) -> bool) -> Reduction {
@@ -377,6 +359,29 @@ mod tests {
                 "It needs a pause of the leader. It occurred in 3 of 3 such rounds, and in none of 36 others."
             );
         }
+    }
+
+    #[test]
+    fn without_time_for_variants_a_round_is_compared_with_the_campaign() {
+        let mut reduction = reduced(1, |list| {
+            list.iter().any(|round| round.fault == Fault::Pause)
+        });
+        let best = reduction.best.clone().unwrap();
+        reduction.tallies.retain(|(plan, _)| *plan == best);
+        let mut needs = |others: usize| {
+            // A round with the same values is no control.
+            reduction.elsewhere = [
+                vec![Round::default(); others],
+                vec![only_round(&best).unwrap().clone(); 9],
+            ]
+            .concat();
+            reduction.causes().needs
+        };
+        assert_eq!(needs(1), None);
+        assert_eq!(
+            needs(20).unwrap(),
+            "It recurred in 3 of 3 rounds with a pause, and in none of 20 others."
+        );
     }
 
     #[test]

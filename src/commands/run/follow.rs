@@ -78,6 +78,23 @@ fn cases(
             logs::note_healthy(place, &healthy);
             let plan = Scenario::open(&place.join(PLAN), console.consent()?)?;
             let mut reduction = Reduction::new((&plan, &verdict), signature.claim, None, false);
+            let others = runs
+                .iter()
+                .enumerate()
+                .filter(|(other, _)| other != row)
+                .map(|(_, run)| run);
+            let has_it = |run: &RunVerdict| {
+                run.bugs()
+                    .iter()
+                    .any(|one| one.fingerprint == bug.fingerprint)
+            };
+            if !others.clone().any(has_it) {
+                let checks = others.filter(|run| run.claim(signature.claim).is_some());
+                let played = checks.filter_map(RunVerdict::rounds);
+                reduction
+                    .elsewhere
+                    .extend(played.flat_map(|all| all.rounds));
+            }
             if !is_search && plan.random_rounds().is_none() {
                 reduction.tries = 0;
             }

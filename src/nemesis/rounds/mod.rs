@@ -17,6 +17,7 @@ mod settings;
 mod sources;
 mod strike;
 mod values;
+mod words;
 
 use std::time::Duration;
 
@@ -27,6 +28,7 @@ pub(crate) use self::record::{Backup, Breach, Coverage, Crash, Flaw, Results, Ta
 pub(crate) use self::round::Round;
 pub(crate) use self::settings::{Condition, Rounds, Share, Source};
 pub(crate) use self::values::{Aftermath, Fault, Length, Missed, Moment, NodeRole, Procedure};
+pub(crate) use self::words::phrase;
 use super::backend::Failure;
 pub(crate) use crate::systems::steering::Load;
 
