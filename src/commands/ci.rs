@@ -193,7 +193,8 @@ pub(crate) fn run(
             State::Skipped | State::Checked => {}
         }
     }
-    if let Some(set) = Set::of(&directory, &rows, worst).filter(|_| rows.len() > 1) {
+    let is_brief = |set: &Set<'_>| rows.len() > 1 || worst == 1 && !set.found.is_empty();
+    if let Some(set) = Set::of(&directory, &rows, worst).filter(is_brief) {
         let style = Style {
             program: &console.program,
             width: console.width,
@@ -201,13 +202,16 @@ pub(crate) fn run(
             state: &|fingerprint| context.state(fingerprint),
         };
         let (title, body) = of_set(&set, missing.as_deref(), &context, &style);
-        summary = markdown::set(&title, &body) + &markdown::checklist(&checklist);
+        // One run has room for its proofs.
+        if rows.len() > 1 {
+            summary = markdown::set(&title, &body) + &markdown::checklist(&checklist);
+        }
         if !console.is_verbose {
             text = format!("{title}\n{body}");
         }
         // The same bug fails many trials.
         let mut titles = std::collections::BTreeSet::new();
-        failing.retain(|(title, _)| titles.insert(title.clone()));
+        failing.retain(|(title, _)| rows.len() == 1 || titles.insert(title.clone()));
     } else if rows.len() > 1 {
         let table = terminal::campaign(&rows, 120, Charset::Unicode);
         summary.insert_str(

@@ -166,11 +166,16 @@ pub(crate) fn distinct(lines: impl Iterator<Item = String>, node: &str) -> Vec<S
     kept
 }
 
-/// The gravest of a node's last lines, without all that varies from run to run.
-pub(crate) fn cause(lines: &[&str], node: &str) -> String {
+/// Returns the gravest of a node's last lines.
+pub(crate) fn gravest<'l>(lines: &[&'l str]) -> Option<&'l str> {
     let mut telling = lines.iter().rev().filter(|line| !is_filler(line));
     let grave = telling.clone().find(|line| GRAVE.is_match(line));
-    let Some(line) = grave.or(telling.next()).or(lines.last()) else {
+    grave.or(telling.next()).or(lines.last()).copied()
+}
+
+/// The gravest of a node's last lines, without all that varies from run to run.
+pub(crate) fn cause(lines: &[&str], node: &str) -> String {
+    let Some(line) = gravest(lines) else {
         return String::new();
     };
     let mut parts = Vec::from_iter(line.split(JOINT).map(|part| words(part, node)));
@@ -182,7 +187,8 @@ pub(crate) fn cause(lines: &[&str], node: &str) -> String {
     parts.join(", ")
 }
 
-fn words(line: &str, node: &str) -> String {
+/// Returns a line without its header, and of a structured record only the message and the error.
+pub(crate) fn message(line: &str) -> String {
     // Before its time a record has only such things as a process, a role and a date.
     let is_header = |at: &usize| {
         !line.as_bytes()[..*at]
@@ -195,11 +201,15 @@ fn words(line: &str, node: &str) -> String {
         && ["msg=\"", "\"msg\":", "\"message\":"]
             .iter()
             .any(|name| line.contains(name));
-    let text = if is_record {
-        fields.join(" ")
+    if is_record {
+        fields.join(": ")
     } else {
         line.to_owned()
-    };
+    }
+}
+
+fn words(line: &str, node: &str) -> String {
+    let text = message(line);
     let text = NOISE.replace_all(&text, " ");
     let words = WORD
         .find_iter(&text)

@@ -35,14 +35,17 @@ pub(crate) struct Bug {
 }
 
 impl Finding {
+    /// Returns the lines of the node's log that the proof of a crash quotes. Each step but the last has one.
+    pub(super) fn quoted(&self) -> Vec<&str> {
+        let steps = self.argument.iter().rev().skip(1).rev();
+        Vec::from_iter(steps.filter_map(|step| Some(step.split_once(": ")?.1)))
+    }
+
     /// The fatal line of a crash, the message of an assertion, or the name of an invariant.
     pub(crate) fn cause(&self) -> Option<String> {
         let key = self.key.as_deref()?.trim_matches('"');
         if self.claim == Claim::NO_CRASH {
-            // Each step but the last quotes a line of the node's log.
-            let quoted = self.argument.split_last()?.1.iter();
-            let lines = Vec::from_iter(quoted.filter_map(|step| Some(step.split_once(": ")?.1)));
-            return Some(fatal::cause(&lines, key));
+            return Some(fatal::cause(&self.quoted(), key));
         }
         (self.claim == Claim::ASSERTIONS || self.claim == Claim::INVARIANTS).then(|| key.to_owned())
     }

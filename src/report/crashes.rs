@@ -36,6 +36,9 @@ pub(crate) struct Exposure {
     /// Where the file departs from the makers' defaults.
     #[serde(skip_serializing_if = "is_default")]
     pub workarounds: Vec<String>,
+    /// Where its containers ran otherwise than under `docker compose up`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub differences: Vec<String>,
     /// What an operator's procedures proved.
     #[serde(skip_serializing_if = "is_default")]
     pub proved: Vec<String>,
@@ -95,6 +98,14 @@ impl Exposure {
             .as_ref()
             .filter(|_| !of_life.is_empty() || !spans.is_empty())
             .and_then(|tally| {
+                let has_crashed = of_life.iter().any(|claim| claim.claim == Claim::NO_CRASH);
+                if let Some(crash) = tally
+                    .crashes
+                    .iter()
+                    .find(|one| has_crashed && one.broke_start)
+                {
+                    return Some(crash.clone());
+                }
                 let events = events_of(calls.nemesis());
                 let index = |crash: &Crash| {
                     Some(
@@ -144,6 +155,7 @@ impl Exposure {
             rivals,
             lost_keys: std::collections::BTreeSet::from_iter(lost().map(|row| row.key())).len(),
             proved: seen.proved(),
+            differences: plan.differences(false).collect(),
             never_started: seen.never_started.clone(),
             jobs: super::jobs::Jobs::of(plan, calls, verdict),
             played: super::rounds::Played::of(plan, &seen, calls),
@@ -300,6 +312,7 @@ mod tests {
             fault_id,
             node: "n1".into(),
             was_leader: false,
+            broke_start: false,
             by: Fault::Kill,
             during: Moment::Steady,
             at: None,

@@ -64,7 +64,7 @@ impl Scenario {
     }
 
     /// What its runs do otherwise than `docker compose up`: either what may hide a loss, or the rest.
-    pub(super) fn differences(&self, may_hide_loss: bool) -> impl Iterator<Item = String> {
+    pub(crate) fn differences(&self, may_hide_loss: bool) -> impl Iterator<Item = String> {
         let all = self
             .system
             .described()

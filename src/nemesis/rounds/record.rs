@@ -21,6 +21,9 @@ pub(crate) struct Crash {
     pub during: Moment,
     /// None if it came to no point in time, and crashed where it was.
     pub at: Option<Hit>,
+    /// Whether the first start after it failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub broke_start: bool,
 }
 
 impl Crash {

@@ -193,10 +193,10 @@ impl Rounds {
     }
 
     /// Narrows the rounds to the points of these crashes, which are of one moment. Returns false if that moment has chains,
-    /// since any crash of a chain may have done the harm.
+    /// since any crash of a chain may have done the harm, unless the start after one of them has failed.
     pub(crate) fn aim_at(&mut self, crashes: &[&Crash]) -> bool {
         let during = crashes[0].during;
-        if self.chains(during) {
+        if self.chains(during) && !(during == Moment::CatchUp && crashes[0].broke_start) {
             return false;
         }
         let points = Vec::from_iter(crashes.iter().filter_map(|crash| crash.point()));

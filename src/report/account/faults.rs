@@ -83,6 +83,16 @@ impl<'r> Faults<'r> {
         {
             record.done_ms = record.number(AT_MS).or(record.done_ms);
         }
+        let mut windows = single_faults(&records);
+        for window in windows.iter_mut().filter(|window| window.fault == "hold") {
+            let (cut, _) = narrate("cut-transfer", &window.nodes.join(" and "), "was");
+            let mut own = records
+                .iter()
+                .filter(|record| record.begun_ms == window.from_ms);
+            if own.any(|record| record.done["trigger"]["by"] == cut) {
+                (window.fault, window.is_instant) = ("cut-transfer".to_owned(), true);
+            }
+        }
         let mut nodes = nodes(verdict, calls);
         nodes.retain(|node| *node != ANY_NODE);
         nodes.sort_unstable();
@@ -93,7 +103,7 @@ impl<'r> Faults<'r> {
             nodes,
             leads: leads(calls),
             layout: verdict.section().unwrap_or_default(),
-            windows: single_faults(&records),
+            windows,
         }
     }
 
@@ -340,6 +350,15 @@ impl<'r> Faults<'r> {
                 .find(|window| restarts(window) && window.from_ms == at_ms)?;
             Some((crash, window))
         }))
+    }
+
+    /// Returns a crash of a round with its time, if the node died at this time in its first start after it.
+    pub(super) fn failed_start(&self, node: &str, at: Nanos) -> Option<(Crash, Nanos)> {
+        let mut all = self.crashes().into_iter();
+        let (crash, window) =
+            all.rfind(|(crash, window)| crash.node == node && began(window) <= at)?;
+        (crash.broke_start && at <= ended(window).saturating_add(JUST_AFTER))
+            .then_some((crash, began(window)))
     }
 
     /// Returns the crash at a point whose damage this restart was meant to expose. A round may crash its victim twice for that.

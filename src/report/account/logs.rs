@@ -64,7 +64,7 @@ fn message(line: &str) -> &str {
 }
 
 /// The message without the zone, date, thread, logger and UUID that come first, and would fill a terminal's line. A level stays.
-fn gist(line: &str) -> String {
+pub(super) fn gist(line: &str) -> String {
     static FIELD: LazyLock<Regex> = LazyLock::new(|| {
         let level = r"\[?(?i:trace|debug|info|notice|warn|warning|error|fatal|inf|wrn|err|ftl)\]?";
         let source = r"UTC|-|\[(?:[^\[\]]|\[[^\[\]]*\])*\]|(?:[a-z]\w*\.){2,}[A-Z][\w$]*";

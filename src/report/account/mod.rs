@@ -25,6 +25,7 @@ use super::recorded::Recorded;
 use super::verdict::{Finding, RunVerdict, refusals};
 use super::words::capital;
 use super::{anomaly, isolation};
+use crate::hosts::fatal;
 use crate::store::PLAN;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
@@ -54,6 +55,8 @@ pub(crate) struct Account {
     /// The nodes that gave its responses, or that crashed.
     accused: Vec<String>,
     pub is_crash: bool,
+    /// What a node that crashed has logged about that.
+    pub last_words: Option<String>,
     /// Whether the gist says why it happened.
     pub has_cause: bool,
     /// Whether its steps are only those of the cause, so that no log is needed.
@@ -216,7 +219,12 @@ impl Account {
             || {
                 (
                     anomaly::title_of(finding),
-                    failed_starts(run, finding).unwrap_or(conclusion.to_owned()),
+                    failed_starts(run, finding)
+                        .or_else(|| {
+                            let (crash, _) = faults.failed_start(crashed(finding)?, to)?;
+                            Some(format!("{crash}, and crashed in its next start."))
+                        })
+                        .unwrap_or(conclusion.to_owned()),
                 )
             },
             |(name, gist)| (name.to_owned(), gist),
@@ -253,6 +261,9 @@ impl Account {
             is_decided,
             cause: cause.as_ref().map(|cause| cause.kind),
             is_crash: finding.claim == Claim::NO_CRASH,
+            last_words: crashed(finding)
+                .and(fatal::gravest(&finding.quoted()))
+                .map(|line| logs::gist(&fatal::message(line))),
             values: shape
                 .culprit()
                 .into_iter()

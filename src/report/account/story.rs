@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use checkers::history::Nanos;
+use checkers::calls::Calls;
+use checkers::history::{Kind, Nanos};
 
 use super::cause::Cause;
 use super::faults::{Faults, JUST_AFTER, MS, began};
+use super::operations::Operation;
 use super::shape::Shape;
 use super::{Step, crashed, failed_starts, logs};
+use crate::nemesis::rounds::Moment;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::Finding;
 use crate::trial::claim::Claim;
@@ -40,6 +43,11 @@ impl Story {
         let last = &shown[shown.len().saturating_sub(MOST.0)..];
         let mut steps = Vec::from_iter(last.iter().map(|op| op.step(shape.element())));
         let (from, to, death) = bounds(run, finding, shape, &steps);
+        // Unless that crash interrupted a start, the node had recovered from all earlier ones.
+        let from = crashed(finding)
+            .and_then(|node| faults.failed_start(node, death?))
+            .filter(|(crash, _)| crash.during != Moment::Start)
+            .map_or(from, |(_, at)| at);
         let operations = shape.culprit().into_iter().chain(shown.iter().copied());
         let mut moments = Vec::from_iter(operations.map(|op| op.ended).filter(|at| *at <= to));
         let elections = |from| {
@@ -62,6 +70,10 @@ impl Story {
         }
         // A fault that has only just ended still acts on the first operation of a proof that names no cause.
         let since = match (shape, shape.window()) {
+            (Shape::Other(reads), _) if finding.claim == Claim::CONVERGENCE => {
+                nodes.extend(reads.iter().filter_map(|read| read.node.as_deref()));
+                last_overwrite(&run.calls, reads.first())
+            }
             (Shape::Other(_), Some((first, _))) => first.saturating_sub(JUST_AFTER),
             _ => from,
         };
@@ -148,6 +160,19 @@ impl Story {
             is_decided,
         }
     }
+}
+
+/// Returns when the register that this operation read was last overwritten. Its replicas cannot have diverged for good before that.
+fn last_overwrite(calls: &Calls, read: Option<&Operation>) -> Nanos {
+    let writes = read.into_iter().flat_map(|read| {
+        (0..read.call).rev().filter(|call| {
+            calls.key[*call as usize] == calls.key[read.call as usize]
+                && calls.outcome[*call as usize] == Kind::Ok
+                && matches!(calls.name(*call), "write" | "delete")
+        })
+    });
+    let mut times = writes.map(|call| Operation::of(calls, call, false).began);
+    times.next().unwrap_or(0)
 }
 
 /// The node that missed a write, or that crashed.

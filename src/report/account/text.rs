@@ -42,9 +42,10 @@ impl Account {
         kept.sort_unstable();
         let line =
             |time: &str, text: &str, most| clip(&format!("   {time:>9}  "), text, width, most);
+        let each = if count * 2 <= most { 2 } else { 1 };
         let mut lines = Vec::from_iter(
             kept.iter()
-                .flat_map(|at| line(&times[*at], &self.steps[*at].text, 1)),
+                .flat_map(|at| line(&times[*at], &self.steps[*at].text, each)),
         );
         if count > kept.len() {
             lines.extend(line(

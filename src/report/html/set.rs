@@ -1,6 +1,6 @@
 //! The page of a system's standard trials.
 
-use super::markup::{Cell, Markup, Prose, table, text};
+use super::markup::{Cell, Long, Markup, Prose, table, text};
 use super::overview::{class, tag};
 use super::pages::{path, situations_table};
 use super::{REPORT, account, findings, fold, foot, head};
@@ -44,13 +44,13 @@ fn bug(page: &mut Markup, number: usize, found: &Found) {
     page.add(
         r#"<section class="found" id="found{}"><h2>{}. {}{}</h2><p class="plain">{} {}</p>{}{}
         <p class="note">It occurred in {}. The example is <a href="{}">{}</a>, and its fingerprint is <code>{}</code>.
-        To see it again, run <code>schism run {}/{}</code> beside this page.</p></section>"#,
+        To see it again, run <code>schism run {}/{}</code> in the directory of these runs.</p></section>"#,
         &[
             &number,
             &(number + 1),
             &capital(&found.name),
             &standing(found),
-            &found.result(),
+            &Some(found.result()).filter(|words| *words != capital(&found.name) + ".").unwrap_or_default(),
             &measured.unwrap_or_default(),
             &story.unwrap_or_default(),
             &proof.unwrap_or_default(),
@@ -79,7 +79,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
         );
     }
     page.add(
-        r##"<li><a href="#tested">What was tested</a></li><li><a href="#trials">Trials</a></li></ol></nav><main id="main" tabindex="-1"><div class="{}"><div class="word">{} <span>{}</span></div><h1>{}: {}</h1>"##,
+        r##"<li><a href="#tested">What was tested</a></li><li><a href="#trials">Trials</a></li></ol></nav><main id="main" tabindex="-1"><div class="{}"><div class="word">{} <span>{}</span></div><h1>{}. {}</h1>"##,
         &[&class(set.word), &set.word.as_str(), &set.share(), &product, &set.headline()],
     );
     for sentence in set.caveats() {
@@ -100,7 +100,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
         &[],
     );
     for (label, text) in set.tested() {
-        page.add("<dt>{}</dt><dd>{}</dd>", &[&label, &Prose(&text)]);
+        page.add("<dt>{}</dt><dd>{}</dd>", &[&label, &Long(&text, 4000)]);
     }
     page.add("</dl></section>", &[]);
     if let Some(list) = super::checklist::checklist_table(&set.checklist) {

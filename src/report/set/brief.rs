@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use checkers::Verdict;
+use checkers::{Verdict, lattice};
 
 use super::{Found, Set, WIDEST, place};
 use crate::hosts::remote::quote;
@@ -17,7 +17,7 @@ use crate::report::verdict::word::Word;
 use crate::report::verdict::{FaultRecord, RunVerdict};
 use crate::report::windows::is_fault;
 use crate::report::words::{capital, many};
-use crate::report::{conditions, describe, terminal, timeline};
+use crate::report::{conditions, describe, isolation, terminal, timeline};
 use crate::systems::clients::left;
 use crate::trial::checklist::{State, Topic};
 use crate::trial::situation::Situations;
@@ -43,6 +43,18 @@ fn is_injected(record: &FaultRecord) -> bool {
     is_fault(&record.fault)
         && record.record().proven
         && sources.iter().all(|kind| kind.row().name != record.fault)
+}
+
+/// Leaves out each level of isolation that follows from another of these.
+fn without_implied(claims: BTreeSet<&str>) -> BTreeSet<&str> {
+    let levels = claims.iter().filter(|claim| isolation::is_level(claim));
+    let weaker = levels
+        .filter_map(|claim| lattice::find(claim))
+        .flat_map(|level| level.weaker().split_off(1));
+    let implied = weaker
+        .map(|level| level.name)
+        .filter(|name| isolation::is_level(name));
+    &claims - &implied.collect()
 }
 
 fn path(path: &Path) -> String {
@@ -83,13 +95,16 @@ impl Found {
     fn block(&self, number: usize, style: &Style<'_>) -> Vec<String> {
         let (width, verdict) = (style.width.min(WIDEST), &self.run.verdict);
         let sentence = |text: &str, most| clip("   ", text, width, most);
-        let gist = match (&self.account, &self.bug.line) {
-            (Some(account), Some(line)) if account.is_crash => {
-                format!("{} It logged: {line}", account.gist)
-            }
-            (Some(account), _) => account.gist.clone(),
-            (None, _) => self.result(),
-        };
+        let gist = self.account.as_ref().map_or_else(
+            || self.result(),
+            |account| {
+                let logged = account
+                    .last_words
+                    .iter()
+                    .map(|line| format!(" It logged: {line}"));
+                account.gist.clone() + &String::from_iter(logged)
+            },
+        );
         let mut head = [self.title(number, style), sentence(&gist, 4)].concat();
         let mut advice = self.advice();
         let cause = advice.iter().position(|(label, _)| *label == "cause");
@@ -190,10 +205,9 @@ impl Set<'_> {
         let listed = |names: BTreeSet<&str>| Vec::from_iter(names).join(", ");
         let entries = |has: &dyn Fn(State, Topic) -> bool| {
             let all = self.checklist.entries.iter();
-            listed(
+            BTreeSet::from_iter(
                 all.filter(|one| has(one.state, one.item.kind))
-                    .map(|one| &*one.item.name)
-                    .collect(),
+                    .map(|one| &*one.item.name),
             )
         };
         let claims = |verdict| {
@@ -205,11 +219,18 @@ impl Set<'_> {
         };
         let (held, violated) = (claims(Verdict::Held), claims(Verdict::Violated));
         let faults = runs.iter().flat_map(|run| &run.faults);
-        let faults = faults.filter(|one| is_injected(one));
+        let faults =
+            BTreeSet::from_iter(faults.filter(|one| is_injected(one)).map(|one| &*one.fault));
+        let omitted = entries(&|state, topic| {
+            matches!(state, State::Waived | State::Skipped) && topic != Topic::Node
+        });
+        // A fault may have been injected, but not in the situation that its entry of the checklist asks for.
+        let partly = (&omitted & &faults)
+            .first()
+            .map(|_| format!("the main trials of {}", listed(&omitted & &faults)));
         let mut left = vec![
-            entries(&|state, topic| {
-                matches!(state, State::Waived | State::Skipped) && topic != Topic::Node
-            }),
+            listed(&omitted - &faults),
+            partly.unwrap_or_default(),
             listed(&(&claims(Verdict::Undecided) - &held) - &violated),
         ];
         left.extend((self.planned > runs.len()).then(|| {
@@ -236,13 +257,18 @@ impl Set<'_> {
         notes.extend(BTreeSet::from_iter(
             runs.iter().flat_map(|run| run.exposure().workarounds),
         ));
+        let differences =
+            BTreeSet::from_iter(runs.iter().flat_map(|run| run.exposure().differences));
+        notes.extend(differences.iter().map(|words| capital(words) + "."));
         let all = [
             ("Allowed", allowed.unwrap_or_default()),
-            ("Checked", listed(&held - &violated)),
-            ("Faults", listed(faults.map(|one| &*one.fault).collect())),
+            ("Checked", listed(without_implied(&held - &violated))),
+            ("Faults", listed(faults)),
             (
                 "Procedures",
-                entries(&|state, topic| (state, topic) == (State::Checked, Topic::Procedure)),
+                listed(entries(&|state, topic| {
+                    (state, topic) == (State::Checked, Topic::Procedure)
+                })),
             ),
             ("Not tested", left.join("; ")),
             ("Note", notes.join(" ")),

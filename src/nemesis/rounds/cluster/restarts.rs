@@ -142,6 +142,7 @@ impl<'a, B: Backend> Cluster<'a, B> {
             by,
             during,
             at: hit,
+            broke_start: false,
         })
     }
 
@@ -302,6 +303,11 @@ impl<'a, B: Backend> Cluster<'a, B> {
         let took = took.into_iter().max().unwrap_or_default();
         if downs.iter().all(|(down, _)| !down.has_stayed_down.get()) {
             return done.map(|()| took);
+        }
+        for crash in &mut self.tally.borrow_mut().crashes {
+            let mut downs = downs.iter();
+            crash.broke_start |=
+                downs.any(|(down, _)| down.id == crash.fault_id && down.has_stayed_down.get());
         }
         let nodes = Vec::from_iter(
             downs
