@@ -107,15 +107,19 @@ impl TrialArgs {
                 std::collections::BTreeSet::from_iter(known),
             )));
         }
+        let mut skipped = Vec::new();
         all.retain_mut(|(_, trials)| {
-            for trial in trials.extract_if(.., |trial| names(trial).any(|name| self.skips(name))) {
-                checklist.leave_out(&trial, "--skip");
-            }
+            skipped
+                .extend(trials.extract_if(.., |trial| names(trial).any(|name| self.skips(name))));
             trials
                 .iter_mut()
                 .for_each(|trial| self.thin(trial, &mut checklist));
             !trials.is_empty()
         });
+        checklist.skip(
+            &skipped,
+            &Vec::from_iter(all.iter().flat_map(|(_, trials)| trials)),
+        );
         checklist.mark(State::Waived, "--skip", |entry| {
             entry_names(entry).any(|name| self.skips(name))
         });

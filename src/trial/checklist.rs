@@ -259,6 +259,22 @@ impl Checklist {
         self.note_left_out(trial, flag);
     }
 
+    /// The user leaves some trials out with `--skip`. A pass still needs all entries that the others can close.
+    pub(crate) fn skip(&mut self, skipped: &[Scenario], others: &[&Scenario]) {
+        let before = self.entries.clone();
+        skipped
+            .iter()
+            .for_each(|trial| self.leave_out(trial, "--skip"));
+        for (entry, old) in self.entries.iter_mut().zip(before) {
+            let closes = |trial: &&Scenario| {
+                trial.subject() == old.system && trial.items().contains(&old.item)
+            };
+            if entry.state != old.state && others.iter().any(closes) {
+                *entry = old;
+            }
+        }
+    }
+
     /// The budget has no time for a trial. That waives nothing, because the user did not choose what is left out.
     pub(crate) fn run_out_of_time(&mut self, trial: &Scenario) {
         self.mark_all_of(trial, State::Open, OUT_OF_TIME);

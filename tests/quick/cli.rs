@@ -334,6 +334,16 @@ fn everything_that_can_be_named_is_listed() {
     );
 }
 
+#[test]
+fn a_pass_needs_what_the_trials_that_are_not_skipped_can_check() {
+    let place = Place::new("skip");
+    let mut plan = place.command("plan etcd --skip operations");
+    let text = output(0, plan.env("HOME", &place.0));
+    let (_, needed) = text.split_once("A pass needs").expect("it is said");
+    has(needed, &["linearizable", "no-lost-writes", "nodes n1"]);
+    assert!(!needed.contains("rolling-upgrade"), "{needed}");
+}
+
 /// A history of a queue, in which the second element comes out first.
 const QUEUE: &str = "\
 {\"index\":0,\"time\":0,\"process\":0,\"type\":\"invoke\",\"f\":\"enqueue\",\"value\":1}
