@@ -7,6 +7,7 @@ use clap::Args;
 
 use super::{Console, Refused, campaign_commands};
 use crate::commands::ranges::{SeedRange, seed_range};
+use crate::report::campaign::directory_of;
 use crate::report::isolation::levels::{self, Tested};
 use crate::report::terminal::{closing, fold, line};
 use crate::report::verdict::RunVerdict;
@@ -151,12 +152,32 @@ pub(crate) fn report(
         .map(|_| Word::NotValid);
     // The makers promise their levels for one server, and not for reads at its replicas.
     let broken = (contradicts_documentation(runs) && !args.read_anywhere).then_some(Word::Violated);
+    for level in Tested::all(runs) {
+        if args.read_anywhere || !contradicts_documentation(level.runs) {
+            level
+                .runs
+                .iter()
+                .try_for_each(|run| record(run, &terms, directory))?;
+        }
+    }
     let words = runs.iter().map(|run| run.decide(&terms).word);
     let code = Word::of_all(words.chain(empty).chain(broken)).code();
     Ok((
         format!("{}\n\n{}", summary(runs, console.width), end.trim_end()),
         code,
     ))
+}
+
+/// Stores the terms with a run of the campaign, so that its page and `schism show` give the same result as the command.
+fn record(run: &RunVerdict, terms: &Terms, campaign: &Path) -> Result<(), Refused> {
+    let place = campaign.join(directory_of(&run.name, run.seed));
+    // A run that could not begin has no verdict of its own.
+    if let Ok(mut verdict) = super::verdict_in(&place) {
+        verdict.apply(terms.clone());
+        crate::run::write_verdict(&verdict, &place).map_err(Refused::failed)?;
+        html::write_or_warn(&place);
+    }
+    Ok(())
 }
 
 fn contradicts_documentation(runs: &[RunVerdict]) -> bool {
@@ -229,6 +250,33 @@ fn anomalies(level: &Tested<'_>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stored_run_has_observed_its_anomalies() {
+        let (campaign, terms) = (
+            tempfile::tempdir().unwrap(),
+            Terms {
+                measures: true,
+                ..Terms::default()
+            },
+        );
+        let run = serde_json::json!({
+            "schema": "schism.verdict/1", "name": "level", "status": "violated", "exit-code": 1,
+            "claims": [{"claim": "serializable", "verdict": "violated"}],
+        });
+        let (run, place) = (
+            serde_json::from_value(run).unwrap(),
+            campaign.path().join("level-s0"),
+        );
+        store::make(&place).unwrap();
+        crate::run::write_verdict(&run, &place).unwrap();
+        record(&run, &terms, campaign.path()).unwrap();
+        let stored = crate::commands::verdict_in(&place).unwrap();
+        assert_eq!(
+            (run.word(), stored.word(), stored.exit_code),
+            (Word::Violated, Word::Observed, 0)
+        );
+    }
 
     #[test]
     fn only_the_level_that_the_makers_document_must_hold() {
