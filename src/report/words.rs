@@ -60,7 +60,16 @@ pub(crate) fn many(count: impl TryInto<i64>, noun: &str) -> String {
     }
 }
 
-/// Of "read of a known node", the first word takes the plural, unless it is an adjective.
+/// Returns so many of all, as in "1 of 3 trials", "both trials" or "all 3 trials".
+pub(crate) fn some_of(some: usize, all: usize, noun: &str) -> String {
+    match all {
+        _ if some != all => format!("{some} of {}", many(all, noun)),
+        1 => format!("the only {noun}"),
+        2 => format!("both {}", plural(noun)),
+        _ => format!("all {}", many(all, noun)),
+    }
+}
+
 /// An estimate.
 pub(crate) fn about(time: std::time::Duration) -> String {
     match time.as_secs() {
@@ -69,10 +78,12 @@ pub(crate) fn about(time: std::time::Duration) -> String {
     }
 }
 
+/// Of "read of a known node", the first word takes the plural, unless it is an adjective.
 fn plural(noun: &str) -> String {
     match noun.split_once(' ') {
         Some((first, rest))
-            if first.ends_with("ed") || ["more", "further", "stale"].contains(&first) =>
+            if first.ends_with("ed")
+                || ["more", "further", "stale", "earlier"].contains(&first) =>
         {
             format!("{first} {}", plural(rest))
         }
@@ -115,5 +126,10 @@ mod tests {
         assert_eq!(many(2_000, "read of a key"), "2,000 reads of a key");
         assert_eq!(many(2, "accepted write"), "2 accepted writes");
         assert_eq!(many(2, "stale read"), "2 stale reads");
+        let shares = [(1, 1), (2, 2), (3, 3), (1, 3)].map(|(some, all)| some_of(some, all, "run"));
+        assert_eq!(
+            shares,
+            ["the only run", "both runs", "all 3 runs", "1 of 3 runs"]
+        );
     }
 }

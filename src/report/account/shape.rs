@@ -304,8 +304,10 @@ impl Shape {
     pub(super) fn pending(&self, calls: &Calls, until: Nanos) -> Option<Step> {
         let all = self.unknown_writes(calls, until);
         let mut step = all.last()?.step(None);
+        let earlier =
+            (all.len() > 1).then(|| crate::report::words::many(all.len() - 1, "earlier write"));
         step.text
-            .extend((all.len() > 1).then(|| format!(" (as {} before)", all.len() - 1)));
+            .extend(earlier.map(|earlier| format!(", nor {earlier}")));
         Some(step)
     }
 

@@ -16,7 +16,7 @@ use crate::report::table::Charset;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{FaultRecord, RunVerdict};
 use crate::report::windows::is_fault;
-use crate::report::words::{capital, many};
+use crate::report::words::{capital, many, some_of};
 use crate::report::{conditions, describe, isolation, terminal, timeline};
 use crate::systems::clients::left;
 use crate::trial::checklist::{State, Topic};
@@ -78,8 +78,9 @@ impl Found {
         let causes = &self.bug.causes;
         let how = match causes.variants.first().filter(|_| causes.trial.is_some()) {
             Some(own) => format!(
-                "Reproduce it ({} of {} runs fail, {} s each):",
-                own.shown, own.runs, causes.seconds
+                "Reproduce it ({} failed; a run takes {} s):",
+                some_of(own.shown as usize, own.runs as usize, "run"),
+                causes.seconds
             ),
             None if causes.missed > 0 => {
                 format!("It was {}. Its trial is:", not_reproduced(causes.missed))

@@ -17,7 +17,7 @@ use super::recorded::Recorded;
 use super::rounds::Played;
 use super::verdict::RunVerdict;
 use super::verdict::word::Word;
-use super::words::{capital, many};
+use super::words::{capital, many, some_of};
 use super::{assumed, conditions, crashes, isolation, remedy, situations};
 use crate::nemesis::rounds::Round;
 use crate::store::PLAN;
@@ -430,10 +430,7 @@ impl<'a> Set<'a> {
                 format!("in {some} of {}", many(self.planned, "trial"))
             }
             (0, all) => format!("after {}", many(all, "trial")),
-            (some, all) if some == all && all > 1 => {
-                format!("in all {all} trials")
-            }
-            (some, all) => format!("in {some} of {}", many(all, "trial")),
+            (some, all) => format!("in {}", some_of(some, all, "trial")),
         }
     }
 
