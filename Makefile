@@ -69,9 +69,8 @@ track-record: ## Measure again which bugs schism finds (many hours)
 	scripts/bench-bugs --blind
 
 HISTORIES ?= $(CURDIR)/target/histories
-OPS ?= 10000000
 # How the cost grows shows at several sizes.
-GROWTH ?= 10000 100000 1000000 $(OPS)
+GROWTH ?= 10000 100000 1000000
 bench: ## Measure the speed of the checkers, readers and faults
 	$(RELEASE)
 	target/release/schism sim semi-sync raft --seeds 1..100
@@ -79,12 +78,9 @@ bench: ## Measure the speed of the checkers, readers and faults
 	scripts/bench-cost target/release/schism
 	cargo bench --bench interpreter
 	cargo bench -p checkers --bench readers
-	cargo bench -p checkers --bench exact -- $(OPS)
-	cargo bench -p checkers --bench checkers -- $(GROWTH)
+	cargo bench --bench checkers -- $(GROWTH)
 	cargo bench --bench report
-	cargo bench -p fixtures --bench nodes
 	cargo bench --bench named -- $(HISTORIES)
-	cargo bench -p checkers --bench search -- $(HISTORIES)
 
 # Ten million small random histories for each checker against its definition, and the
 # demo's claims about seeds: asynchronous replication must lose, synchronous must not. Raft must
