@@ -40,7 +40,7 @@ checkers! {
     "linearizable" => Linearizable::default(),
     "loss" => Loss,
     "set" => Set,
-    "set-full" => SetFull::default(),
+    "set-full" => SetFull,
     "counter" => Counter,
     "pn-counter" => PnCounter,
     "queue" => Queue::default(),

@@ -217,12 +217,13 @@ fn delivery(calls: &Calls, call: u32) -> Option<(i64, Vec<Event>)> {
 
 #[cfg(test)]
 mod tests {
+    use crate::made::{Made, in_turn};
     use rand::rngs::ChaCha8Rng;
     use rand::{RngExt, SeedableRng};
 
     use super::*;
     use crate::Verdict;
-    use crate::history::{F, History, Op, Process};
+    use crate::history::History;
 
     type Delivery = (i64, Vec<(i64, i64)>);
 
@@ -267,24 +268,15 @@ mod tests {
                 Value::List(events.iter().map(pair).collect()),
             )
         });
-        let mut ops = Vec::new();
-        for (process, (f, argument, outcome, result)) in (0..).zip(publishes.chain(watches)) {
-            for (kind, value) in [(Kind::Invoke, Value::Int(argument)), (outcome, result)] {
-                let index = ops.len();
-                ops.push(Op {
-                    index,
-                    time: index as u64,
-                    process: Process::Client(process),
+        in_turn(
+            publishes
+                .chain(watches)
+                .map(|(f, argument, kind, result)| Made {
                     kind,
-                    f: F::new(f),
-                    key: None,
-                    value,
-                    node: None,
-                    error: None,
-                });
-            }
-        }
-        History::new(ops).unwrap()
+                    key: Value::Nil,
+                    ..Made::of(f, Value::Int(argument), result)
+                }),
+        )
     }
 
     #[test]

@@ -24,8 +24,6 @@ pub const HOME: &str = "/var/lib/schism";
 pub const UNPRIVILEGED: &str = "61000";
 /// The table of the firewall that cuts nodes off from each other. Those of overlapping partitions have a suffix.
 pub const CUTS: &str = "inet schism";
-/// Where a host keeps what undoes the commands of a fault.
-pub const COMMANDS: &str = "/var/lib/schism/commands";
 /// The table that has a node lose packets.
 pub const LOSS: &str = "inet schism_loss";
 

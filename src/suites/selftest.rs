@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn every_bug_has_a_trial_of_its_name() {
         let trials = trials();
-        for bug in Bug::ALL {
+        for &bug in Bug::ALL {
             assert!(trials.iter().any(|trial| trial.bug == bug), "{bug}");
         }
         for trial in trials {

@@ -199,7 +199,7 @@ impl Scenario {
                  it out"
             ));
         };
-        let steps = Failpoint::ALL.into_iter();
+        let steps = Failpoint::ALL.iter().copied();
         let steps = steps.filter(|step| step.is_step_of(replication));
         let names: Vec<&str> = steps.map(Failpoint::name).collect();
         if names.contains(&word) {

@@ -7,7 +7,17 @@ use serde::{Deserialize, Serialize};
 
 /// A situation that a history can show.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::VariantArray,
 )]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Situation {
@@ -50,26 +60,7 @@ pub(crate) enum Situation {
 }
 
 impl Situation {
-    pub(crate) const ALL: [Self; 18] = [
-        Self::DeposedLeader,
-        Self::BothSides,
-        Self::EachNodeCutOff,
-        Self::PausedLeader,
-        Self::PartialPartition,
-        Self::OneWayPartition,
-        Self::OldLeaderReturns,
-        Self::LaggingNode,
-        Self::RepeatedElections,
-        Self::QuorumLoss,
-        Self::AllKilled,
-        Self::PowerLoss,
-        Self::OldWritesRead,
-        Self::Contention,
-        Self::CutFromRole,
-        Self::RoleDown,
-        Self::ProcessDown,
-        Self::CrashPoint,
-    ];
+    pub(crate) const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
 
     /// Whether another node must take over for it to occur.
     pub(crate) fn needs_failover(self) -> bool {

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::support::place::Place;
+
 /// A history in EDN, from entries such as `0 ok read 7`: process, kind, function and value.
 fn edn(entries: &str) -> String {
     let entries = entries.split(';').map(|entry| {
@@ -50,24 +52,8 @@ fn check_file(file: &Path, flags: &str) -> (i32, String) {
 }
 
 fn check(history: &str, flags: &str) -> (i32, String) {
-    let name = format!(
-        "schism-recorded-{}-{}.edn",
-        std::process::id(),
-        hash(history)
-    );
-    let file = std::env::temp_dir().join(name);
-    fs::write(&file, history).expect("a file can be written");
-    let result = check_file(&file, flags);
-    fs::remove_file(&file).expect("it can be removed");
-    result
-}
-
-/// Tests run side by side, each with histories of its own.
-fn hash(text: &str) -> u64 {
-    use std::hash::{DefaultHasher, Hash, Hasher};
-    let mut hasher = DefaultHasher::new();
-    (text, std::thread::current().id()).hash(&mut hasher);
-    hasher.finish()
+    let place = Place::new("recorded");
+    check_file(&place.0.join(place.file("history.edn", history)), flags)
 }
 
 #[track_caller]

@@ -1,189 +1,22 @@
 //! Certificates: what the checkers prove, other code can check; what was tampered with fails.
 
 use checkers::calls::Calls;
-use checkers::history::{F, Format, History, Kind, Op, Process, Value, jepsen};
+use checkers::history::{Format, History, Kind, jepsen};
 use checkers::model::Known;
 use checkers::{Budget, Checker, Isolation, Level, Linearizable, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use schism::judge::certificate;
 use schism::judge::verify::{Verified, verify};
-use std::collections::VecDeque;
+
+#[path = "../../checkers/tests/all/support/made.rs"]
+#[expect(dead_code, reason = "the tests of the checkers need more of it")]
+mod made;
+use made::{history, mismatching, of_model};
 
 /// A few clients on one object; answers are mostly those of a correct copy.
 fn made(rng: &mut ChaCha8Rng, known: Known) -> History {
-    struct Asked {
-        process: u32,
-        begins: u64,
-        acts: u64,
-        ends: u64,
-        kind: Kind,
-        f: &'static str,
-        argument: Value,
-        result: Value,
-    }
-    let mut asked = Vec::new();
-    let mut free: Vec<(u32, u64)> = (0..3).map(|process| (process, 0)).collect();
-    let mut processes = 3;
-    for number in 0..rng.random_range(2..14_i64) {
-        let who = rng.random_range(0..free.len());
-        let begins = free[who].1 + rng.random_range(1..4);
-        let ends = begins + rng.random_range(1..6);
-        let kind = match rng.random_range(0..12) {
-            0 => Kind::Info,
-            1 => Kind::Fail,
-            _ => Kind::Ok,
-        };
-        let functions = known.functions();
-        let f = functions[rng.random_range(0..functions.len())];
-        let argument = match f {
-            "cas" => Value::List(vec![
-                Value::Int(rng.random_range(0..=number)),
-                Value::Int(number + 1),
-            ]),
-            "increment" | "decrement" => Value::Int(1),
-            "add" if known == Known::Counter => Value::Int(1),
-            "remove" | "contains" => Value::Int(rng.random_range(0..=number)),
-            "append" if known == Known::KeyValue => Value::str(&format!("<{number}>")),
-            "write" | "add" | "enqueue" | "push" | "append" | "put" => Value::Int(number + 1),
-            _ => Value::Nil,
-        };
-        let argument = match (known, f) {
-            (Known::KeyValue, "put") => Value::str(&format!("[{number}]")),
-            _ => argument,
-        };
-        asked.push(Asked {
-            process: free[who].0,
-            begins,
-            acts: rng.random_range(begins..=ends),
-            ends,
-            kind,
-            f,
-            argument,
-            result: Value::Nil,
-        });
-        free[who].1 = ends;
-        if kind == Kind::Info {
-            free[who].0 = processes;
-            processes += 1;
-        }
-    }
-    // What a correct copy answers, in the order in which they act.
-    let mut order: Vec<usize> = (0..asked.len()).collect();
-    order.sort_by_key(|&at| (asked[at].acts, at));
-    let (mut value, mut line, mut count) = (Value::Nil, VecDeque::<Value>::new(), 0);
-    let mut held: Option<u32> = None;
-    for at in order {
-        let call = &mut asked[at];
-        let happens = call.kind == Kind::Ok || call.kind == Kind::Info && rng.random_bool(0.5);
-        if !happens {
-            continue;
-        }
-        let argument = call.argument.clone();
-        let elements = |line: &VecDeque<Value>| Value::List(line.iter().cloned().collect());
-        call.result = match call.f {
-            "write" | "put" => {
-                value = argument;
-                value.clone()
-            }
-            "cas" => match argument.as_list() {
-                Some([old, new]) if *old == value => {
-                    value = new.clone();
-                    argument
-                }
-                _ => {
-                    call.kind = Kind::Fail;
-                    argument
-                }
-            },
-            "append" if known == Known::KeyValue => {
-                let head = value.as_str().unwrap_or_default();
-                value = Value::str(&format!("{head}{}", argument.as_str().unwrap_or_default()));
-                argument
-            }
-            "delete" => {
-                value = Value::Nil;
-                argument
-            }
-            "add" | "increment" | "decrement" if known == Known::Counter => {
-                count += if call.f == "decrement" { -1 } else { 1 };
-                argument
-            }
-            "read" if known == Known::Counter => Value::Int(count),
-            "read" | "get" if matches!(known, Known::Register | Known::KeyValue) => value.clone(),
-            "add" if line.contains(&argument) => argument,
-            "enqueue" | "push" | "add" | "append" => {
-                line.push_back(argument.clone());
-                argument
-            }
-            "remove" => {
-                line.retain(|element| *element != argument);
-                argument
-            }
-            "contains" => Value::Bool(line.contains(&argument)),
-            "read" | "read-set" => elements(&line),
-            "dequeue" if known == Known::PriorityQueue => {
-                let largest = line.iter().max().cloned().unwrap_or_default();
-                line.retain(|element| *element != largest);
-                largest
-            }
-            "dequeue" => line.pop_front().unwrap_or_default(),
-            "pop" => line.pop_back().unwrap_or_default(),
-            "acquire" if held.is_none() => {
-                held = Some(call.process);
-                argument
-            }
-            "release" if held == Some(call.process) => {
-                held = None;
-                argument
-            }
-            "acquire" | "release" => {
-                call.kind = Kind::Fail;
-                argument
-            }
-            "generate" => {
-                count += 1;
-                Value::Int(count)
-            }
-            _ => argument,
-        };
-    }
-    // Now and then a wrong answer.
-    if rng.random_bool(0.5) {
-        let at = rng.random_range(0..asked.len());
-        let other = asked[rng.random_range(0..asked.len())].result.clone();
-        asked[at].result = other;
-        asked[at].kind = Kind::Ok;
-    }
-    let mut entries: Vec<(u64, bool, usize)> = Vec::new();
-    for (at, call) in asked.iter().enumerate() {
-        entries.push((call.begins, true, at));
-        entries.push((call.ends, false, at));
-    }
-    entries.sort_unstable();
-    let ops = entries
-        .iter()
-        .enumerate()
-        .map(|(index, &(time, starts, at))| {
-            let call = &asked[at];
-            Op {
-                index,
-                time,
-                process: Process::Client(call.process),
-                kind: if starts { Kind::Invoke } else { call.kind },
-                f: F::new(call.f),
-                key: None,
-                value: match call.kind {
-                    Kind::Ok if !starts => call.result.clone(),
-                    _ => call.argument.clone(),
-                },
-                node: None,
-                error: (!starts && call.kind == Kind::Fail && call.f == "cas")
-                    .then(|| "mismatch".to_owned()),
-            }
-        });
-    // A process that goes on after info has a new number from its next call on.
-    History::new(ops.collect()).expect("the test makes lawful histories")
+    mismatching(history(&of_model(rng, known, 13)))
 }
 
 /// The verdict and what the verifier says of its certificate.

@@ -14,8 +14,8 @@
 //! `[[key list] …]` with those that are there. Lists are short, so that many are missing when they are
 //! read: only by that a level differs from the next one that forbids phantoms.
 
+use checkers::Isolation;
 use checkers::history::Value;
-use checkers::{AllOf, Isolation};
 use rand::RngExt;
 
 use crate::generator::from_fn;
@@ -82,9 +82,5 @@ pub(crate) fn transactions(name: &'static str, write: &'static str, options: &Op
         });
         Some(txn(scan.into_iter().chain(steps).collect::<Vec<_>>()))
     });
-    Workload {
-        name,
-        generator: Box::new(next),
-        checker: Box::new(AllOf::new(name, vec![Box::new(Isolation::default())])),
-    }
+    Workload::new(name, next, vec![Box::new(Isolation::default())])
 }

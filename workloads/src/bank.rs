@@ -12,7 +12,6 @@
 //! **Detects**: money that is made or lost, and by which transfer; missing accounts; balances
 //! below zero.
 
-use checkers::AllOf;
 use checkers::history::{F, Value};
 use checkers::invariants::{Bank, Overdraft};
 use rand::RngExt;
@@ -63,14 +62,7 @@ pub fn workload(options: &Options) -> Workload {
         total: Some(OPENING * i64::from(ACCOUNTS)),
         accounts: Some((0..ACCOUNTS).map(account).collect()),
     };
-    Workload {
-        name: "bank",
-        generator: Box::new(next),
-        checker: Box::new(AllOf::new(
-            "bank",
-            vec![Box::new(bank), Box::new(Overdraft)],
-        )),
-    }
+    Workload::new("bank", next, vec![Box::new(bank), Box::new(Overdraft)])
 }
 
 #[cfg(test)]

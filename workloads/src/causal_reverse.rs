@@ -7,7 +7,6 @@
 //! it began, which strict serializability forbids; the same of the writes of one client; reads
 //! of what failed or was never written.
 
-use checkers::AllOf;
 use checkers::invariants::{CausalReverse, SequentialKeys};
 
 use crate::groups::Groups;
@@ -16,12 +15,9 @@ use crate::{Options, Workload};
 /// The workload, as a value: [`Options::read_percent`] says how much is read.
 #[must_use]
 pub fn workload(options: &Options) -> Workload {
-    Workload {
-        name: "causal-reverse",
-        generator: Box::new(Groups::new(options, 6)),
-        checker: Box::new(AllOf::new(
-            "causal-reverse",
-            vec![Box::new(CausalReverse), Box::new(SequentialKeys)],
-        )),
-    }
+    Workload::new(
+        "causal-reverse",
+        Groups::new(options, 6),
+        vec![Box::new(CausalReverse), Box::new(SequentialKeys)],
+    )
 }

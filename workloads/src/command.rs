@@ -6,18 +6,16 @@
 //!
 //! **Detects**: outages. The history does not show what a batch did, so the system's own invariants judge its data.
 
+use checkers::Availability;
 use checkers::history::{F, Value};
-use checkers::{AllOf, Availability};
 
 use crate::generator::{Invocation, from_fn};
 use crate::{Options, Workload};
 
 pub(crate) fn workload(_: &Options) -> Workload {
-    Workload {
-        name: "command",
-        generator: Box::new(from_fn(|_| {
-            Some(Invocation::new(F::new("batch"), None, Value::Nil))
-        })),
-        checker: Box::new(AllOf::new("command", vec![Box::new(Availability)])),
-    }
+    Workload::new(
+        "command",
+        from_fn(|_| Some(Invocation::new(F::new("batch"), None, Value::Nil))),
+        vec![Box::new(Availability)],
+    )
 }

@@ -18,7 +18,7 @@
 //! deletes that are undone; nodes that do not follow one order; stale reads and by how much;
 //! outages.
 
-use checkers::{AllOf, Availability, Checker, Convergence, Prefix, Stale};
+use checkers::{Availability, Checker, Convergence, Prefix, Stale};
 
 use crate::load::Load;
 use crate::{Options, Workload};
@@ -32,14 +32,14 @@ pub fn workload(options: &Options) -> Workload {
         Box::new(Stale::default()),
         Box::new(Availability),
     ];
-    Workload {
-        name: "convergence",
-        // With a share of zero either could not be judged.
-        generator: Box::new(Load::new(
+    // With a share of zero either could not be judged.
+    Workload::new(
+        "convergence",
+        Load::new(
             options,
             options.set_percent.clamp(1, 99),
             options.remove_percent,
-        )),
-        checker: Box::new(AllOf::new("convergence", all)),
-    }
+        ),
+        all,
+    )
 }

@@ -14,7 +14,7 @@
 //! explains, nodes that disagree in the end, outages.
 
 use checkers::history::{Kind, Op, Value};
-use checkers::{AllOf, Availability, Checker, Counter, PnCounter};
+use checkers::{Availability, Checker, Counter, PnCounter};
 
 use crate::generator::{Context, Generator, Next, some_process};
 use crate::load::{Rotation, on, percent};
@@ -33,11 +33,7 @@ pub fn workload(options: &Options) -> Workload {
         read_percent: options.read_percent.min(100),
         decrement_percent: options.decrement_percent.min(100),
     };
-    Workload {
-        name: "counter",
-        generator: Box::new(load),
-        checker: Box::new(AllOf::new("counter", all)),
-    }
+    Workload::new("counter", load, all)
 }
 
 #[derive(Debug)]

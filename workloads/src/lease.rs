@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use checkers::history::{Kind, Op, Process, Value};
-use checkers::{About, AllOf, Availability};
+use checkers::{About, Availability};
 
 use crate::generator::{Context, Generator, Next, some_process};
 use crate::load::{Values, on, percent};
@@ -15,14 +15,11 @@ const ABANDONED_PERCENT: u32 = 2;
 
 pub(crate) fn workload(_: &Options) -> Workload {
     let leases = About::find("leases").expect("it is listed");
-    Workload {
-        name: "lease",
-        generator: Box::new(Holders::default()),
-        checker: Box::new(AllOf::new(
-            "lease",
-            vec![(leases.build)(), Box::new(Availability)],
-        )),
-    }
+    Workload::new(
+        "lease",
+        Holders::default(),
+        vec![(leases.build)(), Box::new(Availability)],
+    )
 }
 
 #[derive(Default)]

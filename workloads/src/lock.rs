@@ -17,7 +17,6 @@
 
 use std::collections::BTreeMap;
 
-use checkers::AllOf;
 use checkers::history::{Kind, Op, Process, Value};
 use checkers::invariants::{FencingTokens, GuardedResource, Locks};
 use rand::RngExt;
@@ -35,18 +34,15 @@ const LOCKS: usize = 2;
 /// The workload, as a value; there is nothing to choose.
 #[must_use]
 pub fn workload(_: &Options) -> Workload {
-    Workload {
-        name: "lock",
-        generator: Box::new(Holders::default()),
-        checker: Box::new(AllOf::new(
-            "lock",
-            vec![
-                Box::new(Locks::default()),
-                Box::new(FencingTokens),
-                Box::new(GuardedResource),
-            ],
-        )),
-    }
+    Workload::new(
+        "lock",
+        Holders::default(),
+        vec![
+            Box::new(Locks::default()),
+            Box::new(FencingTokens),
+            Box::new(GuardedResource),
+        ],
+    )
 }
 
 /// A lock that a client holds, or held, and its token.

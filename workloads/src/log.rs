@@ -16,7 +16,7 @@
 use std::collections::HashMap;
 
 use checkers::history::{Kind, Op, Process, Value};
-use checkers::{AllOf, Availability, Checker, Log};
+use checkers::{Availability, Checker, Log};
 
 use crate::generator::{Context, Generator, Next, some_process};
 use crate::load::{Rotation, Values, on, percent};
@@ -32,11 +32,7 @@ pub fn workload(options: &Options) -> Workload {
         values: Values::default(),
         next: HashMap::new(),
     };
-    Workload {
-        name: "log",
-        generator: Box::new(load),
-        checker: Box::new(AllOf::new("log", all)),
-    }
+    Workload::new("log", load, all)
 }
 
 /// What a poll asks for: to read a log from this offset on.

@@ -11,7 +11,6 @@
 //! **Detects**: two reads that saw two writes in opposite orders, which snapshot isolation
 //! forbids; reads of what failed or was never written.
 
-use checkers::AllOf;
 use checkers::invariants::LongFork;
 
 use crate::groups::Groups;
@@ -20,9 +19,9 @@ use crate::{Options, Workload};
 /// The workload, as a value: [`Options::read_percent`] says how much is read.
 #[must_use]
 pub fn workload(options: &Options) -> Workload {
-    Workload {
-        name: "long-fork",
-        generator: Box::new(Groups::new(options, 3)),
-        checker: Box::new(AllOf::new("long-fork", vec![Box::new(LongFork)])),
-    }
+    Workload::new(
+        "long-fork",
+        Groups::new(options, 3),
+        vec![Box::new(LongFork)],
+    )
 }

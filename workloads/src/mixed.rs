@@ -10,9 +10,9 @@ use crate::{Options, Workload, register};
 /// The workload, as a value.
 #[must_use]
 pub fn workload(options: &Options) -> Workload {
-    Workload {
-        name: "mixed",
-        generator: Box::new(Load::new(options, options.set_percent.min(100), 0)),
-        checker: register::checker("mixed"),
-    }
+    Workload::new(
+        "mixed",
+        Load::new(options, options.set_percent.min(100), 0),
+        register::checkers(),
+    )
 }

@@ -9,7 +9,6 @@
 //!
 //! **Detects**: values that two increments made, values and timestamps that go back.
 
-use checkers::AllOf;
 use checkers::history::Value;
 use checkers::invariants::Monotonic;
 
@@ -33,9 +32,5 @@ pub fn workload(options: &Options) -> Workload {
         };
         Some(on(&key, f, Value::Nil))
     });
-    Workload {
-        name: "monotonic",
-        generator: Box::new(next),
-        checker: Box::new(AllOf::new("monotonic", vec![Box::new(Monotonic)])),
-    }
+    Workload::new("monotonic", next, vec![Box::new(Monotonic)])
 }

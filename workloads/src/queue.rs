@@ -15,7 +15,7 @@
 
 use checkers::history::{Kind, Op, Value};
 use checkers::queue::{Delivery, Order};
-use checkers::{AllOf, Availability, Checker, Queue};
+use checkers::{Availability, Checker, Queue};
 
 use crate::generator::{Context, Generator, Next, some_process};
 use crate::load::{Rotation, Values, on, percent};
@@ -34,11 +34,7 @@ pub fn workload(options: &Options) -> Workload {
         dequeue_percent: options.read_percent.min(100),
         values: Values::default(),
     };
-    Workload {
-        name: "queue",
-        generator: Box::new(load),
-        checker: Box::new(AllOf::new("queue", all)),
-    }
+    Workload::new("queue", load, all)
 }
 
 #[derive(Debug)]

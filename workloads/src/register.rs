@@ -17,7 +17,7 @@
 //! acknowledged writes that are lost, values that come from nowhere, outages.
 
 use checkers::history::{Op, Value};
-use checkers::{AllOf, Availability, Checker, Linearizable, Loss, Stale};
+use checkers::{Availability, Checker, Linearizable, Loss, Stale};
 use rand::rngs::ChaCha8Rng;
 
 use crate::generator::Invocation;
@@ -30,18 +30,10 @@ const LAST_READS: u32 = 3;
 /// The workload, as a value.
 #[must_use]
 pub fn workload(options: &Options) -> Workload {
-    Workload {
-        name: "register",
-        generator: Box::new(Load::new(options, 0, 0)),
-        checker: checker("register"),
-    }
+    Workload::new("register", Load::new(options, 0, 0), checkers())
 }
 
 /// Everything that can be judged of registers.
-pub(crate) fn checker(name: &str) -> Box<dyn Checker> {
-    Box::new(AllOf::new(name, checkers()))
-}
-
 pub(crate) fn checkers() -> Vec<Box<dyn Checker>> {
     vec![
         Box::new(Linearizable::default()),

@@ -23,7 +23,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use checkers::history::{Kind, Op, Process, Value};
-use checkers::{AllOf, Checker, Sessions};
+use checkers::{Checker, Sessions};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 
@@ -37,16 +37,16 @@ use crate::{Options, Workload};
 pub fn workload(options: &Options) -> Workload {
     let mut all = checkers();
     all.push(Box::new(Sessions::all()) as Box<dyn Checker>);
-    Workload {
-        name: "sessions",
-        generator: Box::new(Scripts {
+    Workload::new(
+        "sessions",
+        Scripts {
             registers: Registers::new(options),
             values: Values::default(),
             read_percent: options.read_percent.min(100),
             scripts: BTreeMap::new(),
-        }),
-        checker: Box::new(AllOf::new("sessions", all)),
-    }
+        },
+        all,
+    )
 }
 
 /// What a client does next: on which key, and whether it reads it.

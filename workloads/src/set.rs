@@ -17,7 +17,7 @@
 use std::ops::Range;
 
 use checkers::history::{Op, Value};
-use checkers::{AllOf, Availability, Checker, Linearizable, Loss};
+use checkers::{Availability, Checker, Linearizable, Loss};
 use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 
@@ -33,11 +33,7 @@ pub fn workload(options: &Options) -> Workload {
         Box::new(Loss),
         Box::new(Availability),
     ];
-    Workload {
-        name: "set",
-        generator: Box::new(Load::new(options, 100, 0)),
-        checker: Box::new(AllOf::new("set", all)),
-    }
+    Workload::new("set", Load::new(options, 100, 0), all)
 }
 
 /// How many of a hundred adds bring back what was removed, if anything was.

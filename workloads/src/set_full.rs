@@ -8,7 +8,7 @@
 //! **Detects**: elements that are lost, that come and go, that are seen late and by how much, on
 //! which node; elements from nowhere, twice, or whose add failed; outages.
 
-use checkers::{AllOf, Availability, Checker, Loss, Set, SetFull};
+use checkers::{Availability, Checker, Loss, Set, SetFull};
 
 use crate::load::Load;
 use crate::{Options, Workload};
@@ -21,7 +21,7 @@ const READ_PERCENT: u32 = 40;
 pub fn workload(options: &Options) -> Workload {
     let all: Vec<Box<dyn Checker>> = vec![
         Box::new(Set),
-        Box::new(SetFull::default()),
+        Box::new(SetFull),
         Box::new(Loss),
         Box::new(Availability),
     ];
@@ -30,9 +30,5 @@ pub fn workload(options: &Options) -> Workload {
         adds_per_set: (options.adds_per_set / 3).max(1),
         ..options.clone()
     };
-    Workload {
-        name: "set-full",
-        generator: Box::new(Load::new(&options, 100, 0)),
-        checker: Box::new(AllOf::new("set-full", all)),
-    }
+    Workload::new("set-full", Load::new(&options, 100, 0), all)
 }

@@ -8,7 +8,6 @@
 //!
 //! **Detects**: ids that were given out twice, and by which nodes.
 
-use checkers::AllOf;
 use checkers::history::{F, Value};
 use checkers::invariants::UniqueIds;
 
@@ -19,9 +18,9 @@ use crate::{Options, Workload};
 #[must_use]
 pub fn workload(_: &Options) -> Workload {
     let generate = || Invocation::new(F::new("generate"), None, Value::Nil);
-    Workload {
-        name: "unique-ids",
-        generator: Box::new(from_fn(move |_| Some(generate()))),
-        checker: Box::new(AllOf::new("unique-ids", vec![Box::new(UniqueIds)])),
-    }
+    Workload::new(
+        "unique-ids",
+        from_fn(move |_| Some(generate())),
+        vec![Box::new(UniqueIds)],
+    )
 }

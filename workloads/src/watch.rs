@@ -7,7 +7,7 @@
 use std::collections::{HashMap, HashSet};
 
 use checkers::history::{Kind, Op, Process, Value};
-use checkers::{About, AllOf, Availability};
+use checkers::{About, Availability};
 use rand::seq::IteratorRandom;
 
 use crate::generator::{Context, Generator, Next};
@@ -22,14 +22,11 @@ pub(crate) fn workload(options: &Options) -> Workload {
         values: Values::default(),
         watchers: HashSet::new(),
     };
-    Workload {
-        name: "watch",
-        generator: Box::new(streams),
-        checker: Box::new(AllOf::new(
-            "watch",
-            vec![(watch.build)(), Box::new(Availability)],
-        )),
-    }
+    Workload::new(
+        "watch",
+        streams,
+        vec![(watch.build)(), Box::new(Availability)],
+    )
 }
 
 struct Streams {

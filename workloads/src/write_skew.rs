@@ -11,7 +11,6 @@
 //! **Detects**: two transactions that each replaced what the other had decided by, which snapshot
 //! isolation allows and serializability forbids.
 
-use checkers::AllOf;
 use checkers::history::Value;
 use checkers::invariants::WriteSkew;
 use rand::RngExt;
@@ -49,9 +48,5 @@ pub fn workload(_: &Options) -> Workload {
         let reads = [x, x + 1].map(|key| step("r", key, Value::Nil));
         Some(txn(reads.into_iter().chain([step("w", written, value)])))
     });
-    Workload {
-        name: "write-skew",
-        generator: Box::new(next),
-        checker: Box::new(AllOf::new("write-skew", vec![Box::new(WriteSkew)])),
-    }
+    Workload::new("write-skew", next, vec![Box::new(WriteSkew)])
 }

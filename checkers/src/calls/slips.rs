@@ -4,8 +4,9 @@
 //! These are the frequent repairs that need only what came before. The others, and all errors, make the calls
 //! [irregular](Calls::irregular).
 
+use rustc_hash::FxHashMap;
+
 use super::{Calls, Entry, GONE, NO_VALUE, NOWHERE, SAME};
-use crate::hash::Table;
 use crate::history::dictionary::Interned;
 use crate::history::repair::{self, Clock};
 use crate::history::{Ending, Format, Kind, Nanos, Process, Warning};
@@ -16,13 +17,13 @@ pub(super) struct Slips {
     clock: Clock,
     /// The time that the file gives the current event, and the invocations whose times were raised.
     given: Nanos,
-    raised: Table<u32, Nanos>,
+    raised: FxHashMap<u32, Nanos>,
     /// Whether some operation ended before events above its invocation, and whether one ended before
     /// it began. The first without the second may mean that the events are out of order.
     ends_early: bool,
     steps_back: bool,
     /// By place of a process that went on after `info`: its present place.
-    moved: Table<u32, u32>,
+    moved: FxHashMap<u32, u32>,
     /// The new places, and the line and the process of the first.
     new: Vec<u32>,
     first: Option<(usize, Process)>,

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
+
 use super::{Calls, NEVER, NOWHERE, Rank, narrow};
-use crate::hash::Table;
 
 impl Calls {
     /// The same calls with each tied instant split into turns, so that every process keeps its order; none if
@@ -12,7 +13,7 @@ impl Calls {
     /// First invocations come first and last completions last, so that they stay concurrent.
     pub(crate) fn without_ties(&self) -> Option<Self> {
         // By call: the turns of its invocation and of its completion, if another call ties with it.
-        let mut turns: Table<u32, [u32; 2]> = Table::default();
+        let mut turns: FxHashMap<u32, [u32; 2]> = FxHashMap::default();
         let mut widths: BTreeMap<Rank, u32> = BTreeMap::new();
         let mut last = vec![NOWHERE; self.processes.list().len()];
         for at in 0..self.len() {

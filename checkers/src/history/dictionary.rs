@@ -400,7 +400,7 @@ impl Dictionary {
     ///
     /// **Cost**: linear, and next to nothing where no text looks like a number.
     pub(crate) fn lookalikes(&self) -> Vec<[u32; 2]> {
-        let mut texts = crate::hash::Table::default();
+        let mut texts = rustc_hash::FxHashMap::default();
         for (id, entry) in (0..).zip(&self.entries) {
             if let Entry::Str { start, len } = *entry
                 && let Some(number) =

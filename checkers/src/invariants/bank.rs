@@ -2,12 +2,13 @@
 
 use std::cell::LazyCell;
 
+use rustc_hash::FxHashMap;
+
 use crate::by_object::ObjectChecker;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NEVER, Rank};
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::{Interned, NIL};
 
@@ -53,7 +54,7 @@ struct Ledger {
 #[derive(Debug, Default)]
 struct Sets {
     list: Vec<Vec<u32>>,
-    places: Table<Vec<u32>, usize>,
+    places: FxHashMap<Vec<u32>, usize>,
 }
 
 impl Sets {
@@ -156,7 +157,7 @@ impl Ledger {
             .iter()
             .find(|seen| calls.ends[seen.call as usize] < first);
         early.or_else(|| {
-            let mut counts: Table<(usize, i128), usize> = Table::default();
+            let mut counts: FxHashMap<(usize, i128), usize> = FxHashMap::default();
             for seen in &self.reads {
                 *counts.entry((seen.accounts, seen.sum)).or_default() += 1;
             }
@@ -167,8 +168,8 @@ impl Ledger {
     }
 
     /// By amount: the transfer that moves it, if it is the only one.
-    fn only_transfers(&self) -> Table<i128, Option<u32>> {
-        let mut only: Table<i128, Option<u32>> = Table::default();
+    fn only_transfers(&self) -> FxHashMap<i128, Option<u32>> {
+        let mut only: FxHashMap<i128, Option<u32>> = FxHashMap::default();
         for transfer in &self.transfers {
             let amount = i128::from(transfer.amount).abs();
             let same = only.entry(amount);

@@ -6,11 +6,12 @@
 //! seen key whose write began last. In lists the missed are all elements that were not returned: in the order in which
 //! they were certain, the first that is missing is found after at most as many as were returned.
 
+use rustc_hash::FxHashMap;
+
 use super::write_once::WriteOnce;
 use crate::calls::{Calls, NEVER};
 use crate::explain::of_calls;
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::{Anomaly, Budget, Checker, Report};
 
 /// What a read sees comes with everything that had been written before it.
@@ -106,8 +107,8 @@ fn begins(calls: &Calls, once: &WriteOnce, place: Option<u32>) -> u32 {
 pub(super) fn by_object<K: Ord>(
     once: &WriteOnce,
     order: impl Fn(u32) -> Option<K>,
-) -> Table<u32, Vec<u32>> {
-    let mut objects: Table<u32, Vec<u32>> = Table::default();
+) -> FxHashMap<u32, Vec<u32>> {
+    let mut objects: FxHashMap<u32, Vec<u32>> = FxHashMap::default();
     for (place, (key, pair)) in (0..).zip(once.keys.iter().zip(once.places.list())) {
         if !key.left_out && order(place).is_some() {
             objects.entry(pair.0).or_default().push(place);

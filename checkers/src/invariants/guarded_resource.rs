@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
+
 use super::ordered::{Entry, sweep};
 use crate::by_object::ObjectChecker;
 use crate::calls::objects::{Object, Unreadable};
@@ -9,7 +11,6 @@ use crate::calls::operations::Role;
 use crate::calls::{Calls, NEVER};
 use crate::explain::short;
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::{Interned, NIL};
 use crate::sorting::sort_by_number;
@@ -62,7 +63,7 @@ impl ObjectChecker for GuardedResource {
         // Writes that were accepted, or seen later; what shows that a token was accepted; and
         // writes that were refused.
         let (mut accepted, mut evidence, mut refused) = (Vec::new(), Vec::new(), Vec::new());
-        let mut writers: Table<u32, Writers> = Table::default();
+        let mut writers: FxHashMap<u32, Writers> = FxHashMap::default();
         for call in resource.with_role(Role::GuardedWrite) {
             let number = history.argument[call as usize];
             let Some(token) = token(history, number) else {

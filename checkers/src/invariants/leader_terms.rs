@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use rustc_hash::FxHashMap;
+
 use super::ordered::{Entry, sweep};
 use crate::calls::Calls;
 use crate::calls::operations::Role;
 use crate::explain::Clock;
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::{Kind, Nanos, Value};
 use crate::sorting::sort_by_number;
 use crate::{Anomaly, Budget, Checker, Report};
@@ -75,7 +76,7 @@ impl Statuses {
         for node in calls.nodes() {
             statuses.node(node);
         }
-        let mut said: Table<u32, Option<Said>> = Table::default();
+        let mut said: FxHashMap<u32, Option<Said>> = FxHashMap::default();
         let answers = calls.with_roles(&[Role::Status]);
         for (call, _) in answers.filter(|(call, _)| calls.is_ok(*call)) {
             let number = calls.result(call);

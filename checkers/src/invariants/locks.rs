@@ -5,13 +5,14 @@
 //! began to be certain before the other began to end; with holds in the order of their
 //! beginnings, it is enough to look at the one so far that ends last.
 
+use rustc_hash::FxHashMap;
+
 use crate::by_object::ObjectChecker;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, Rank};
 use crate::explain::{Clock, duration, of_calls};
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::dictionary::Interned;
 use crate::history::{Kind, Nanos};
 
@@ -169,7 +170,7 @@ impl Locks {
         let roles = history.objects().roles();
         let mut holds: Vec<Hold> = Vec::new();
         // By process: the hold that is open.
-        let mut open: Table<u32, usize> = Table::default();
+        let mut open: FxHashMap<u32, usize> = FxHashMap::default();
         for &call in lock.calls {
             let at = call as usize;
             let role = roles[usize::from(history.f[at])];

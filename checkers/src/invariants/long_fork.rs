@@ -2,13 +2,14 @@
 
 use std::hash::BuildHasher;
 
+use rustc_hash::FxHashMap;
+
 use super::before;
 use super::write_once::{Read, WriteOnce};
 use crate::by_key::narrow;
 use crate::calls::Calls;
 use crate::explain::of_calls;
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::{Anomaly, Budget, Checker, Report};
 
 /// Of any two reads of the same keys one saw all that the other saw.
@@ -108,11 +109,11 @@ impl Groups {
         };
         // By what the keys are mixed to: the first group. A group's first read shows its keys; the
         // next group is another that they are mixed to.
-        let mut by_keys: Table<u64, u32> = Table::default();
+        let mut by_keys: FxHashMap<u64, u32> = FxHashMap::default();
         let mut firsts: Vec<(u32, u32)> = Vec::new();
         let mut starts: Vec<u32> = vec![0];
         let mut group_of = vec![NONE; once.reads.len()];
-        let hasher = by_keys.hasher().clone();
+        let hasher = *by_keys.hasher();
         let mut keys: Vec<u32> = Vec::new();
         for (read, own) in (0..).zip(&mut group_of) {
             keys.clear();

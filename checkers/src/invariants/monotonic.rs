@@ -1,12 +1,13 @@
 //! Increments whose values rise; the page is `checkers/pages/monotonic.md`.
 
+use rustc_hash::FxHashMap;
+
 use super::ordered::{Entry, repeated, sweep};
 use crate::by_object::ObjectChecker;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NO_VALUE};
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::dictionary::{Interned, NIL};
 
 /// The values of committed increments differ, and rise along real time and along the
@@ -131,7 +132,7 @@ fn values(rows: &[Row]) -> Vec<Entry<i64>> {
 /// What reads returned: a value, or a list of rows, each by the read that was over first.
 fn read_rows(object: &Object<'_>, findings: &mut Findings) -> Vec<Row> {
     let history = object.history;
-    let mut seen: Table<u32, Row> = Table::default();
+    let mut seen: FxHashMap<u32, Row> = FxHashMap::default();
     for call in object
         .with_role(Role::Read)
         .filter(|call| history.is_ok(*call))

@@ -1,11 +1,12 @@
 //! Keys that one client wrote in order; the page is `checkers/pages/sequential-keys.md`.
 
+use rustc_hash::FxHashMap;
+
 use super::causal_reverse::{by_object, judge_order};
 use super::write_once::WriteOnce;
 use crate::calls::{Calls, NEVER};
 use crate::explain::of_calls;
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::{Anomaly, Budget, Checker, Report};
 
@@ -42,7 +43,7 @@ fn happened(calls: &Calls, once: &WriteOnce, place: u32) -> bool {
 
 fn judge_steps(calls: &Calls, once: &WriteOnce, findings: &mut Findings) {
     // Of one read: by client the last write that was seen, and the first that was looked at.
-    let mut of_client: Table<u32, (Option<u32>, u32)> = Table::default();
+    let mut of_client: FxHashMap<u32, (Option<u32>, u32)> = FxHashMap::default();
     for read in &once.reads {
         of_client.clear();
         let mut looked = 0;
@@ -103,7 +104,7 @@ fn judge_lists(calls: &Calls, once: &WriteOnce, findings: &mut Findings) {
         }
     }
     // Of one read: where a client's elements begin, how many it saw and the last it saw.
-    let mut of_client: Table<u32, (u32, u32)> = Table::default();
+    let mut of_client: FxHashMap<u32, (u32, u32)> = FxHashMap::default();
     let mut seen_by = vec![0_u32; once.keys.len()];
     for (number, read) in (1..).zip(&once.reads) {
         of_client.clear();
@@ -143,7 +144,7 @@ fn judge_lists(calls: &Calls, once: &WriteOnce, findings: &mut Findings) {
 }
 
 /// The objects in the order of their first element.
-fn in_order(objects: &Table<u32, Vec<u32>>) -> Vec<&Vec<u32>> {
+fn in_order(objects: &FxHashMap<u32, Vec<u32>>) -> Vec<&Vec<u32>> {
     let mut all: Vec<&Vec<u32>> = objects.values().collect();
     all.sort_unstable_by_key(|places| places.first().copied());
     all

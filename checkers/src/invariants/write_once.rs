@@ -6,13 +6,14 @@
 
 use std::collections::HashSet;
 
+use rustc_hash::FxHashMap;
+
 use super::places::{Pair, Places};
 use crate::calls::operations::Role;
 use crate::calls::transactions::{answered, asked};
 use crate::calls::{Calls, NEVER, NO_VALUE, Rank};
 use crate::explain::{of_calls, short};
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::Step;
 use crate::history::dictionary::{Interned, NIL};
@@ -62,7 +63,7 @@ impl WriteOnce {
     pub(super) fn of_steps(calls: &Calls, findings: &mut Findings) -> Self {
         let mut once = Self::default();
         let mut steps = Vec::new();
-        let mut failed: Table<(Pair, u32), u32> = Table::default();
+        let mut failed: FxHashMap<(Pair, u32), u32> = FxHashMap::default();
         let mut readers = Vec::new();
         let roles = [Role::Transaction, Role::Read, Role::Write];
         for (call, role) in calls.with_roles(&roles) {
@@ -155,7 +156,7 @@ impl WriteOnce {
         calls: &Calls,
         reader: u32,
         steps: &[Step],
-        failed: &Table<(Pair, u32), u32>,
+        failed: &FxHashMap<(Pair, u32), u32>,
         findings: &mut Findings,
     ) {
         let from = self.looked.len();
@@ -219,7 +220,7 @@ impl WriteOnce {
             }
         }
         let mut removed: Vec<Pair> = Vec::new();
-        let mut failed: Table<Pair, u32> = Table::default();
+        let mut failed: FxHashMap<Pair, u32> = FxHashMap::default();
         let adds = [Role::Write, Role::Add, Role::Append];
         let changes = [&adds[..], &[Role::Remove, Role::Delete]].concat();
         for (call, role) in calls.with_roles(&changes) {

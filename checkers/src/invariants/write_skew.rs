@@ -8,6 +8,8 @@
 //! what it wrote, since values differ and none returns. Such pairs meet when the transactions are
 //! sorted by keys and by what they read.
 
+use rustc_hash::FxHashMap;
+
 use super::before;
 use super::places::{Pair, Places};
 use super::write_once::NO_STEPS;
@@ -16,7 +18,6 @@ use crate::calls::transactions::{answered, asked};
 use crate::calls::{BEFORE, Calls, NO_VALUE, Rank};
 use crate::explain::{of_calls, short};
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::Step;
 use crate::history::dictionary::{Interned, NIL};
@@ -103,7 +104,7 @@ impl Inserts {
         let mut out = Self::default();
         let mut keys = Places::default();
         let mut of_keys: Vec<OfKey> = Vec::new();
-        let mut ids: Table<Pair, u32> = Table::default();
+        let mut ids: FxHashMap<Pair, u32> = FxHashMap::default();
         let mut readers = Vec::new();
         for (call, role) in calls.with_roles(&[Role::Insert, Role::Read]) {
             let outcome = calls.outcome[call as usize];

@@ -609,10 +609,10 @@ mod tests {
     use rand::RngExt;
     use rand::rngs::ChaCha8Rng;
 
-    use super::super::search::oracle::{Made, int};
     use super::super::trial::Trial;
     use super::*;
     use crate::history::Value;
+    use crate::made::{Made, int};
     use crate::model::KeyValue;
 
     fn answer(state: &KeyValue, call: &Made) -> Option<Value> {

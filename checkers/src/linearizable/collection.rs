@@ -541,10 +541,10 @@ mod tests {
     use rand::RngExt;
     use rand::rngs::ChaCha8Rng;
 
-    use super::super::search::oracle::{Made, int};
     use super::super::trial::{Trial, finding};
     use super::*;
     use crate::history::Value;
+    use crate::made::{Made, int};
     use crate::model::{AppendList, GrowOnlySet};
 
     fn answer(state: &GrowOnlySet, call: &Made) -> Option<Value> {

@@ -234,10 +234,10 @@ fn scheduled(elements: &Elements, rows: &[Row], line: &[u32], filled: &Filled) -
 mod tests {
     use rand::RngExt;
 
-    use super::super::search::oracle::{Made, int};
     use super::super::trial::Trial;
     use super::*;
     use crate::history::Value;
+    use crate::made::{Made, int};
     use crate::model::FifoQueue;
 
     #[test]

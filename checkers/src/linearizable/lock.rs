@@ -240,10 +240,10 @@ fn unheld<'r>(
 mod tests {
     use rand::RngExt;
 
-    use super::super::search::oracle::Made;
     use super::super::trial::Trial;
     use super::*;
     use crate::history::{Process, Value};
+    use crate::made::Made;
     use crate::model::{Model, Mutex};
 
     fn trial<M: Model>(initial: M) -> Trial<M> {

@@ -6,17 +6,12 @@ use rand::{RngExt, SeedableRng};
 
 use super::exact::{Exact, Finding, by_key};
 use super::search::Item;
-use super::search::oracle::{Made, history, kind, possible};
+use super::search::oracle::possible;
 use crate::calls::{Calls, NEVER};
-use crate::history::{Kind, Nanos, Value};
+use crate::history::{Kind, Value};
+use crate::made::{Made, history, perform, seeds, spaced};
 use crate::model::Model;
 use crate::{Budget, Checker, Search, Verdict};
-
-/// How many random histories to try: as many as `SCHISM_SOAK_SEEDS` says, or `usual`.
-pub(super) fn seeds(usual: u64) -> u64 {
-    let asked = std::env::var("SCHISM_SOAK_SEEDS").ok();
-    asked.map_or(usual, |seeds| seeds.parse().expect("a number of seeds"))
-}
 
 /// Judges the calls, all of one object, both ways: whether they are linearizable, or none if the
 /// algorithm does not apply. Where it gives an order, that order is replayed; what it gives as
@@ -67,46 +62,20 @@ pub(super) struct Trial<M> {
 
 impl<M: Model> Trial<M> {
     /// A few processes that ask one thing after another; true answers but for a share.
-    fn make(&self, rng: &mut ChaCha8Rng, calls: i64, width: u32, false_share: f64) -> Vec<Made> {
-        let mut made = Vec::new();
-        let mut free: Vec<(u32, Nanos)> = (0..width).map(|process| (process, 0)).collect();
-        let mut number = width;
-        for count in 0..calls {
-            let who = rng.random_range(0..free.len());
-            let (f, argument) = (self.ask)(rng, count);
-            // One process must not run far ahead of the others.
-            let slowest = free.iter().map(|(_, time)| *time).min().unwrap_or(0);
-            let who = if free[who].1 > slowest + 6 {
-                (0..free.len())
-                    .min_by_key(|&who| free[who].1)
-                    .unwrap_or(who)
-            } else {
-                who
-            };
-            let begins = free[who].1 + rng.random_range(0..3);
-            let ends = begins + rng.random_range(0..5);
-            let kind = if calls > 20 && rng.random_bool(0.8) {
-                Kind::Ok
-            } else {
-                kind(rng)
-            };
-            let mut call = Made {
-                process: free[who].0,
-                begins,
-                ends,
-                kind,
-                f,
-                argument,
-                result: Value::Nil,
-            };
-            call.result = (self.any)(rng, &call);
-            made.push(call);
-            free[who].1 = ends + 1;
-            if kind == Kind::Info {
-                free[who].0 = number;
-                number += 1;
+    fn make(
+        &self,
+        rng: &mut ChaCha8Rng,
+        calls: usize,
+        width: usize,
+        false_share: f64,
+    ) -> Vec<Made> {
+        let mut made = spaced(rng, calls, width, 1, |rng, count, call| {
+            (call.f, call.argument) = (self.ask)(rng, i64::try_from(count).expect("few"));
+            if calls > 20 && rng.random_bool(0.8) {
+                call.kind = Kind::Ok;
             }
-        }
+            call.result = (self.any)(rng, call);
+        });
         if false_share < 1.0 {
             self.come_true(rng, &mut made, false_share);
         }
@@ -114,30 +83,13 @@ impl<M: Model> Trial<M> {
     }
 
     fn come_true(&self, rng: &mut ChaCha8Rng, made: &mut [Made], false_share: f64) {
-        let mut order: Vec<(Nanos, u32, usize)> = Vec::new();
-        for (i, call) in made.iter().enumerate() {
-            let latest = match call.kind {
-                Kind::Info => call.begins + 8,
-                Kind::Ok | Kind::Fail | Kind::Invoke => call.ends,
-            };
-            order.push((
-                rng.random_range(call.begins..=latest),
-                rng.random_range(0..9),
-                i,
-            ));
-        }
-        order.sort_unstable();
         let mut state = self.initial.clone();
-        for (_, _, i) in order {
-            let call = &mut made[i];
-            if call.kind == Kind::Fail || call.kind == Kind::Info && rng.random_bool(0.5) {
-                continue;
-            }
+        perform(rng, made, |rng, call| {
             let Some(result) = (self.answer)(&state, call) else {
                 if call.kind == Kind::Ok && !rng.random_bool(false_share) {
                     call.kind = Kind::Fail;
                 }
-                continue;
+                return;
             };
             call.result = result;
             if let Some(item) = call.item::<M>() {
@@ -146,7 +98,7 @@ impl<M: Model> Trial<M> {
             if rng.random_bool(false_share) {
                 call.result = (self.any)(rng, call);
             }
-        }
+        });
     }
 
     /// Small histories against the brute-force judge.
@@ -159,7 +111,7 @@ impl<M: Model> Trial<M> {
         exact: impl Fn(&Calls) -> E,
         searched: f64,
     ) {
-        let seeds = seeds(100_000) / of;
+        let seeds = seeds() / of;
         let (mut valid, mut invalid, mut undecided) = (0, 0, 0);
         for seed in 0..seeds {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);

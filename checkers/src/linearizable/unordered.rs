@@ -84,10 +84,10 @@ impl Exact for Unordered {
 mod tests {
     use rand::RngExt;
 
-    use super::super::search::oracle::{Made, int};
     use super::super::trial::Trial;
     use super::*;
     use crate::history::Value;
+    use crate::made::{Made, int};
     use crate::model::UnorderedQueue;
 
     #[test]

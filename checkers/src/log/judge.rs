@@ -3,12 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
+use rustc_hash::FxHashMap;
+
 use super::finals::FinalPolls;
 use super::gather::{Logs, Places, Record, SEEK, UNKNOWN};
 use crate::calls::{Calls, NEVER, Rank};
 use crate::explain::of_calls;
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::linearizable::grouping::{high_half, low_half, narrow, pack, word};
 
@@ -242,7 +243,7 @@ impl<'a> Judge<'a> {
     /// In which order sends were given their offsets.
     fn producers(&mut self, sends: &[Record], findings: &mut Findings) {
         // By process: its last send and where that stands.
-        let mut last: Table<u32, (u32, u32)> = Table::default();
+        let mut last: FxHashMap<u32, (u32, u32)> = FxHashMap::default();
         // Sends by their ends, and the highest place of those that were over.
         let mut open: BinaryHeap<Reverse<u64>> = BinaryHeap::new();
         let mut highest = None;
@@ -286,7 +287,7 @@ impl<'a> Judge<'a> {
     /// Follows each consumer; how many messages were passed: all up to a place, and further
     /// stretches of places.
     fn consumers(&mut self, polls: &[Record], findings: &mut Findings) -> Passed {
-        let mut positions: Table<u32, Position> = Table::default();
+        let mut positions: FxHashMap<u32, Position> = FxHashMap::default();
         let mut passed = Passed::default();
         for poll in polls {
             let process = self.calls.process_place(poll.call);

@@ -15,7 +15,8 @@ use crate::sorting::sort_by_number;
 use crate::unexplained::Unexplained;
 
 /// What became of a write, or of what a node holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Fate {
     /// Acknowledged, and some node has it.
     Present,
@@ -56,17 +57,7 @@ impl Fate {
     /// The word that tables use.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Present => "present",
-            Self::Replaced => "replaced",
-            Self::Overwritten => "overwritten",
-            Self::Lost => "lost",
-            Self::Undecided => "undecided",
-            Self::Recovered => "recovered",
-            Self::Dirty => "dirty",
-            Self::Duplicate => "duplicate",
-            Self::Phantom => "phantom",
-        }
+        self.into()
     }
 
     /// Whether the write was acknowledged.
@@ -273,8 +264,6 @@ impl<'l> Row<'l> {
 /// A follower made leader, as the nemesis recorded it.
 #[derive(Clone, Copy, Debug)]
 pub struct Promotion<'c> {
-    /// When it was done.
-    pub at: Nanos,
     /// What was recorded.
     value: &'c Value,
 }
@@ -564,9 +553,6 @@ impl<'c> Ledger<'c> {
         let promoted =
             |event: &&Event<'_>| event.f == "promote" && event.began > at && !event.failed;
         let event = self.events.iter().find(promoted)?;
-        Some(Promotion {
-            at: event.ended,
-            value: event.value,
-        })
+        Some(Promotion { value: event.value })
     }
 }

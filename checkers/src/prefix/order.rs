@@ -127,7 +127,7 @@ fn along_node(begun: &[Shown<'_>], first: u32, edges: &mut Vec<Edge>) -> usize {
 }
 
 fn cycle(graph: &Graph, values: u32) -> Option<Vec<Step>> {
-    let component = graph.components();
+    let (component, _) = crate::txn::graph::components(graph);
     let mut seen: BTreeMap<u32, u32> = BTreeMap::new();
     let start = (0..values).find_map(|value| {
         let number = component[value as usize];

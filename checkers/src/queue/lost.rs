@@ -95,8 +95,7 @@ impl<K: Copy + Ord> Earliest<K> {
 /// By when what was put in had to be out, as the order shows in which things came out.
 #[derive(Default)]
 pub(super) struct Deadlines {
-    /// Of what came out, by when it was put in; or by process and call.
-    by_time: Earliest<Rank>,
+    /// By process: what came out, by the call that put it in.
     by_process: Vec<(u32, Earliest<u32>)>,
 }
 
@@ -105,32 +104,22 @@ impl Deadlines {
     ///
     /// **Cost**: that of sorting.
     pub(super) fn of(passed: &[Passed], order: Order) -> Self {
-        let mut deadlines = Self::default();
-        match order {
-            Order::None => {}
-            Order::Fifo => {
-                let moments = passed.iter().map(|of| (of.begins, of.to));
-                deadlines.by_time = Earliest::of(moments);
-            }
-            Order::Producer => {
-                let mut own: Vec<&Passed> = passed.iter().collect();
-                sort_by_number(&mut own, |of| of.process);
-                let by_process = own.chunk_by(|one, other| one.process == other.process);
-                deadlines.by_process = by_process
-                    .map(|own| {
-                        let moments = own.iter().map(|of| (of.enqueue, of.to));
-                        (own[0].process, Earliest::of(moments))
-                    })
-                    .collect();
-            }
+        let mut own = Vec::from_iter(passed.iter().filter(|_| order == Order::Producer));
+        sort_by_number(&mut own, |of| of.process);
+        let by_process = own
+            .chunk_by(|one, other| one.process == other.process)
+            .map(|own| {
+                let moments = own.iter().map(|of| (of.enqueue, of.to));
+                (own[0].process, Earliest::of(moments))
+            });
+        Self {
+            by_process: by_process.collect(),
         }
-        deadlines
     }
 
-    /// By when what this call of a process put in had to be out; it was in at that moment.
-    pub(super) fn until(&self, process: u32, enqueue: u32, inside: Rank) -> Rank {
+    /// By when what this call of a process put in had to be out.
+    pub(super) fn until(&self, process: u32, enqueue: u32) -> Rank {
         let own = self.by_process.binary_search_by_key(&process, |of| of.0);
-        let own = own.ok().map(|at| self.by_process[at].1.beyond(enqueue));
-        self.by_time.beyond(inside).min(own.unwrap_or(NEVER))
+        own.map_or(NEVER, |at| self.by_process[at].1.beyond(enqueue))
     }
 }

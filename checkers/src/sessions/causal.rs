@@ -28,6 +28,8 @@
 //! causal consistency", 2017. Lists of direct overwriters instead of a search among the latest
 //! writes of every session are ours, and tested against brute force.
 
+use rustc_hash::FxHashMap;
+
 use super::clocks::Clocks;
 use super::follow;
 use super::found::{Finding, Found, read_value, who, written};
@@ -35,7 +37,6 @@ use super::index::{INITIAL, NONE, Rows, narrow};
 use super::paths::{Steps, path};
 use super::walk::{Stuck, Visit, circle, walk};
 use crate::calls::Calls;
-use crate::hash::Table;
 
 /// How many contradictions of a kind are traced back.
 const TRACED: usize = 12;
@@ -118,7 +119,7 @@ struct OnKey {
 /// What each session had passed over when it last read the key, of what is yet to be read.
 #[derive(Default)]
 struct Unchosen {
-    pairs: Table<(u32, u32), ()>,
+    pairs: FxHashMap<(u32, u32), ()>,
     /// With how many pairs those are thrown out of which nothing is to be read any more.
     most: usize,
 }

@@ -61,7 +61,19 @@ use found::{Found, LISTED};
 use index::Rows;
 
 /// What a system may promise to sessions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    strum::IntoStaticStr,
+    strum::VariantArray,
+)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Guarantee {
     /// A session sees its own writes.
     ReadYourWrites,
@@ -85,32 +97,12 @@ pub enum Guarantee {
 
 impl Guarantee {
     /// All of them, each after those that it implies.
-    pub const ALL: &[Self] = &[
-        Self::ReadYourWrites,
-        Self::MonotonicReads,
-        Self::MonotonicWrites,
-        Self::WritesFollowReads,
-        Self::Pram,
-        Self::Causal,
-        Self::CausalConvergence,
-        Self::CausalMemory,
-        Self::Sequential,
-    ];
+    pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
 
     /// Its name, as flags and reports have it.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::ReadYourWrites => "read-your-writes",
-            Self::MonotonicReads => "monotonic-reads",
-            Self::MonotonicWrites => "monotonic-writes",
-            Self::WritesFollowReads => "writes-follow-reads",
-            Self::Pram => "pram",
-            Self::Causal => "causal",
-            Self::CausalConvergence => "causal-convergence",
-            Self::CausalMemory => "causal-memory",
-            Self::Sequential => "sequential",
-        }
+        self.into()
     }
 
     /// The guarantee of that name.

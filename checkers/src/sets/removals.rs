@@ -1,9 +1,10 @@
 //! Whether the add or the removal of an element can have been undone by the opposite.
 
+use rustc_hash::FxHashMap;
+
 use crate::calls::objects::Object;
 use crate::calls::operations::{Role, SetOperation};
 use crate::calls::{Calls, NEVER, Rank};
-use crate::hash::Table;
 use crate::history::Kind;
 
 /// The adds of one element that did not fail, or its removals.
@@ -41,7 +42,7 @@ struct Element {
 /// The elements of one set whose removal was called and did not fail.
 pub(crate) struct Removals<'c> {
     history: &'c Calls,
-    elements: Table<u32, Element>,
+    elements: FxHashMap<u32, Element>,
     /// Whether a node need not know the changes that another has acknowledged.
     may_lag: bool,
 }
@@ -52,7 +53,7 @@ impl<'c> Removals<'c> {
         let history = set.history;
         let mut all = Self {
             history,
-            elements: Table::default(),
+            elements: FxHashMap::default(),
             may_lag: false,
         };
         if !set.has_any(&[Role::Remove]) {

@@ -4,13 +4,14 @@
 //! as far as what was acknowledged by then, or as far as a read that was over by then had seen
 //! it; and possibly as far as everything that had begun.
 
+use rustc_hash::FxHashMap;
+
 use super::Lag;
 use super::register::Seen;
 use crate::calls::objects::{Object, ObjectKind, Typed, Unreadable};
 use crate::calls::operations::{CounterOperation, ListOperation};
 use crate::calls::{BEFORE, Calls, NEVER, Rank};
 use crate::findings::Findings;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::Interned;
 use crate::sorting::sort_by_number;
@@ -66,7 +67,7 @@ pub(crate) fn growth(object: &Object<'_>) -> Result<Option<Vec<Typed<Growth>>>, 
 /// **Cost**: O(n log n), and linear in the elements that were read.
 pub(crate) fn account(object: &Object<'_>, calls: &[Typed<Growth>], findings: &mut Findings) {
     let (history, possible) = (object.history, possible(calls));
-    let mut appended: Table<u32, Rank> = Table::default();
+    let mut appended: FxHashMap<u32, Rank> = FxHashMap::default();
     if object.kind == ObjectKind::List {
         let appends = calls
             .iter()

@@ -11,7 +11,7 @@ use crate::history::Kind;
 use crate::sorting::grouped;
 
 /// No node, and no successor at that place.
-pub(super) const NONE: u32 = u32::MAX;
+pub(crate) const NONE: u32 = u32::MAX;
 
 /// Why one transaction comes before another: a bit for each kind.
 pub(super) mod kind {
@@ -56,7 +56,7 @@ impl Edge {
 }
 
 /// A graph whose edges are asked for one by one.
-pub(super) trait Digraph {
+pub(crate) trait Digraph {
     /// How many nodes there are.
     fn nodes(&self) -> usize;
     /// The successor at that place; [`NONE`] after the last. The node itself where there is none
@@ -328,7 +328,7 @@ fn barriers(calls: &Calls, txns: &[u32]) -> (Vec<u32>, Vec<u32>) {
 ///
 /// **Source**: Pearce, "A space-efficient algorithm for finding strongly connected components",
 /// 2016, without recursion.
-pub(super) fn components(graph: &impl Digraph) -> (Vec<u32>, Vec<u32>) {
+pub(crate) fn components(graph: &impl Digraph) -> (Vec<u32>, Vec<u32>) {
     struct Frame {
         node: u32,
         place: u32,

@@ -13,7 +13,7 @@
 
 mod choices;
 mod circles;
-mod graph;
+pub(crate) mod graph;
 mod infer;
 mod levels;
 mod loose;

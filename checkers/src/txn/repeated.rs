@@ -9,13 +9,14 @@
 
 mod search;
 
+use rustc_hash::FxHashMap;
+
 use super::Level;
 use super::graph::{NONE, narrow};
 use super::infer::{Direct, Found, LISTED};
 use super::table::{Step, Table};
 use super::versions::Explanation;
 use crate::Budget;
-use crate::hash::Table as HashTable;
 use crate::history::Kind;
 use crate::history::dictionary::NIL;
 
@@ -30,7 +31,7 @@ pub(super) struct Registers<'t> {
     /// By transaction: what it read before it wrote the key, and its last write of each key.
     reads: Vec<Vec<Version>>,
     writes: Vec<Vec<Version>>,
-    writers: HashTable<Version, Vec<u32>>,
+    writers: FxHashMap<Version, Vec<u32>>,
     /// Anomalies that no order explains.
     pub(super) found: Found,
     /// Whether any transaction read a key that another wrote.
@@ -44,7 +45,7 @@ impl<'t> Registers<'t> {
             table,
             reads: empty.clone(),
             writes: empty,
-            writers: HashTable::default(),
+            writers: FxHashMap::default(),
             found: Found::new(),
             has_power: false,
         };

@@ -16,6 +16,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap, HashSet};
 
+use rustc_hash::FxHashMap;
+
 use super::choices::{Choices, Way};
 use super::graph::kind::{ANY_RW, RANGE_RW, RT, SO, WR, WW};
 use super::graph::{Digraph, Graph, NONE, components, narrow};
@@ -23,7 +25,6 @@ use super::levels::Level;
 use super::table::Table;
 use super::weak::Version;
 use crate::Budget;
-use crate::hash::Table as HashTable;
 
 /// So many transactions at most are tried in all orders, in so many steps.
 const FEW: usize = 20;
@@ -72,7 +73,7 @@ impl Versions<'_> {
             return self.try_all(&graph, &knots);
         };
         let mut choices = Choices::new(order, |node| graph.all(node));
-        let mut ways: HashTable<(u32, u32, u32), Way> = HashTable::default();
+        let mut ways: FxHashMap<(u32, u32, u32), Way> = FxHashMap::default();
         let writes = self.writes();
         // The last version of each key up to a place, and what it was before each write.
         let mut last = vec![NONE; self.keys.len()];

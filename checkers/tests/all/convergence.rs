@@ -8,6 +8,8 @@ use checkers::{Budget, Checker, Convergence, Loss, Report, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
+use crate::support::{Made, history};
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     /// The last write wins, by time and node; removes leave tombstones.
@@ -52,10 +54,10 @@ impl Replica {
 const US: u64 = 1_000;
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
+#[derive(Default)]
 struct Recorder {
-    ops: Vec<Op>,
+    calls: Vec<Made>,
     time: u64,
-    processes: u32,
 }
 
 impl Recorder {
@@ -65,23 +67,16 @@ impl Recorder {
         key: &str,
         argument: &Value,
         node: usize,
-        end: (Kind, Value),
+        (kind, result): (Kind, Value),
     ) {
-        self.processes += 1;
-        for (kind, value) in [(Kind::Invoke, argument.clone()), end] {
-            self.ops.push(Op {
-                index: self.ops.len(),
-                time: self.time,
-                process: Process::Client(self.processes),
-                kind,
-                f: F::new(f),
-                key: Some(Value::str(key)),
-                value,
-                node: Some(NODES[node].into()),
-                error: None,
-            });
-            self.time += US;
-        }
+        let process = u32::try_from(self.calls.len()).expect("few");
+        let call = Made::of(f, argument.clone(), result).at(process, self.time, self.time + US);
+        self.calls.push(Made {
+            kind,
+            key: Value::str(key),
+            ..call.on(NODES[node])
+        });
+        self.time += 2 * US;
     }
 }
 
@@ -100,11 +95,7 @@ fn name(key: usize) -> String {
 fn simulate(seed: u64, mode: Mode, info: bool, sets: bool) -> Simulated {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut nodes = vec![Replica::default(); 3];
-    let mut recorder = Recorder {
-        ops: Vec::new(),
-        time: 0,
-        processes: 0,
-    };
+    let mut recorder = Recorder::default();
     let keys = if sets { 3 } else { 1 };
     let mut elements = Vec::new();
     let mut last_write = 0;
@@ -170,9 +161,9 @@ fn simulate(seed: u64, mode: Mode, info: bool, sets: bool) -> Simulated {
         }
         recorder.time += US;
     }
-    let touched: BTreeSet<String> = (recorder.ops.iter())
+    let touched: BTreeSet<String> = (recorder.calls.iter())
         .filter(|op| op.f == "write")
-        .filter_map(|op| op.key.as_ref()?.as_str().map(str::to_owned))
+        .filter_map(|op| op.key.as_str().map(str::to_owned))
         .collect();
     for (at, node) in nodes.iter().enumerate() {
         for key in 0..keys {
@@ -188,7 +179,7 @@ fn simulate(seed: u64, mode: Mode, info: bool, sets: bool) -> Simulated {
         }
     }
     Simulated {
-        history: History::new(recorder.ops).expect("lawful"),
+        history: history(&recorder.calls),
         took_us: settled.saturating_sub(last_write) / US,
         differ: nodes
             .iter()
@@ -323,15 +314,11 @@ fn what_is_missing_is_said() {
 
 /// Operations in order, each over before the next: function, argument, result, node.
 fn recorded(key: &str, entries: &[(&'static str, Value, Value, usize)]) -> History {
-    let mut recorder = Recorder {
-        ops: Vec::new(),
-        time: 0,
-        processes: 0,
-    };
+    let mut recorder = Recorder::default();
     for (f, argument, result, node) in entries {
         recorder.call(f, key, argument, *node, (Kind::Ok, result.clone()));
     }
-    History::new(recorder.ops).expect("lawful")
+    history(&recorder.calls)
 }
 
 fn list(items: &[i64]) -> Value {
@@ -341,11 +328,7 @@ fn list(items: &[i64]) -> Value {
 #[test]
 fn where_replicas_may_lag_a_remove_takes_only_what_its_node_added() {
     let is_resurrected = |remover: usize| {
-        let mut recorder = Recorder {
-            ops: Vec::new(),
-            time: 0,
-            processes: 0,
-        };
+        let mut recorder = Recorder::default();
         let one = Value::Int(1);
         recorder.call("add", "k", &one, 0, (Kind::Ok, one.clone()));
         recorder.call("remove", "k", &one, remover, (Kind::Ok, one.clone()));
@@ -358,8 +341,9 @@ fn where_replicas_may_lag_a_remove_takes_only_what_its_node_added() {
                 (Kind::Ok, list(&[1])),
             );
         }
-        recorder.ops.push(Op {
-            index: recorder.ops.len(),
+        let mut ops = history(&recorder.calls).into_ops();
+        ops.push(Op {
+            index: ops.len(),
             time: recorder.time,
             process: Process::Nemesis,
             kind: Kind::Info,
@@ -370,7 +354,7 @@ fn where_replicas_may_lag_a_remove_takes_only_what_its_node_added() {
             error: None,
         });
         has(
-            &judge(&History::new(recorder.ops).expect("lawful")),
+            &judge(&History::new(ops).expect("lawful")),
             "resurrected-delete",
         )
     };

@@ -8,7 +8,7 @@ use checkers::{Budget, Checker, Counter, Linearizable, PnCounter, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{Made, history, int, made, seeds, weaken};
+use crate::support::{Made, check, history, int, made, seeds, stays_unviolated};
 
 /// By how much a call changes the counter.
 fn by(call: &Made) -> i64 {
@@ -60,17 +60,13 @@ fn any(rng: &mut ChaCha8Rng, finals: bool) -> Vec<Made> {
     if finals {
         for (process, node) in [(90, "n1"), (91, "n2")] {
             let near = rng.random_range(-3..2);
-            calls.push(Made {
-                process,
-                begins: if rng.random_bool(0.1) { 3 } else { 60 },
-                ends: 61,
-                kind: Kind::Ok,
-                f: "final-read-counter",
-                key: Value::str("x"),
-                argument: Value::Nil,
-                result: int(sum + if rng.random_bool(0.5) { 0 } else { near }),
-                node,
-            });
+            let begins = if rng.random_bool(0.1) { 3 } else { 60 };
+            let seen = int(sum + if rng.random_bool(0.5) { 0 } else { near });
+            calls.push(
+                Made::of("final-read-counter", Value::Nil, seen)
+                    .at(process, begins, 61)
+                    .on(node),
+            );
         }
     }
     calls
@@ -227,17 +223,11 @@ fn a_simulated_counter_is_accused_only_of_what_it_did() {
             let here = rng.random_range(0..2);
             let change = rng.random_range(1..5) * if rng.random_bool(0.4) { -1 } else { 1 };
             let read = number != culprit && rng.random_bool(0.4);
-            calls.push(Made {
-                process: 0,
-                begins: at,
-                ends: at + 5,
-                kind: Kind::Ok,
-                f: if read { "read" } else { "increment" },
-                key: Value::str("x"),
-                argument: if read { Value::Nil } else { int(change) },
-                result: int(if read { nodes[here] } else { change }),
-                node: ["n1", "n2"][here],
-            });
+            let call = match read {
+                true => Made::of("read", Value::Nil, int(nodes[here])),
+                false => Made::of("increment", int(change), int(change)),
+            };
+            calls.push(call.at(0, at, at + 5).on(["n1", "n2"][here]));
             if !read {
                 let times = match bug {
                     "twice" if number == culprit => 2,
@@ -257,17 +247,11 @@ fn a_simulated_counter_is_accused_only_of_what_it_did() {
             nodes[node] += change;
         }
         for (place, node) in ["n1", "n2"].into_iter().enumerate() {
-            calls.push(Made {
-                process: 1,
-                begins: 10 * count + 10 * place as u64,
-                ends: 10 * count + 10 * place as u64 + 1,
-                kind: Kind::Ok,
-                f: "final-read-counter",
-                key: Value::str("x"),
-                argument: Value::Nil,
-                result: int(nodes[place]),
-                node,
-            });
+            let (read, at) = (
+                Made::of("final-read-counter", Value::Nil, int(nodes[place])),
+                10 * (count + place as u64),
+            );
+            calls.push(read.at(1, at, at + 1).on(node));
         }
         let report = PnCounter.check(&history(&calls), &Budget::unlimited());
         let expected = if bug == "none" {
@@ -282,21 +266,5 @@ fn a_simulated_counter_is_accused_only_of_what_it_did() {
 /// A longer call, or an unknown outcome, makes nothing wrong.
 #[test]
 fn what_is_held_is_not_violated_when_less_is_known() {
-    let mut tried = 0;
-    for seed in 0..seeds() / 5 {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let calls = any(&mut rng, false);
-        let judge = |calls: &[Made]| Counter.check(&history(calls), &Budget::unlimited()).verdict;
-        if judge(&calls) != Verdict::Held {
-            continue;
-        }
-        tried += 1;
-        let weaker = weaken(&mut rng, &calls);
-        assert_ne!(
-            judge(&weaker),
-            Verdict::Violated,
-            "seed {seed}: {calls:#?} {weaker:#?}"
-        );
-    }
-    assert!(tried > seeds() / 200, "only {tried}");
+    stays_unviolated(|rng| any(rng, false), |_, calls| check(&Counter, calls));
 }

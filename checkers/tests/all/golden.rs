@@ -36,11 +36,6 @@ fn format_of(name: &str) -> Format {
     }
 }
 
-/// Set-full where every read must show what is known: more than the collection asks for.
-fn full() -> Box<dyn Checker> {
-    Box::new(SetFull { linearizable: true })
-}
-
 fn golden(tally: &mut Tally, folder: &Path, fields: &[&str]) {
     let [file, format, workload, property, expected, ..] = fields[..] else {
         panic!("a line of the manifest has too few fields: {fields:?}");
@@ -67,7 +62,7 @@ fn golden(tally: &mut Tally, folder: &Path, fields: &[&str]) {
     let checker: Box<dyn Checker> = match (workload, property) {
         ("cas-register" | "kv-append", "linearizable") => Box::new(Linearizable::default()),
         ("counter", "counter") => Box::new(Counter),
-        ("set", "set") => Box::new(AllOf::new("set", vec![Box::new(Set), full()])),
+        ("set", "set") => Box::new(AllOf::new("set", vec![Box::new(Set), Box::new(SetFull)])),
         ("bank", "bank") => Box::new(AllOf::new(
             "bank",
             vec![Box::new(Bank::default()), Box::new(Overdraft)],

@@ -9,7 +9,7 @@ use checkers::{Budget, Checker, Log, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{Made, history, int, laws, list, made, seeds, weaken};
+use crate::support::{Made, check, history, int, laws, list, made, seeds, stays_unviolated};
 
 fn messages(of: &[(i64, i64)]) -> Value {
     let pairs = of
@@ -342,17 +342,11 @@ fn a_simulated_log_is_accused_only_of_what_it_did() {
                 }
                 ("poll", Value::Nil, messages(&batch))
             };
-            calls.push(Made {
-                process: u32::from(!is_send),
-                begins: 10 * number,
-                ends: 10 * number + 5,
-                kind: Kind::Ok,
-                f,
-                key: Value::str("x"),
-                argument,
-                result,
-                node: "n1",
-            });
+            calls.push(Made::of(f, argument, result).at(
+                u32::from(!is_send),
+                10 * number,
+                10 * number + 5,
+            ));
         }
         let report = Log.check(&history(&calls), &Budget::unlimited());
         let expected = if is_done {
@@ -409,23 +403,7 @@ fn what_jepsen_writes_is_read() {
 /// A longer call, or an unknown outcome, makes nothing wrong.
 #[test]
 fn what_is_held_is_not_violated_when_less_is_known() {
-    let mut tried = 0;
-    for seed in 0..seeds() / 5 {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let calls = any(&mut rng);
-        let judge = |calls: &[Made]| Log.check(&history(calls), &Budget::unlimited()).verdict;
-        if judge(&calls) != Verdict::Held {
-            continue;
-        }
-        tried += 1;
-        let weaker = weaken(&mut rng, &calls);
-        assert_ne!(
-            judge(&weaker),
-            Verdict::Violated,
-            "seed {seed}: {calls:#?} {weaker:#?}"
-        );
-    }
-    assert!(tried > seeds() / 200, "only {tried}");
+    stays_unviolated(any, |_, calls| check(&Log, calls));
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Consistent prefix against every order of the writes of tiny histories.
 
 use checkers::history::notation::h;
-use checkers::history::{F, History, Kind, Op, Process, Value};
+use checkers::history::{History, Kind, Value};
 use checkers::{Budget, Checker, Prefix, Report, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{Made, history, int, seeds};
+use crate::support::{Made, history, in_turn, int, seeds};
 
 /// The number of a value; zero is the initial one.
 fn number(value: &Value) -> i64 {
@@ -174,28 +174,18 @@ fn a_node_that_goes_back_is_told_in_words() {
 }
 
 /// Operations in order, each over before the next: function, key, result when ok, node.
-fn recorded(entries: &[(&'static str, &str, Value, &str)]) -> History {
-    let mut ops = Vec::new();
-    for (at, (f, key, value, node)) in entries.iter().enumerate() {
-        for kind in [Kind::Invoke, Kind::Ok] {
-            ops.push(Op {
-                index: ops.len(),
-                time: ops.len() as u64,
-                process: Process::Client(u32::try_from(at).expect("few")),
-                kind,
-                f: F::new(f),
-                key: Some(Value::str(key)),
-                value: if kind == Kind::Ok || *f == "append" {
-                    value.clone()
-                } else {
-                    Value::Nil
-                },
-                node: Some((*node).into()),
-                error: None,
-            });
+fn recorded(entries: &[(&'static str, &str, Value, &'static str)]) -> History {
+    in_turn(entries.iter().map(|(f, key, value, node)| {
+        let argument = if *f == "append" {
+            value.clone()
+        } else {
+            Value::Nil
+        };
+        Made {
+            key: Value::str(key),
+            ..Made::of(f, argument, value.clone()).on(node)
         }
-    }
-    History::new(ops).expect("lawful")
+    }))
 }
 
 fn list(items: &[i64]) -> Value {
@@ -259,32 +249,16 @@ fn logs_that_begin_later_agree_with_brute_force() {
                 (first, (first..end).map(item).collect())
             })
             .collect();
-        let mut ops = Vec::new();
-        for (at, (first, items)) in logs.iter().enumerate() {
-            for (kind, value) in [
-                (
-                    Kind::Invoke,
-                    if *first == 1 {
-                        Value::Nil
-                    } else {
-                        Value::Int(*first)
-                    },
-                ),
-                (Kind::Ok, list(items)),
-            ] {
-                ops.push(Op {
-                    index: ops.len(),
-                    time: ops.len() as u64,
-                    process: Process::Client(u32::try_from(at).expect("few")),
-                    kind,
-                    f: F::new("node-log"),
-                    key: Some(Value::str(&format!("n{at}"))),
-                    value,
-                    node: Some(format!("n{at}").into()),
-                    error: None,
-                });
-            }
-        }
+        let reads = logs
+            .iter()
+            .zip(["n0", "n1", "n2", "n3"])
+            .map(|((first, items), node)| {
+                let from = if *first == 1 { Value::Nil } else { int(*first) };
+                Made {
+                    key: Value::str(node),
+                    ..Made::of("node-log", from, list(items)).on(node)
+                }
+            });
         let at = |(first, items): &(i64, Vec<i64>), position: i64| {
             let place = usize::try_from(position - first).ok()?;
             items.get(place).copied()
@@ -305,7 +279,7 @@ fn logs_that_begin_later_agree_with_brute_force() {
             (true, false) => (Verdict::Held, 1),
             (false, false) => (Verdict::Undecided, 2),
         };
-        let report = judge(&History::new(ops).expect("lawful"));
+        let report = judge(&in_turn(reads));
         assert_eq!(
             report.verdict, expected,
             "seed {seed}: {logs:?} {report:#?}"

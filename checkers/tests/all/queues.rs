@@ -10,7 +10,7 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{Made, history, int, laws, made, seeds, weaken};
+use crate::support::{Made, check, history, int, laws, made, seeds, stays_unviolated};
 
 /// Enqueues, and dequeues and drains of about what went in.
 fn any(rng: &mut ChaCha8Rng) -> Vec<Made> {
@@ -197,7 +197,6 @@ fn defined(calls: &[Made], order: Order) -> BTreeMap<&'static str, i64> {
                     Order::Producer => {
                         later.process == put.process && place_of(later) > place_of(put)
                     }
-                    Order::Fifo => later.begins > put.ends,
                 };
                 if follows && same.count() == 1 && taken.len() == 1 {
                     let ends = calls[taken[0].1].ends;
@@ -248,31 +247,14 @@ fn defined(calls: &[Made], order: Order) -> BTreeMap<&'static str, i64> {
     let earlier = |one: (usize, usize), other: (usize, usize)| {
         calls[one.0].ends < calls[other.0].begins || one.0 == other.0 && one.1 < other.1
     };
-    let overtakes = |then: &(&Made, usize, (usize, usize)), own: bool| {
+    let overtakes = |then: &&(&Made, usize, (usize, usize))| {
         once.iter().any(|first| {
-            let inside = if first.0.kind == Kind::Ok {
-                first.0.ends
-            } else {
-                u64::MAX
-            };
-            let inside = inside.min(calls[first.2.0].ends);
-            let before = if own {
-                first.0.process == then.0.process && first.1 < then.1
-            } else {
-                inside < then.0.begins
-            };
-            before && earlier(then.2, first.2)
+            first.0.process == then.0.process && first.1 < then.1 && earlier(then.2, first.2)
         })
     };
     add("ordered", once.len());
-    add(
-        "fifo_violations",
-        once.iter().filter(|of| overtakes(of, false)).count(),
-    );
-    add(
-        "producer_violations",
-        once.iter().filter(|of| overtakes(of, true)).count(),
-    );
+
+    add("producer_violations", once.iter().filter(overtakes).count());
     counts
 }
 
@@ -287,7 +269,7 @@ fn queues_agree_with_their_definition() {
         }
         let queue = Queue {
             delivery: [Delivery::AtLeastOnce, Delivery::ExactlyOnce][rng.random_range(0..2)],
-            order: [Order::None, Order::Producer, Order::Fifo][rng.random_range(0..3)],
+            order: [Order::None, Order::Producer][rng.random_range(0..2)],
         };
         let report = queue.check(&history(&calls), &Budget::unlimited());
         let expected = defined(&calls, queue.order);
@@ -300,7 +282,6 @@ fn queues_agree_with_their_definition() {
             "phantom",
             "duplicates",
             "ordered",
-            "fifo_violations",
             "producer_violations",
         ] {
             let context = || format!("{name}, seed {seed}: {calls:#?}");
@@ -316,7 +297,6 @@ fn queues_agree_with_their_definition() {
         bad += match queue.order {
             Order::None => 0,
             Order::Producer => of("producer_violations"),
-            Order::Fifo => of("fifo_violations"),
         };
         assert_eq!(
             report.verdict == Verdict::Violated,
@@ -378,21 +358,11 @@ fn a_simulated_queue_is_accused_only_of_what_it_did() {
             } else {
                 ("dequeue", Value::Nil, int(inside.remove(0)))
             };
-            calls.push(Made {
-                process: 0,
-                begins: 10 * number,
-                ends: 10 * number + 5,
-                kind: Kind::Ok,
-                f,
-                key: Value::str("x"),
-                argument,
-                result,
-                node: "n1",
-            });
+            calls.push(Made::of(f, argument, result).at(0, 10 * number, 10 * number + 5));
         }
         let strict = Queue {
             delivery: Delivery::ExactlyOnce,
-            order: Order::Fifo,
+            order: Order::Producer,
         };
         let report = strict.check(&history(&calls), &Budget::unlimited());
         let number = |name: &str| report.number(name).expect(name);
@@ -413,7 +383,7 @@ fn a_simulated_queue_is_accused_only_of_what_it_did() {
             "seed {seed}"
         );
         assert_eq!(
-            number("fifo_violations") > 0,
+            number("producer_violations") > 0,
             bug == "swaps" && is_done,
             "seed {seed}"
         );
@@ -423,30 +393,11 @@ fn a_simulated_queue_is_accused_only_of_what_it_did() {
 /// A longer call, or an unknown outcome, makes nothing wrong.
 #[test]
 fn what_is_held_is_not_violated_when_less_is_known() {
-    let mut tried = 0;
-    for seed in 0..seeds() / 5 {
-        let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let calls = any(&mut rng);
-        let judge = |calls: &[Made]| {
-            Queue {
-                delivery: Delivery::ExactlyOnce,
-                order: [Order::Producer, Order::Fifo][usize::from(seed % 2 == 0)],
-            }
-            .check(&history(calls), &Budget::unlimited())
-            .verdict
-        };
-        if judge(&calls) != Verdict::Held {
-            continue;
-        }
-        tried += 1;
-        let weaker = weaken(&mut rng, &calls);
-        assert_ne!(
-            judge(&weaker),
-            Verdict::Violated,
-            "seed {seed}: {calls:#?} {weaker:#?}"
-        );
-    }
-    assert!(tried > seeds() / 200, "only {tried}");
+    stays_unviolated(any, |seed, calls| {
+        let order = [Order::Producer, Order::None][usize::from(seed % 2 == 0)];
+        let delivery = Delivery::ExactlyOnce;
+        check(&Queue { delivery, order }, calls)
+    });
 }
 
 #[test]
@@ -457,7 +408,7 @@ fn names_change_nothing_and_longer_calls_break_nothing() {
         let history = history(&any(&mut rng));
         let queue = Queue {
             delivery: [Delivery::ExactlyOnce, Delivery::AtLeastOnce][usize::from(seed % 3 == 0)],
-            order: [Order::Producer, Order::Fifo][usize::from(seed % 2 == 0)],
+            order: [Order::Producer, Order::None][usize::from(seed % 2 == 0)],
         };
         // What a dequeue took is gone, so that none may be left out.
         held += u64::from(laws::obeys(&queue, &history, &mut rng, |_| false));

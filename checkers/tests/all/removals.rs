@@ -7,14 +7,11 @@ use checkers::{About, Budget, Report, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{Made, history, int, list, made, seeds};
+use crate::support::{Made, history, int, list, made, mismatching, seeds};
 
 /// As a run records it: a compare-and-set that failed has found another value.
 fn check(checker: &str, calls: &[Made], settling: &'static str) -> Report {
-    let mut all = history(calls).ops().to_vec();
-    for op in all.iter_mut().filter(|op| op.kind == Kind::Fail) {
-        op.error = Some("mismatch".to_owned());
-    }
+    let mut all = mismatching(history(calls)).into_ops();
     for mut op in ops("+1 n:phase n:evidence") {
         (op.index, op.value) = (
             all.len(),

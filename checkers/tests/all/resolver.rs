@@ -1,30 +1,21 @@
 //! The laws of resolvers, on resolvers that keep and that break them.
 
-use checkers::history::{F, History, Kind, Op, Process, Value};
+use checkers::history::Value;
 use checkers::{Budget, Checker, Report, Resolver, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
+use crate::support::{Made, in_turn, int, list};
+
 fn judge(resolved: &[(Vec<i64>, Value)]) -> Report {
-    let mut ops = Vec::new();
-    for (siblings, result) in resolved {
-        let siblings = Value::List(siblings.iter().copied().map(Value::Int).collect());
-        for (kind, value) in [(Kind::Invoke, siblings), (Kind::Ok, result.clone())] {
-            ops.push(Op {
-                index: ops.len(),
-                time: ops.len() as u64,
-                process: Process::Client(1),
-                kind,
-                f: F::new("resolve"),
-                key: Some(Value::str("x")),
-                value,
-                node: None,
-                error: None,
-            });
-        }
-    }
-    let history = History::new(ops).expect("lawful");
+    let history = in_turn(resolved.iter().map(|(siblings, result)| {
+        Made::of(
+            "resolve",
+            list(siblings.iter().copied().map(int)),
+            result.clone(),
+        )
+    }));
     Resolver.check(&history, &Budget::unlimited())
 }
 

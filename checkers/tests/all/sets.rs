@@ -233,24 +233,19 @@ fn set_full_agrees_with_its_definition() {
         }
         let history = history(&calls);
         let expected = defined(&calls);
-        for linearizable in [false, true] {
-            let report = SetFull { linearizable }.check(&history, &Budget::unlimited());
-            assert_eq!(counted(&report), expected, "seed {seed}: {calls:#?}");
-            let c = &expected;
-            let mut bad = c.lost + c.duplicate + c.dirty + c.phantom;
-            if linearizable {
-                bad += c.stale + c.flickering;
-            }
-            let verdict = if bad > 0 {
-                Verdict::Violated
-            } else if c.stable == 0 {
-                Verdict::Undecided
-            } else {
-                Verdict::Held
-            };
-            assert_eq!(report.verdict, verdict, "seed {seed}: {report:#?}");
-        }
-        let c = expected;
+        let report = SetFull.check(&history, &Budget::unlimited());
+        assert_eq!(counted(&report), expected, "seed {seed}: {calls:#?}");
+        let c = &expected;
+        let bad = c.lost + c.duplicate + c.dirty + c.phantom;
+
+        let verdict = if bad > 0 {
+            Verdict::Violated
+        } else if c.stable == 0 {
+            Verdict::Undecided
+        } else {
+            Verdict::Held
+        };
+        assert_eq!(report.verdict, verdict, "seed {seed}: {report:#?}");
         let all = [
             c.stable,
             c.stale,
@@ -281,8 +276,8 @@ fn set_agrees_with_its_definition() {
         }
         let report = Set.check(&history(&calls), &Budget::unlimited());
         let reads = reads(&calls);
-        // Of those that began last, the one that stands last.
-        let last = (0..reads.len()).max_by_key(|&at| (reads[at].begins, place(&calls, &reads, at)));
+        // Of those that began last, the one that stands last. The one of all final reads stands after the others.
+        let last = (0..reads.len()).max_by_key(|&at| reads[at].begins);
         let Some(last) = last.map(|at| &reads[at]) else {
             assert_eq!(report.verdict, Verdict::Undecided);
             continue;
@@ -360,31 +355,20 @@ fn set_agrees_with_its_definition() {
     );
 }
 
-/// Where a read stands among those that began at the same time: as the history has it, and the
-/// one of all final reads last.
-fn place(calls: &[Made], reads: &[Seen], at: usize) -> usize {
-    let own = calls
-        .iter()
-        .filter(|c| c.kind == Kind::Ok && matches!(c.f, "read" | "read-set"))
-        .count();
-    assert!(own <= reads.len());
-    at
-}
-
 /// Other names change nothing.
 #[test]
 fn renaming_changes_nothing() {
     for seed in 0..seeds() / 20 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let calls = any(&mut rng, 0.3);
-        let full = SetFull { linearizable: true };
-        let before = full.check(&history(&calls), &Budget::unlimited());
+
+        let before = SetFull.check(&history(&calls), &Budget::unlimited());
         let mut renamed = calls.clone();
         for call in &mut renamed {
             call.key = Value::Nil;
             call.process += 500;
         }
-        let after = full.check(&history(&renamed), &Budget::unlimited());
+        let after = SetFull.check(&history(&renamed), &Budget::unlimited());
         assert_eq!(before.verdict, after.verdict, "seed {seed}");
         assert_eq!(before.figures, after.figures, "seed {seed}");
     }
@@ -397,13 +381,7 @@ fn what_is_held_is_not_violated_when_less_is_known() {
     for seed in 0..seeds() / 5 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let calls = any(&mut rng, 0.1);
-        let judge = |calls: &[Made]| {
-            SetFull {
-                linearizable: seed % 2 == 0,
-            }
-            .check(&history(calls), &Budget::unlimited())
-            .verdict
-        };
+        let judge = |calls: &[Made]| crate::support::check(&SetFull, calls).verdict;
         if judge(&calls) != Verdict::Held {
             continue;
         }

@@ -1,10 +1,11 @@
 //! Δ, Γ and k of registers against every order of tiny histories.
 
-use checkers::calls::Calls;
-use checkers::history::{F, History, Kind, Op, Process, Value};
-use checkers::{Budget, Checker, Report, Stale};
+use checkers::history::{Kind, Value};
+use checkers::{Report, Stale};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
+
+use crate::support;
 
 /// A write of a value, or a read of one; zero is the initial one.
 #[derive(Clone, Copy, Debug)]
@@ -21,10 +22,7 @@ struct Made {
 const US: u64 = 1_000;
 
 fn seeds() -> u64 {
-    let asked = std::env::var("SCHISM_SOAK_SEEDS").ok();
-    asked.map_or(20_000, |text| {
-        text.parse().expect("SCHISM_SOAK_SEEDS is a number")
-    })
+    support::seeds_or(20_000)
 }
 
 fn make(rng: &mut ChaCha8Rng) -> Vec<Made> {
@@ -95,45 +93,25 @@ fn stretched(made: &[Made], reads_back: i64, all_back: i64, all_on: i64) -> Vec<
     made.iter().map(stretch).collect()
 }
 
-/// The history; microseconds start at 20, and each call has a process of its own.
-fn history(made: &[Made]) -> History {
-    let mut ends: Vec<(i64, bool, usize)> = Vec::new();
-    for (at, call) in made.iter().enumerate() {
-        ends.push((call.begins, false, at));
-        ends.push((call.ends, true, at));
-    }
-    ends.sort_unstable();
-    let op = |(index, &(time, end, at)): (usize, &(i64, bool, usize))| {
-        let call = &made[at];
-        let value = match call.value {
-            0 => Value::Nil,
-            value => Value::Int(value),
-        };
-        Op {
-            index,
-            time: u64::try_from(time + 20).expect("times begin at zero") * US,
-            process: Process::Client(u32::try_from(at).expect("few")),
-            kind: match (end, call.info) {
-                (false, _) => Kind::Invoke,
-                (true, false) => Kind::Ok,
-                (true, true) => Kind::Info,
-            },
-            f: F::new(if call.writes { "write" } else { "read" }),
-            key: Some(Value::str("x")),
-            value: if call.writes || end {
-                value
-            } else {
-                Value::Nil
-            },
-            node: None,
-            error: None,
-        }
-    };
-    History::new(ends.iter().enumerate().map(op).collect()).expect("lawful")
-}
-
+/// Microseconds start at 20, and each call has a process of its own.
 fn report(made: &[Made]) -> Report {
-    Stale::default().judge(&Calls::of(&history(made)), &Budget::unlimited())
+    let time = |us: i64| u64::try_from(us + 20).expect("times begin at zero") * US;
+    let calls = (0..).zip(made).map(|(process, call)| {
+        let value = if call.value == 0 {
+            Value::Nil
+        } else {
+            Value::Int(call.value)
+        };
+        let made = match call.writes {
+            true => support::Made::of("write", value.clone(), value),
+            false => support::Made::of("read", Value::Nil, value),
+        };
+        support::Made {
+            kind: if call.info { Kind::Info } else { Kind::Ok },
+            ..made.at(process, time(call.begins), time(call.ends))
+        }
+    });
+    support::check(&Stale::default(), &Vec::from_iter(calls))
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::systems::routing::{RouteFeedback, Router, Routing};
 /// The errors of a node, and whether each promises that a write did not happen and never will.
 pub(super) fn errors() -> Vec<(String, bool)> {
     let row = |code: ErrorCode| (format!("{code:?}"), code.definite());
-    ErrorCode::ALL.into_iter().map(row).collect()
+    ErrorCode::ALL.iter().copied().map(row).collect()
 }
 
 /// What all clients of a run share.
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn only_the_table_makes_a_write_fail() {
-        for code in ErrorCode::ALL {
+        for &code in ErrorCode::ALL {
             let failed = matches!(outcome(error(code), &write()), Outcome::Fail(_));
             assert_eq!(failed, code.definite(), "{code:?}");
             assert!(matches!(outcome(error(code), &read()), Outcome::Fail(_)));

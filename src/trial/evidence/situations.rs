@@ -126,7 +126,8 @@ pub(super) fn of(
 ) -> Situations {
     let course = Course::new(plan, layout, calls, events, undone, load.1);
     let possible = Situation::ALL
-        .into_iter()
+        .iter()
+        .copied()
         .filter(|situation| course.has_parts_for(*situation));
     let list = possible.map(|situation| {
         let (status, detail) = match (course.find(situation), course.excludes(situation)) {

@@ -1,12 +1,13 @@
 //! Writes with `If-Match` or `If-None-Match` are compare-and-sets. The readers give them these names, and the pair of
 //! what they expect and what they write.
 
+use rustc_hash::FxHashMap;
+
 use super::shapes::{number, text};
 use super::{Alternative, Choice, Given, Reading, names};
 use crate::by_key::narrow;
 use crate::calls::NO_VALUE;
 use crate::calls::open_points::MISMATCH;
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::NIL;
 
@@ -26,7 +27,7 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
     }
     let reads = Vec::from_iter(names.iter().map(|name| names::reads(name)));
     // How often each key may have got each value. What was only read has a zero.
-    let mut written: Table<(u32, u32), usize> = Table::default();
+    let mut written: FxHashMap<(u32, u32), usize> = FxHashMap::default();
     for at in (0..calls.len()).filter(|at| calls.outcome[*at] != Kind::Fail) {
         let (value, count) = match calls.second[at] {
             _ if reads[usize::from(calls.f[at])] => (calls.result[at], 0),

@@ -10,11 +10,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
+
 use super::names::{self, Hint};
 use super::shapes::{fields, items, number};
 use super::{Alternative, Choice, Given, Reading};
 use crate::calls::{BEFORE, Calls, NEVER, Rank};
-use crate::hash::Table;
 use crate::history::Kind;
 use crate::history::dictionary::NIL;
 
@@ -186,7 +187,7 @@ fn may_merge(calls: &Calls, f: u16) -> bool {
         )
     }));
     let is_read = |at: &usize| reads[usize::from(calls.f[*at])];
-    let (mut written, mut updated) = (Table::default(), Table::default());
+    let (mut written, mut updated) = (FxHashMap::default(), FxHashMap::default());
     for at in (0..calls.len()).filter(|at| !is_read(at)) {
         written.extend(
             [calls.argument[at], calls.second[at]].map(|value| ((calls.key[at], value), ())),

@@ -6,6 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use rustc_hash::FxHashMap;
+
 use super::names::{self, Hint};
 use super::shapes::{
     ACKNOWLEDGEMENT, COMPOSITE, LIST, MAP, NO, NOTHING, NUMBER, OTHER_LIST, PAIR, Profile, SCALAR,
@@ -16,7 +18,6 @@ use crate::by_key::narrow;
 use crate::calls::Calls;
 use crate::calls::functions::{Access, Function};
 use crate::calls::operations::Role;
-use crate::hash::Table;
 use crate::history::dictionary::NIL;
 use crate::history::{FINAL, Kind};
 
@@ -358,7 +359,7 @@ fn groups(calls: &Calls) -> Vec<Vec<usize>> {
     if count > 64 {
         return vec![(0..count).collect()];
     }
-    let mut masks: Table<u32, u64> = Table::default();
+    let mut masks: FxHashMap<u32, u64> = FxHashMap::default();
     let (mut key, mut mask) = (NIL, 0_u64);
     for (at, f) in calls.f.iter().enumerate() {
         if calls.key[at] != key {

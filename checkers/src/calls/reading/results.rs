@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
+
 use super::names;
 use super::shapes::{
     ACKNOWLEDGEMENT, DONE, LIST, NO, NOTHING, NUMBER, SCALAR, STEPS, TEXT, YES, items, number,
@@ -12,7 +14,6 @@ use super::{Given, Reading};
 use crate::calls::functions::{Access, Function};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NO_VALUE};
-use crate::hash::Table;
 use crate::history::dictionary::{FALSE, NIL, TRUE};
 use crate::history::{Kind, Value};
 
@@ -276,7 +277,7 @@ struct Sequels {
 
 impl Sequels {
     fn of(calls: &Calls, acquire: u16) -> Self {
-        let (mut sequels, mut last) = (Self::default(), Table::default());
+        let (mut sequels, mut last) = (Self::default(), FxHashMap::default());
         let release = calls.function("release");
         for at in 0..calls.len() {
             let (f, is_ok) = (calls.f[at], calls.outcome[at] == Kind::Ok);

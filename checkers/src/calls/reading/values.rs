@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
+
 use super::names::{self, Hint};
 use super::shapes::{
     ACKNOWLEDGEMENT, COMPOSITE, LIST, MAP, NOTHING, NUMBER, OTHER_LIST, PAIR, Shapes, TEXT, fields,
@@ -10,7 +12,6 @@ use super::shapes::{
 use super::{Alternative, Choice, Given, Reading, outcomes};
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NO_VALUE};
-use crate::hash::Table;
 use crate::history::dictionary::{Act, Interned, NIL, Step};
 use crate::history::{Kind, Value};
 
@@ -108,7 +109,7 @@ fn documents(reading: &mut Reading) {
     if forms.is_empty() {
         return;
     }
-    let (roles, mut texts) = (Role::all(calls), Table::default());
+    let (roles, mut texts) = (Role::all(calls), FxHashMap::default());
     let mut flat = |calls: &mut Calls, value: u32| match calls.is_composite(value) {
         true => *texts.entry(value).or_insert_with(|| {
             let text = calls.value(value).to_string();
@@ -336,7 +337,7 @@ fn empty_objects(reading: &mut Reading) {
     let calls = &mut reading.calls;
     let roles = Role::all(calls);
     // By key: the shapes that show its kind, and whether something is added.
-    let mut kinds: Table<u32, (Shapes, bool)> = Table::default();
+    let mut kinds: FxHashMap<u32, (Shapes, bool)> = FxHashMap::default();
     let mut anywhere = 0;
     for at in 0..calls.len() {
         let (shown, is_changed) = kinds.entry(calls.key[at]).or_default();
@@ -381,7 +382,7 @@ fn tokens(reading: &mut Reading) {
     else {
         return;
     };
-    let (calls, mut known) = (&mut reading.calls, Table::default());
+    let (calls, mut known) = (&mut reading.calls, FxHashMap::default());
     let token = calls.values.text("token");
     for at in calls.of_function(f) {
         let mut all = fields(calls, calls.result[at]).to_vec();

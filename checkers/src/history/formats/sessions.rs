@@ -7,11 +7,12 @@
 
 use serde::Deserialize;
 
+use rustc_hash::FxHashMap;
+
 use super::packed::{Input, unsigned, zigzag};
 use super::stream::{Parse, lines};
 use crate::by_key::narrow;
 use crate::calls::Calls;
-use crate::hash::Table;
 use crate::history::Token;
 use crate::history::dictionary::Act;
 use crate::history::event::{Event, Node, Tape, ValueRef};
@@ -200,9 +201,9 @@ pub(super) struct Lines<'c> {
     calls: Option<&'c mut Calls>,
     lines: usize,
     /// The place of each session, by its number.
-    places: Table<i64, usize>,
+    places: FxHashMap<i64, usize>,
     /// Transactions by session and number.
-    txns: Table<(i64, i64), u32>,
+    txns: FxHashMap<(i64, i64), u32>,
     sessions: Sessions,
     /// The session and transaction of the line before.
     last: Option<(i64, i64)>,
@@ -297,7 +298,7 @@ impl Parse for Lines<'_> {
                 Ok(())
             })?;
         if last {
-            self.txns = Table::default();
+            self.txns = FxHashMap::default();
             let nothing = (!self.writes_zero).then_some(0);
             let sessions = std::mem::take(&mut self.sessions);
             match &mut self.calls {

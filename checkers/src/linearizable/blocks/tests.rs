@@ -7,32 +7,21 @@ use rand::{RngExt, SeedableRng};
 
 use super::Blocks;
 use crate::calls::Calls;
-use crate::history::{History, Kind, Op, Process, Value};
+use crate::history::{Kind, Value};
 use crate::linearizable::exact::{Exact, Finding, by_key};
 use crate::linearizable::parts::judge_all;
 use crate::linearizable::search::Item;
-use crate::linearizable::search::oracle::{Made, history, possible};
-use crate::linearizable::trial::{agree, seeds};
+use crate::linearizable::search::oracle::possible;
+use crate::linearizable::trial::agree;
+use crate::made::{Made, history, mismatching, seeds_or, spaced};
 use crate::model::{Known, Model, Register};
 use crate::{Budget, Checker, Linearizable, Verdict};
 
 /// A few processes; values are unique, or repeat now and then.
 fn made(rng: &mut ChaCha8Rng) -> Vec<Made> {
-    let width: u32 = rng.random_range(1..5);
-    let mut free: Vec<(u32, u64)> = (0..width).map(|process| (process, 0)).collect();
-    let mut processes = width;
-    let mut made = Vec::new();
-    let repeats = rng.random_bool(0.1);
-    let mut written = 0;
-    for _ in 0..rng.random_range(1..8) {
-        let who = rng.random_range(0..free.len());
-        let begins = free[who].1 + rng.random_range(0..3);
-        let ends = begins + rng.random_range(0..5);
-        let kind = match rng.random_range(0..10) {
-            0..7 => Kind::Ok,
-            7..9 => Kind::Info,
-            _ => Kind::Fail,
-        };
+    let (count, width) = (rng.random_range(1..8), rng.random_range(1..5));
+    let (repeats, mut written) = (rng.random_bool(0.1), 0);
+    let mut made = spaced(rng, count, width, 1, |rng, _, call| {
         let value = |rng: &mut ChaCha8Rng| match rng.random_range(0..=written) {
             0 => Value::Nil,
             value => Value::Int(value),
@@ -44,7 +33,7 @@ fn made(rng: &mut ChaCha8Rng) -> Vec<Made> {
                 Value::Int(written + 1)
             }
         };
-        let (f, argument, result) = match rng.random_range(0..3) {
+        (call.f, call.argument, call.result) = match rng.random_range(0..3) {
             0 => ("read", Value::Nil, value(rng)),
             1 => {
                 let new = new(rng);
@@ -55,22 +44,8 @@ fn made(rng: &mut ChaCha8Rng) -> Vec<Made> {
                 ("cas", pair.clone(), pair)
             }
         };
-        written += i64::from(f != "read");
-        made.push(Made {
-            process: free[who].0,
-            begins,
-            ends,
-            kind,
-            f,
-            argument,
-            result,
-        });
-        free[who].1 = ends + 1;
-        if kind == Kind::Info {
-            free[who].0 = processes;
-            processes += 1;
-        }
-    }
+        written += i64::from(call.f != "read");
+    });
     // Reads of a value that was made later are as likely as those of one made before.
     let (last, nil) = (written, Value::Nil);
     for call in &mut made {
@@ -84,19 +59,9 @@ fn made(rng: &mut ChaCha8Rng) -> Vec<Made> {
     made
 }
 
-/// The calls, where failed compare-and-sets say that they found another value.
-fn mismatching(ops: impl IntoIterator<Item = Op>) -> Calls {
-    let ops = ops.into_iter().map(|op| {
-        let failed = op.kind == Kind::Fail && op.f == "cas";
-        let error = failed.then(|| "mismatch".to_owned());
-        Op { error, ..op }
-    });
-    Calls::of(&History::new(ops.collect()).expect("the test makes lawful histories"))
-}
-
 /// A few registers at once. Their values differ, unless `shared`; keys look like values.
 fn several(rng: &mut ChaCha8Rng, shared: bool) -> Calls {
-    let mut entries = Vec::new();
+    let mut all = Vec::new();
     for key in 0..rng.random_range(1..5_u32) {
         let shift = if shared { 0 } else { i64::from(key) * 100 };
         let shifted = |value: &mut Value| match value {
@@ -114,23 +79,11 @@ fn several(rng: &mut ChaCha8Rng, shared: bool) -> Calls {
             shifted(&mut call.argument);
             shifted(&mut call.result);
             call.process += key * 100;
-            let (invoke, complete) = call.ops();
-            for (time, is_end, op) in [(call.begins, false, invoke), (call.ends, true, complete)] {
-                let key = Some(Value::Int(i64::from(key) * 101));
-                entries.push((time, is_end, Op { key, ..op }));
-            }
+            call.key = Value::Int(i64::from(key) * 101);
+            all.push(call);
         }
     }
-    entries.sort_by_key(|(time, is_end, op)| (*time, *is_end, order(&op.process)));
-    let ops = entries.into_iter().enumerate();
-    mismatching(ops.map(|(index, (_, _, op))| Op { index, ..op }))
-}
-
-fn order(process: &Process) -> u32 {
-    match process {
-        Process::Client(number) => *number,
-        Process::Nemesis => u32::MAX,
-    }
+    Calls::of(&mismatching(history(&all)))
 }
 
 #[test]
@@ -181,7 +134,7 @@ fn many_registers_are_judged_as_each_of_them() {
 #[test]
 fn registers_agree_with_brute_force() {
     let (mut valid, mut invalid, mut searched) = (0, 0, 0);
-    let seeds = seeds(200_000);
+    let seeds = seeds_or(200_000);
     for seed in 0..seeds {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         match agree(Blocks::new, &Register::default(), &made(&mut rng)) {
@@ -199,7 +152,7 @@ fn registers_agree_with_brute_force() {
 #[test]
 fn refusals_and_deletes_agree_with_brute_force() {
     let (mut wrong_refusals, mut with_deletes) = (0, 0);
-    for seed in 0..seeds(100_000) {
+    for seed in 0..seeds_or(100_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut made = made(&mut rng);
         for call in &mut made {
@@ -211,7 +164,7 @@ fn refusals_and_deletes_agree_with_brute_force() {
                 _ => {}
             }
         }
-        let calls = mismatching(history(&made).into_ops());
+        let calls = Calls::of(&mismatching(history(&made)));
         let items = (0..).take(calls.len()).filter_map(|call| {
             let ops = calls.ops(call);
             Some(Item {

@@ -9,11 +9,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
+
 use super::super::exact::{Role, Row};
 use super::super::grouping::narrow;
 use super::{is_change, number};
 use crate::Budget;
-use crate::hash::Table;
 
 /// For each attempt at one place: how many configurations stay, and how many checkpoints it goes back.
 const ATTEMPTS: [(usize, usize); 6] = [
@@ -52,9 +53,9 @@ struct Spares {
     by_amount: BTreeMap<i64, Vec<u32>>,
     /// What configurations have used since the last checkpoint, and the places of that.
     used: Vec<Amounts>,
-    places: Table<Amounts, u32>,
+    places: FxHashMap<Amounts, u32>,
     /// The results of [`Self::make_up`], until another change begins.
-    known: Table<(u32, i64), Option<u32>>,
+    known: FxHashMap<(u32, i64), Option<u32>>,
 }
 
 impl Spares {
@@ -216,8 +217,8 @@ pub(super) fn order(rows: &[Row], sign: i64, wanted: bool, budget: &Budget) -> O
         spares: Spares {
             by_amount: BTreeMap::new(),
             used: vec![Vec::new()],
-            places: Table::default(),
-            known: Table::default(),
+            places: FxHashMap::default(),
+            known: FxHashMap::default(),
         },
         trail: Vec::from_iter(wanted.then_some((0, 0))),
     };

@@ -21,16 +21,17 @@ mod space;
 mod window;
 
 use std::collections::HashMap;
-use std::hash::BuildHasherDefault;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use portfolio::{Decided, Job};
-use problem::{Fx, NONE, Shape, narrow};
+use problem::{NONE, Shape, narrow};
 use space::{Decoded, Steps};
 
 pub(super) use problem::Item;
 pub(super) use space::{AnyModel, Numbered};
+
+use rustc_hash::FxHashMap;
 
 use super::Judgement;
 use super::grouping::pack;
@@ -456,7 +457,7 @@ type Print = (u32, u16, u32, u32, u32, Kind, u32, u32);
 /// Decodes calls; of those that are alike one.
 struct Decoder {
     model: Box<dyn AnyModel>,
-    known: HashMap<Print, u32, BuildHasherDefault<Fx>>,
+    known: FxHashMap<Print, u32>,
     decoded: Vec<Decoded>,
 }
 
@@ -464,7 +465,7 @@ impl Decoder {
     fn new(model: &dyn AnyModel) -> Self {
         Self {
             model: model.with_calls_of(&mut []),
-            known: HashMap::default(),
+            known: FxHashMap::default(),
             decoded: Vec::new(),
         }
     }
@@ -534,7 +535,7 @@ fn split(calls: &Calls, of: &[u32], decoder: &mut Decoder) -> Vec<Component> {
     let mut union = Union::default();
     let mut ids: HashMap<Object, usize> = HashMap::new();
     // Of each kind of call: one of its objects.
-    let mut homes: HashMap<u32, (usize, Object), BuildHasherDefault<Fx>> = HashMap::default();
+    let mut homes: FxHashMap<u32, (usize, Object)> = FxHashMap::default();
     for &kind in &present {
         let mut home: Option<(usize, Object)> = None;
         for object in &decoded[kind as usize].0 {
@@ -553,7 +554,7 @@ fn split(calls: &Calls, of: &[u32], decoder: &mut Decoder) -> Vec<Component> {
         }
     }
     let mut components: Vec<Component> = Vec::new();
-    let mut at: HashMap<usize, usize, BuildHasherDefault<Fx>> = HashMap::default();
+    let mut at: FxHashMap<usize, usize> = FxHashMap::default();
     for ((&call, kind), (begins, ends)) in of.iter().zip(&kinds).zip(times) {
         let Some((home, object)) = homes.get(kind) else {
             continue;

@@ -8,7 +8,8 @@ use rand::{RngExt, SeedableRng};
 use super::portfolio::Job;
 use super::{Engine, Item, Limit, Numbered, Outcome};
 use crate::calls::{NEVER, Rank};
-use crate::history::{Call, F, History, Kind, Nanos, Op, Process, Value};
+use crate::history::{Call, History, Kind, Nanos, Op, Value};
+use crate::made::{Made, history, int, kind, list, perform, spaced};
 use crate::model::{
     AppendList, Counter, FifoQueue, GrowOnlySet, KeyValue, Model, MultiRegister, Mutex,
     PriorityQueue, ReentrantMutex, Register, RegisterCall, Semaphore, Set, Stack, UniqueId,
@@ -31,61 +32,10 @@ fn ask(f: &'static str, argument: impl Into<Value>, results: Vec<Value>) -> Ask 
     }
 }
 
-pub(in crate::linearizable) fn int(number: i64) -> Value {
-    Value::Int(number)
-}
-
-pub(in crate::linearizable) fn pair(a: Value, b: Value) -> Value {
-    Value::List(vec![a, b])
-}
-
-/// A call that is being made up.
-#[derive(Clone, Debug)]
-pub(in crate::linearizable) struct Made {
-    pub(in crate::linearizable) process: u32,
-    pub(in crate::linearizable) begins: Nanos,
-    pub(in crate::linearizable) ends: Nanos,
-    pub(in crate::linearizable) kind: Kind,
-    pub(in crate::linearizable) f: &'static str,
-    pub(in crate::linearizable) argument: Value,
-    pub(in crate::linearizable) result: Value,
-}
-
 impl Made {
-    pub(in crate::linearizable) fn ops(&self) -> (Op, Op) {
-        let op = |kind, time, value: &Value| Op {
-            index: 0,
-            time,
-            process: Process::Client(self.process),
-            kind,
-            f: F::new(self.f),
-            key: None,
-            value: value.clone(),
-            node: None,
-            error: None,
-        };
-        let value = match self.kind {
-            Kind::Ok => &self.result,
-            Kind::Invoke | Kind::Fail | Kind::Info => &self.argument,
-        };
-        (
-            op(Kind::Invoke, self.begins, &self.argument),
-            op(self.kind, self.ends, value),
-        )
-    }
-
-    fn decode<M: Model>(&self) -> Option<M::Call> {
-        let (invoke, complete) = self.ops();
-        let call = Call {
-            invoke: &invoke,
-            complete: Some(&complete),
-            untimed: false,
-        };
-        M::decode(&call).expect("it can be read")
-    }
-
+    /// The call as a model reads it, unless it says nothing.
     pub(in crate::linearizable) fn item<M: Model>(&self) -> Option<Item<M::Call>> {
-        let (invoke, complete) = self.ops();
+        let [invoke, complete] = self.ops();
         let call = Call {
             invoke: &invoke,
             complete: Some(&complete),
@@ -97,31 +47,6 @@ impl Made {
     }
 }
 
-pub(in crate::linearizable) fn history(made: &[Made]) -> History {
-    let mut entries: Vec<(Nanos, bool, usize)> = Vec::new();
-    for (i, call) in made.iter().enumerate() {
-        entries.push((call.begins, false, i));
-        entries.push((call.ends, true, i));
-    }
-    entries.sort_unstable();
-    let ops = entries.iter().enumerate().map(|(index, &(_, end, i))| {
-        let (invoke, complete) = made[i].ops();
-        Op {
-            index,
-            ..if end { complete } else { invoke }
-        }
-    });
-    History::new(ops.collect()).expect("the test makes lawful histories")
-}
-
-pub(in crate::linearizable) fn kind(rng: &mut ChaCha8Rng) -> Kind {
-    match rng.random_range(0..10) {
-        0..7 => Kind::Ok,
-        7..9 => Kind::Info,
-        _ => Kind::Fail,
-    }
-}
-
 /// When a call began and when it was over.
 fn interval(call: &Call<'_>) -> (Rank, Rank) {
     let rank = |time: Nanos| Rank::try_from(time).expect("the test is short") + 1;
@@ -130,33 +55,12 @@ fn interval(call: &Call<'_>) -> (Rank, Rank) {
 
 /// A few processes that ask one thing after another; mostly true answers if `likely`.
 fn make<M: Model>(rng: &mut ChaCha8Rng, menu: &[Ask], initial: &M, likely: bool) -> Vec<Made> {
-    let mut made = Vec::new();
-    let calls = rng.random_range(1..8);
-    let width: u32 = rng.random_range(1..5);
-    // For each worker its process and when that is free.
-    let mut free: Vec<(u32, Nanos)> = (0..width).map(|process| (process, 0)).collect();
-    let mut number = width;
-    for _ in 0..calls {
-        let who = rng.random_range(0..free.len());
+    let (calls, width) = (rng.random_range(1..8), rng.random_range(1..5));
+    let mut made = spaced(rng, calls, width, 1, |rng, _, call| {
         let asked = &menu[rng.random_range(0..menu.len())];
-        let begins = free[who].1 + rng.random_range(0..3);
-        let ends = begins + rng.random_range(0..5);
-        let kind = kind(rng);
-        made.push(Made {
-            process: free[who].0,
-            begins,
-            ends,
-            kind,
-            f: asked.f,
-            argument: asked.argument.clone(),
-            result: asked.results[rng.random_range(0..asked.results.len())].clone(),
-        });
-        free[who].1 = ends + 1;
-        if kind == Kind::Info {
-            free[who].0 = number;
-            number += 1;
-        }
-    }
+        (call.f, call.argument) = (asked.f, asked.argument.clone());
+        call.result = asked.results[rng.random_range(0..asked.results.len())].clone();
+    });
     if likely {
         come_true(rng, &mut made, menu, initial);
     }
@@ -165,21 +69,8 @@ fn make<M: Model>(rng: &mut ChaCha8Rng, menu: &[Ask], initial: &M, likely: bool)
 
 /// Performs the calls in some possible order and notes the true answers, but for a few.
 fn come_true<M: Model>(rng: &mut ChaCha8Rng, made: &mut [Made], menu: &[Ask], initial: &M) {
-    let mut order: Vec<(Nanos, usize)> = Vec::new();
-    for (i, call) in made.iter().enumerate() {
-        let latest = match call.kind {
-            Kind::Info => call.begins + 8,
-            Kind::Ok | Kind::Fail | Kind::Invoke => call.ends,
-        };
-        order.push((rng.random_range(call.begins..=latest), i));
-    }
-    order.sort_unstable();
     let mut state = initial.clone();
-    for (_, i) in order {
-        let call = &mut made[i];
-        if call.kind == Kind::Fail || call.kind == Kind::Info && rng.random_bool(0.5) {
-            continue;
-        }
+    perform(rng, made, |rng, call| {
         let asked = menu
             .iter()
             .find(|asked| asked.f == call.f && asked.argument == call.argument)
@@ -188,11 +79,11 @@ fn come_true<M: Model>(rng: &mut ChaCha8Rng, made: &mut [Made], menu: &[Ask], in
         let mut done = false;
         for offset in 0..asked.results.len() {
             call.result = asked.results[(start + offset) % asked.results.len()].clone();
-            let Some(decoded) = call.decode::<M>() else {
+            let Some(decoded) = call.item::<M>() else {
                 done = true;
                 break;
             };
-            if let Some(next) = state.step(&decoded) {
+            if let Some(next) = state.step(&decoded.call) {
                 state = next;
                 done = true;
                 break;
@@ -203,7 +94,7 @@ fn come_true<M: Model>(rng: &mut ChaCha8Rng, made: &mut [Made], menu: &[Ask], in
         } else if rng.random_bool(0.06) {
             call.result = asked.results[rng.random_range(0..asked.results.len())].clone();
         }
-    }
+    });
 }
 
 /// Whether some order of all required and any of the optional calls is legal and agrees with
@@ -380,7 +271,7 @@ fn register_menu() -> Vec<Ask> {
     }
     for old in values() {
         for new in 1..4 {
-            let both = pair(old.clone(), int(new));
+            let both = list([old.clone(), int(new)]);
             menu.push(ask("cas", both.clone(), vec![both]));
         }
     }
@@ -553,18 +444,8 @@ fn lists_agree_with_brute_force() {
 #[test]
 fn an_id_given_out_twice_is_found() {
     let ids = |results: [i64; 3]| {
-        let made: Vec<Made> = (0..)
-            .zip(results)
-            .map(|(process, id)| Made {
-                process,
-                begins: 0,
-                ends: 1,
-                kind: Kind::Ok,
-                f: "generate",
-                argument: Value::Nil,
-                result: int(id),
-            })
-            .collect();
+        let id = |(process, id)| Made::of("generate", Value::Nil, int(id)).at(process, 0, 1);
+        let made = Vec::from_iter((0..).zip(results).map(id));
         Search::new("unique-ids", UniqueId::default())
             .check(&history(&made), &Budget::unlimited())
             .verdict
@@ -584,14 +465,11 @@ fn wide_windows_agree_with_each_other() {
             .map(|process| {
                 let asked = &menu[rng.random_range(0..menu.len())];
                 let begins = rng.random_range(0..30);
+                let call = Made::of(asked.f, asked.argument.clone(), asked.results[0].clone());
+                let call = call.at(process, begins, begins + rng.random_range(0..40));
                 Made {
-                    process,
-                    begins,
-                    ends: begins + rng.random_range(0..40),
                     kind: kind(&mut rng),
-                    f: asked.f,
-                    argument: asked.argument.clone(),
-                    result: asked.results[0].clone(),
+                    ..call
                 }
             })
             .collect();
@@ -621,14 +499,9 @@ fn wide_windows_agree_with_each_other() {
 
 #[test]
 fn a_spent_budget_says_what_is_proven() {
-    let written = |number: u32| Made {
-        process: number,
-        begins: u64::from(number) * 2,
-        ends: u64::from(number) * 2 + 5,
-        kind: Kind::Ok,
-        f: "write",
-        argument: int(i64::from(number % 3)),
-        result: Value::Nil,
+    let written = |number: u32| {
+        let begins = u64::from(number) * 2;
+        Made::of("write", int(i64::from(number % 3)), Value::Nil).at(number, begins, begins + 5)
     };
     let made: Vec<Made> = (0..20_000).map(written).collect();
     let items: Vec<_> = made.iter().filter_map(Made::item::<Register>).collect();

@@ -5,8 +5,6 @@
 //! calls and no wider. Calls of unknown outcome never return; of one class they are
 //! interchangeable, so a configuration only counts how many of them it has used.
 
-use std::hash::Hasher;
-
 use super::space::AnyModel;
 pub(super) use crate::by_key::narrow;
 use crate::calls::{NEVER, Rank};
@@ -260,46 +258,4 @@ fn deadlines(model: &dyn AnyModel, items: &[Item], observes: &[bool]) -> Vec<Ran
         }
     }
     deadlines
-}
-
-/// A quick hash for tables of our own numbers and calls, which no attacker chooses.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Fx(u64);
-
-impl Fx {
-    const ODD: u64 = 0x9E37_79B9_7F4A_7C15;
-
-    fn mix(&mut self, word: u64) {
-        self.0 = (self.0.rotate_left(5) ^ word).wrapping_mul(Self::ODD);
-    }
-}
-
-impl Hasher for Fx {
-    fn write(&mut self, bytes: &[u8]) {
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.mix(u64::from_le_bytes(word));
-        }
-    }
-
-    fn write_u8(&mut self, number: u8) {
-        self.mix(u64::from(number));
-    }
-
-    fn write_u32(&mut self, number: u32) {
-        self.mix(u64::from(number));
-    }
-
-    fn write_u64(&mut self, number: u64) {
-        self.mix(number);
-    }
-
-    fn write_usize(&mut self, number: usize) {
-        self.mix(number as u64);
-    }
-
-    fn finish(&self) -> u64 {
-        self.0 ^ (self.0 >> 32)
-    }
 }

@@ -2,12 +2,12 @@
 //!
 //! The rest of the search sees only numbers, so it is compiled once for all models.
 
-use std::collections::HashMap;
-use std::hash::BuildHasherDefault;
 use std::rc::Rc;
 
+use rustc_hash::FxHashMap;
+
 use super::list_bytes;
-use super::problem::{Fx, Item, NONE, narrow};
+use super::problem::{Item, NONE, narrow};
 use crate::history::{Call, Value};
 use crate::model::{Distinct, Model, Object};
 
@@ -99,7 +99,7 @@ impl<M: Model> AnyModel for Numbered<M> {
     }
 
     fn with_calls_of(&self, items: &mut [Item]) -> Box<dyn AnyModel> {
-        let mut ids: HashMap<&M::Call, u32, BuildHasherDefault<Fx>> = HashMap::default();
+        let mut ids: FxHashMap<&M::Call, u32> = FxHashMap::default();
         let mut calls = Vec::new();
         for item in items {
             let call = &self.calls[item.call as usize];
@@ -138,7 +138,7 @@ impl<M: Model> AnyModel for Numbered<M> {
     }
 
     fn ends(&self) -> Vec<[Option<u32>; 2]> {
-        let mut ids: HashMap<M, u32, BuildHasherDefault<Fx>> = HashMap::default();
+        let mut ids: FxHashMap<M, u32> = FxHashMap::default();
         ids.insert(self.initial.clone(), 0);
         let mut number = |state: M| {
             let next = narrow(ids.len());
@@ -174,7 +174,7 @@ pub(in crate::linearizable) trait Source {
 struct States<'p, M: Model> {
     classes: &'p [M::Call],
     states: Vec<Rc<M>>,
-    ids: HashMap<Rc<M>, u32, BuildHasherDefault<Fx>>,
+    ids: FxHashMap<Rc<M>, u32>,
     /// Whether every state is wanted, also those that can be left out.
     all: bool,
     /// Which states the calls can distinguish. All others have one number.
@@ -194,7 +194,7 @@ impl<'p, M: Model> States<'p, M> {
         let mut states = Self {
             classes: &model.calls,
             states: Vec::new(),
-            ids: HashMap::default(),
+            ids: FxHashMap::default(),
             all,
             distinct: if all { None } else { M::distinct(&model.calls) },
             other: None,

@@ -6,9 +6,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 
+use rustc_hash::FxHashMap;
+
 use super::{Registers, Version};
 use crate::Budget;
-use crate::hash::Table;
 use crate::txn::Level;
 use crate::txn::choices::{Choices, Way};
 use crate::txn::graph::{NONE, narrow};
@@ -26,9 +27,9 @@ struct Problem<'p> {
 struct Search<'p> {
     problem: &'p Problem<'p>,
     choices: Choices,
-    orders: Table<(u32, u32), Way>,
+    orders: FxHashMap<(u32, u32), Way>,
     /// By read: each possible writer, and the way that selects it.
-    sources: Table<(u32, Version), Vec<(u32, Way)>>,
+    sources: FxHashMap<(u32, Version), Vec<(u32, Way)>>,
 }
 
 /// The ways of which one is needed, and the nodes that show it.
@@ -42,7 +43,7 @@ pub(super) fn solve(
     budget: &Budget,
 ) -> Explanation {
     let is_here = |txn: u32| txn == NONE || txns.binary_search(&txn).is_ok();
-    let mut is_closed: Table<Version, bool> = Table::default();
+    let mut is_closed: FxHashMap<Version, bool> = FxHashMap::default();
     let reads = txns.iter().map(|&txn| {
         let reads = all.reads[txn as usize].iter().copied();
         reads
@@ -67,8 +68,8 @@ pub(super) fn solve(
     Search {
         problem: &problem,
         choices,
-        orders: Table::default(),
-        sources: Table::default(),
+        orders: FxHashMap::default(),
+        sources: FxHashMap::default(),
     }
     .replay(budget)
 }
@@ -103,7 +104,7 @@ impl Problem<'_> {
         let mut edges =
             vec![Vec::new(); invocation(if level.needs_time() { count } else { 0 }) as usize];
         let mut edge = |from: u32, to: u32| edges[from as usize].extend((from != to).then_some(to));
-        let mut sessions: Table<u32, u32> = Table::default();
+        let mut sessions: FxHashMap<u32, u32> = FxHashMap::default();
         for txn in 0..count {
             let (call, begin) = (self.call(txn), self.begin(txn));
             edge(begin, self.commit(txn));

@@ -9,14 +9,7 @@ use super::definitions::{
     MONOTONIC_READS, MONOTONIC_WRITES, WRITES_FOLLOW_READS, expected, worlds,
 };
 use super::made::{Asked, Made, history, tiny};
-
-/// How many histories are compared: what SCHISM_SOAK_SEEDS says, or 100,000.
-fn seeds() -> u64 {
-    let asked = std::env::var("SCHISM_SOAK_SEEDS").ok();
-    asked.map_or(100_000, |text| {
-        text.parse().expect("SCHISM_SOAK_SEEDS is a number")
-    })
-}
+use crate::support::seeds;
 
 #[test]
 fn every_guarantee_agrees_with_its_definition() {

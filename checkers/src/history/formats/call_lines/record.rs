@@ -4,6 +4,8 @@ mod events;
 
 use std::collections::BTreeMap;
 
+use rustc_hash::FxHashMap;
+
 use super::layout::{Field, Layout, misspelled};
 use super::status::{of_code, status};
 use super::times::{self, Notation, Stamp};
@@ -12,7 +14,6 @@ use crate::calls::functions::Function;
 use crate::calls::operations::Role;
 use crate::calls::reading::names::{self, Hint};
 use crate::calls::reading::{Alternative, Choice};
-use crate::hash::Table;
 use crate::history::columns::Names;
 use crate::history::dictionary::{Dictionary, FALSE, NIL};
 
@@ -57,7 +58,7 @@ pub(super) struct Records {
     forms: Vec<Form>,
     notation: Option<Notation>,
     /// By client: the row of its invocation, if records are events.
-    open: Table<u32, usize>,
+    open: FxHashMap<u32, usize>,
     /// Unknown fields, each with the first line that has it.
     ignored: BTreeMap<String, usize>,
     spare: Spare,
@@ -119,7 +120,7 @@ impl Records {
             fs: Names::default(),
             forms: Vec::new(),
             notation: None,
-            open: Table::default(),
+            open: FxHashMap::default(),
             ignored: BTreeMap::new(),
             spare: Spare::default(),
             conditions: Conditions::default(),

@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use rustc_hash::FxHashMap;
+
 use super::super::layout::Field;
 use super::super::times::{self, Notation, Stamp};
 use super::super::wrong;
 use super::{Records, Row};
-use crate::hash::Table;
 use crate::history::dictionary::{Interned, NIL};
 use crate::history::event::Tape;
 use crate::history::formats::conditions::Conditions;
@@ -72,7 +73,7 @@ impl Records {
         let unit = self.unit(self.hints.unit, first, &mut inferred);
         inferred.origin = first.nanos(unit);
         inferred.unit = (self.notation == Some(Notation::Number)).then_some(unit);
-        let (mut rows, mut clients) = (std::mem::take(&mut self.rows), Table::default());
+        let (mut rows, mut clients) = (std::mem::take(&mut self.rows), FxHashMap::default());
         let mut next = self.number_clients(&rows, &mut clients);
         let names = clients.keys().filter_map(|client| self.text(*client));
         inferred.clients = names.map(str::to_owned).collect();
@@ -197,7 +198,11 @@ impl Records {
 
     /// Gives each client the number in which its name ends, if those all differ. Returns the first
     /// number that is free: after an unknown outcome, a client goes on as a new process.
-    fn number_clients(&self, rows: &[Row], clients: &mut Table<u32, (u32, Option<Row>)>) -> u32 {
+    fn number_clients(
+        &self,
+        rows: &[Row],
+        clients: &mut FxHashMap<u32, (u32, Option<Row>)>,
+    ) -> u32 {
         let all: BTreeSet<u32> = rows.iter().fold(BTreeSet::new(), |mut all, row| {
             all.insert(row.client);
             all
