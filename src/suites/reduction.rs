@@ -261,7 +261,7 @@ impl Reduction {
         let lacking = Rate {
             shown: others.iter().map(|(_, rate)| rate.shown).sum(),
             runs: others.iter().map(|(_, rate)| rate.runs).sum::<u32>()
-                + self.elsewhere.iter().filter(lacks).count() as u32,
+                + self.elsewhere.iter().filter(lacks).map(|_| 1).sum::<u32>(),
         };
         is_rarer(&lacking).then(|| {
             format!(

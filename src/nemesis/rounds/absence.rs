@@ -129,7 +129,8 @@ impl<B: Backend> Cluster<'_, B> {
         let (words, _) = narrate("cut-transfer", self.name(victim), "was");
         // One cut in four comes within the first 4 KB to 1 MB.
         let is_early = self.rng().random_ratio(1, 4);
-        let early = 2_f64.powf(self.rng().random_range(12.0..20.0)) as usize;
+        let least = 1_usize << self.rng().random_range(12..20);
+        let early = self.rng().random_range(least..least * 2);
         let adjust = |scheduled: &mut crate::nemesis::fault::Fault| {
             scheduled.lasts = self.timeout() * 2 / 3;
             if let Effect::Hold(hold) = &mut scheduled.effect {

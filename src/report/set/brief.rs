@@ -46,7 +46,7 @@ fn is_injected(record: &FaultRecord) -> bool {
 }
 
 /// Leaves out each level of isolation that follows from another of these.
-fn without_implied(claims: BTreeSet<&str>) -> BTreeSet<&str> {
+fn without_implied<'c>(claims: &BTreeSet<&'c str>) -> BTreeSet<&'c str> {
     let levels = claims.iter().filter(|claim| isolation::is_level(claim));
     let weaker = levels
         .filter_map(|claim| lattice::find(claim))
@@ -54,7 +54,7 @@ fn without_implied(claims: BTreeSet<&str>) -> BTreeSet<&str> {
     let implied = weaker
         .map(|level| level.name)
         .filter(|name| isolation::is_level(name));
-    &claims - &implied.collect()
+    claims - &implied.collect()
 }
 
 fn path(path: &Path) -> String {
@@ -263,7 +263,7 @@ impl Set<'_> {
         notes.extend(differences.iter().map(|words| capital(words) + "."));
         let all = [
             ("Allowed", allowed.unwrap_or_default()),
-            ("Checked", listed(without_implied(&held - &violated))),
+            ("Checked", listed(without_implied(&(&held - &violated)))),
             ("Faults", listed(faults)),
             (
                 "Procedures",

@@ -60,7 +60,9 @@ fn forge(frame: &[u8], offset: usize, data: &[u8]) -> Option<Vec<u8>> {
         NetSlice::Ipv6(ip) => IpHeaders::Ipv6(ip.header().to_header(), Default::default()),
         NetSlice::Arp(_) => return None,
     };
-    header.sequence_number = header.sequence_number.wrapping_add(offset as u32);
+    header.sequence_number = header
+        .sequence_number
+        .wrapping_add(u32::try_from(offset).ok()?);
     (header.fin, header.rst) = (false, data.is_empty());
     let mut forged = vec![0; FRAME_PREFIX];
     let builder = PacketBuilder::ethernet2(link.source(), link.destination());
@@ -94,7 +96,7 @@ impl Cutter {
             last: (now, begins),
             kept: None,
         });
-        let ends = begins.wrapping_add(bytes as u32);
+        let ends = begins.wrapping_add(u32::try_from(bytes).expect("a frame is small"));
         // The sender repeats the frame that is kept back, since nobody acknowledges it.
         if ends.wrapping_sub(burst.last.1).cast_signed() <= 0 {
             return Vec::from_iter(burst.kept.is_none().then(|| frame.to_vec()));
@@ -188,7 +190,7 @@ mod tests {
                     (tcp.sequence_number(), tcp.rst()),
                     (next, *frame == cut.reset)
                 );
-                next = next.wrapping_add(tcp.payload().len() as u32);
+                next = next.wrapping_add(tcp.payload().len().try_into().unwrap());
             }
             assert_eq!(next.wrapping_sub(first), 6_000 + passes, "{limit}");
         }
