@@ -201,6 +201,8 @@ pub(crate) fn draw(
     );
     if crate::report::isolation::levels::is_campaign(runs) {
         page = crate::report::html::levels::page(directory, runs);
+    } else if let Some(modes) = crate::report::html::modes::page(directory, &names, runs) {
+        page = modes;
     } else {
         let code = runs.iter().map(|run| run.exit_code).fold(
             Checklist::of(directory, runs).word().code(),

@@ -78,7 +78,7 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
         ),
     }
     if verdict.status == Status::Violated
-        && plan.system.kind().is_simulated()
+        && plan.is_simulated()
         && !run.join(shrink::SMALLEST).exists()
         && let Err(refused) = shrink::of_run(&run)
     {
@@ -302,7 +302,7 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
             true => (shrink::SMALLEST, "the smallest trial that still shows it"),
             false => (shrink::SMALLEST, "the same trial; it was not shrunk"),
         });
-        commands.push(match smallest.system.kind().is_simulated() {
+        commands.push(match smallest.is_simulated() {
             true => (
                 format!("schism sim {}", shrink::SMALLEST),
                 "runs the smallest trial, in memory",

@@ -97,7 +97,7 @@ pub(crate) fn run(args: &ShrinkArgs, console: &Console) -> Result<u8, Refused> {
     let (trial, run) = trial(args, console.consent()?)?;
     let place = args.out.clone();
     let place = place.unwrap_or_else(|| run.clone().unwrap_or_default().join(SMALLEST));
-    if !trial.system.kind().is_simulated() {
+    if !trial.is_simulated() {
         return on_hosts(args, (trial, run.as_deref()), &place, console);
     }
     console.print(&plain(&simulated(args, &trial, &place)?, console.charset));
@@ -267,7 +267,7 @@ impl Shown {
         let (claim, least) = (self.claim, smaller.trial());
         store::write_file(place, least.to_toml().as_bytes()).map_err(Refused::failed)?;
         let place = place.display();
-        let again = match least.system.kind().is_simulated() {
+        let again = match least.is_simulated() {
             true => format!("schism sim {place} --seeds {0}..{0}", least.seed),
             false => format!("schism run {place}"),
         };

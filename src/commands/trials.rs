@@ -255,7 +255,7 @@ impl TrialArgs {
             meet(&mut base)?;
         }
         if !self.modes.is_empty() {
-            return self.comparison(&base, speaks).map_err(Refused::usage);
+            return modes::comparison(&base, &self.modes, &speaks).map_err(Refused::usage);
         }
         let mut set = Standard::of(&base, &speaks, &self.only).map_err(Refused::usage)?;
         if set.trials.is_empty() {
@@ -303,21 +303,6 @@ impl TrialArgs {
             }
         }
         Ok(set.trials)
-    }
-
-    /// Returns the trials of `--modes`. `speaks` has the operations of the system's client.
-    fn comparison(&self, base: &Scenario, mut speaks: Vec<&str>) -> Result<Vec<Scenario>, String> {
-        let all = modes::chosen(base, &self.modes)?;
-        if base.system.described().is_none() {
-            speaks.retain(|f| {
-                all.iter()
-                    .all(|(_, one)| one.system.operations().contains(f))
-            });
-        }
-        let trials = all
-            .iter()
-            .map(|(label, one)| modes::trials(label, one, &speaks));
-        Ok(trials.collect::<Result<Vec<_>, _>>()?.concat())
     }
 
     /// Applies `--claim` and `--nodes` to a system.

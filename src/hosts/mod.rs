@@ -43,6 +43,9 @@ use checkers::history::Value;
 use crate::hosts::daemon::Daemon;
 use crate::hosts::remote::{Remote, RemoteError};
 
+/// The variable of a lab's host that names its region.
+pub(crate) const REGION: &str = "region";
+
 /// One host.
 #[derive(Clone)]
 pub struct Node {
@@ -362,6 +365,17 @@ pub struct ClockOrder {
     pub rate_percent: i64,
     /// The wall clock is ahead and right by turns, each for so many milliseconds, if this is not zero.
     pub strobe_ms: u64,
+}
+
+impl ClockOrder {
+    /// Returns how many milliseconds the wall clock is ahead when the order has lasted so long.
+    pub(crate) fn ahead_after(self, lasted: Duration) -> i64 {
+        let ms = u64::try_from(lasted.as_millis()).unwrap_or_default();
+        match ms.checked_div(self.strobe_ms) {
+            Some(turn) if turn % 2 == 1 => 0,
+            _ => self.ahead_ms + ms.cast_signed() * self.rate_percent / 100,
+        }
+    }
 }
 
 /// What the clocks of a process show, in nanoseconds.

@@ -41,7 +41,7 @@ use crate::hosts::footprint::{self, Run};
 use crate::hosts::procedures::Procedures;
 use crate::hosts::remote::{Command, ask_all, on_all, quote};
 use crate::hosts::{
-    Cluster, DbError, Equal, Kept, Node, NodeState, agent, disks, docker, shortage,
+    Cluster, DbError, Equal, Kept, Node, NodeState, agent, disks, docker, lab, shortage,
 };
 use crate::nemesis::backend::Roles;
 use crate::nemesis::effects::{Kind, disk};
@@ -147,7 +147,13 @@ async fn record(
     });
     let system = system
         .and_then(|nodes| plan.build(&nodes, &context.node_binary, tenure, Arc::clone(&routes)));
+    let distances = lab::Distances::lay(&plan.ways());
     let system = system.and_then(|system| {
+        distances.as_ref().map_err(|error| DbError::System {
+            doing: "make the regions".to_owned(),
+            node: "this machine".to_owned(),
+            cause: error.to_string(),
+        })?;
         system
             .db
             .attached()

@@ -36,6 +36,7 @@ impl SlowSystems {
 
 pub(super) fn is_alike(one: &Scenario, other: &Scenario) -> bool {
     (&one.system, &one.lab_image, &one.nodes) == (&other.system, &other.lab_image, &other.nodes)
+        && one.regions == other.regions
         && one.watches_files() == other.watches_files()
 }
 

@@ -63,7 +63,8 @@ pub(crate) fn named(word: &str, consent: Option<Consent>) -> Result<Vec<Scenario
             .find_map(|fault| match fault.effect.row().in_memory {
                 false => Some(format!("the fault {}", fault.kind())),
                 true => fault.watches_logs().then(|| "a log trigger".to_owned()),
-            })?;
+            })
+            .or(plan.regions.first().map(|_| "regions".to_owned()))?;
         Some((plan.name.clone(), name))
     };
     match plans

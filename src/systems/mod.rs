@@ -19,6 +19,7 @@ mod operator;
 pub(crate) mod probe;
 pub(crate) mod recognize;
 pub mod reference;
+pub(crate) mod regions;
 pub(crate) mod roster;
 pub mod routing;
 pub(crate) mod shards;

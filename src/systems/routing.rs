@@ -1,12 +1,16 @@
 //! Chooses the node for each request of a client, for all systems.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
+use crate::hosts::ClockOrder;
 use crate::systems::client::{Clientele, Route};
+use crate::systems::regions::Placement;
 use crate::systems::shards::{self, Shards};
 use crate::systems::steering::{Load, Number, Steering, Switch};
 
@@ -35,6 +39,11 @@ pub struct Directory {
     cut_off: AtomicU64,
     /// So many percent of the clients stay with such a node.
     stay_percent: AtomicUsize,
+    pub(crate) regions: OnceLock<Placement>,
+    /// See [`Placement::apart`].
+    apart: Mutex<Vec<(usize, usize)>>,
+    /// How the clock of each node was last set, and when.
+    clocks: Mutex<BTreeMap<Arc<str>, (ClockOrder, Instant)>>,
 }
 
 impl Directory {
@@ -69,6 +78,25 @@ impl Directory {
             .map(|node| 1 << node)
             .sum();
         self.cut_off.store(bits, Ordering::Relaxed);
+    }
+
+    /// Cuts off the clients of a region together with its nodes. `is_cut` says whether a partition lies between two nodes.
+    pub(crate) fn cut_regions(&self, is_cut: impl Fn(usize, usize) -> bool) {
+        if let Some(regions) = self.regions.get() {
+            *self.apart.lock().unwrap_or_else(PoisonError::into_inner) = regions.apart(is_cut);
+        }
+    }
+
+    pub(super) fn set_clock(&self, node: &Arc<str>, order: ClockOrder) {
+        let mut clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
+        clocks.insert(Arc::clone(node), (order, Instant::now()));
+    }
+
+    /// Returns how many milliseconds a fault has put the clock of a node ahead.
+    pub(super) fn clock_ms(&self, node: &str) -> i64 {
+        let clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
+        let set = clocks.get(node);
+        set.map_or(0, |(order, since)| order.ahead_after(since.elapsed()))
     }
 
     fn is_cut_off(&self, node: usize) -> bool {
@@ -155,6 +183,7 @@ impl Routing {
             names: Arc::clone(&self.names),
             route: self.clientele.route,
             slot,
+            region: (self.directory.regions.get()).and_then(|all| all.of_client(slot)),
             rng,
             beliefs: Arc::clone(&self.beliefs[slot]),
             shard: 0,
@@ -185,6 +214,7 @@ pub(super) struct Router {
     names: Arc<[Arc<str>]>,
     route: Route,
     slot: usize,
+    region: Option<usize>,
     rng: ChaCha8Rng,
     /// The shard of the present request.
     shard: usize,
@@ -234,6 +264,27 @@ impl Router {
             .is_some()
     }
 
+    /// Returns the time that a request takes to a node. One that names its node is sent from beside it.
+    pub(super) fn way(&self, named: Option<&Arc<str>>, position: usize) -> Duration {
+        match (self.directory.regions.get(), self.region, named) {
+            (Some(all), Some(region), None) => all.way(region, position),
+            _ => Duration::ZERO,
+        }
+    }
+
+    fn reaches(&self, position: usize) -> bool {
+        self.region.is_none_or(|region| {
+            let apart = self.directory.apart.lock();
+            !apart.is_ok_and(|apart| apart.contains(&(region, position)))
+        })
+    }
+
+    /// Returns the members that this client can reach, in turn from the one with that number.
+    fn reachable(&self, first: usize) -> impl Iterator<Item = usize> {
+        let members = (first..first + self.member_count()).map(|number| self.member(number));
+        members.filter(|position| self.reaches(*position))
+    }
+
     /// Counts this client as waiting at the node, until the result is dropped.
     pub(super) fn waits_at(&self, position: usize) -> Arc<()> {
         Arc::clone(&self.waiting[position])
@@ -243,8 +294,7 @@ impl Router {
     fn at_random(&mut self) -> usize {
         let count = self.member_count();
         let drawn = self.rng.random_range(0..count);
-        let from_there = (drawn..drawn + count).map(|number| self.member(number));
-        from_there
+        self.reachable(drawn)
             .min_by_key(|at| Arc::strong_count(&self.waiting[*at]).max(self.share))
             .unwrap_or(drawn)
     }
@@ -282,7 +332,16 @@ impl Router {
             self.believe(leader);
         }
         let anywhere = anywhere || !self.has_leader;
-        let own = self.member(self.slot);
+        let believed = self.beliefs[self.shard].load(Ordering::Relaxed);
+        if !self.reaches(self.belief()) {
+            self.reachable(believed)
+                .next()
+                .map(|next| self.believe(next));
+        }
+        let nearest = self
+            .reachable(self.slot)
+            .min_by_key(|at| self.way(None, *at));
+        let own = nearest.unwrap_or(self.member(self.slot));
         match self.route {
             _ if self.directory.steering.has(Load::Spread) && self.directory.roster.has(own) => own,
             Route::Leader if !self.has_leader => own,
@@ -423,6 +482,30 @@ mod tests {
         assert_eq!(asked(), [0, 1, 2]);
         directory.roster.absent().insert(2);
         assert_eq!(asked(), [0, 1, 0]);
+    }
+
+    #[test]
+    fn a_client_asks_its_own_region_and_is_cut_off_with_it() {
+        let directory = Arc::<Directory>::default();
+        let regions = "{ name = 'eu', round-trip-ms.us = 80 }, { name = 'us', nodes = ['n1'] }";
+        let placement = crate::systems::regions::tests::placed(regions).unwrap();
+        directory.regions.set(placement).unwrap();
+        let clientele = Clientele {
+            workload: "register",
+            route: Route::Pinned,
+            slots: 4,
+            seed: 1,
+        };
+        let names = ["n1", "n2", "n3", "n4"].map(Arc::from);
+        let routing = Routing::new(names, clientele, Arc::clone(&directory));
+        let asked = |reads| [0, 1, 2, 3].map(|slot| routing.open(slot, 0).choose(None, reads));
+        assert_eq!((asked(true), asked(false)), ([1, 0, 2, 0], [0; 4]));
+        assert_eq!(routing.open(0, 0).way(None, 0), Duration::from_millis(40));
+        // A partition of one of the three nodes in eu leaves the regions connected.
+        directory.cut_regions(|one, other| (one == 1) != (other == 1));
+        assert_eq!(asked(false), [0; 4]);
+        directory.cut_regions(|one, other| (one == 0) != (other == 0));
+        assert_eq!(asked(false), [1, 0, 1, 0]);
     }
 
     #[test]

@@ -74,7 +74,7 @@ impl Scenario {
             mounts.any(|one| one.shared.is_some())
         });
         let can = self.uses_lab() && self.watches_files() && !self.has_rounds() && !shares_files;
-        can.then(|| Self {
+        (can && self.regions.is_empty()).then(|| Self {
             lab_disks: true,
             ..self.clone()
         })

@@ -21,6 +21,7 @@ use crate::settings::is_default;
 use crate::suggest;
 use crate::systems::description::shipped::shipped;
 use crate::systems::description::{SystemFile, Word};
+use crate::systems::regions::Region;
 
 /// A trial: what is tested, with which load and faults, and what is expected.
 #[derive(Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -75,6 +76,9 @@ pub(crate) struct TrialFile {
     /// The hosts of the embedded lab; without meaning where hosts are given.
     #[serde(default)]
     pub lab: Lab,
+    /// The regions of the lab, with fixed round trips between them.
+    #[serde(default, rename = "region", skip_serializing_if = "Vec::is_empty")]
+    pub regions: Vec<Region>,
     /// Hosts of your own, instead of the embedded lab.
     #[serde(
         default,

@@ -24,6 +24,7 @@ mod own;
 pub(crate) mod policy;
 pub(crate) mod read;
 pub(crate) mod received;
+mod regions;
 mod resolve;
 mod roles;
 pub(crate) mod rounds;

@@ -98,12 +98,14 @@ impl Scenario {
             system,
             lab_image: file.lab.image,
             lab_disks: file.lab.disks,
+            regions: file.regions,
             load: file.load,
             faults: file.faults,
             expect: file.expect,
             reach: file.reach,
             waivers: BTreeMap::new(),
         };
+        scenario.expand_regions();
         scenario.choose(file.options).map_err(wrong)?;
         Ok(scenario)
     }
@@ -166,6 +168,7 @@ impl Scenario {
                 image: self.lab_image.clone(),
                 disks: self.lab_disks,
             },
+            regions: self.regions.clone(),
             hosts: self.hosts(&[]),
             ..TrialFile::new(&self.name, SystemWord::BuiltIn(self.system.kind()))
         };

@@ -95,7 +95,8 @@ impl Scenario {
                 let words = Vec::from_iter(
                     target_words()
                         .map(String::from)
-                        .chain(names().map(String::from)),
+                        .chain(names().map(String::from))
+                        .chain(self.regions.iter().map(|region| region.name.clone())),
                 );
                 return Err(suggest::unknown(
                     "target",

@@ -18,13 +18,14 @@ use super::situation::Situation;
 use super::{Label, SystemName};
 use crate::hosts::image::Recipe;
 use crate::hosts::inventory::Host;
-use crate::hosts::{DbError, Node};
+use crate::hosts::{DbError, Node, REGION};
 use crate::nemesis::effects::Kind;
 use crate::nemesis::fault::Fault;
 use crate::systems::client::Clientele;
 use crate::systems::described::Tenure;
 use crate::systems::description::SystemFile;
 use crate::systems::layout::Layout;
+use crate::systems::regions::Region;
 use crate::systems::routing::Directory;
 use crate::systems::{System, reference};
 
@@ -45,6 +46,7 @@ pub struct Scenario {
     pub(crate) lab_image: Option<Recipe>,
     /// Whether real disks replace the tracer of files.
     pub(crate) lab_disks: bool,
+    pub(crate) regions: Vec<Region>,
     pub load: Load,
     pub faults: Vec<Fault>,
     pub expect: BTreeMap<Claim, Expected>,
@@ -175,10 +177,7 @@ impl Subject {
 
     /// The operations that its clients offer. A program may turn out to have fewer.
     pub(crate) fn operations(&self) -> Vec<&'static str> {
-        let chosen = match self {
-            Self::Reference(mode) => reference::operations(mode),
-            Self::Described(system) => system.client.described(),
-        };
+        let chosen = self.described().and_then(|one| one.client.described());
         let chosen = chosen.unwrap_or_else(|| self.kind().operations().to_vec());
         match self.described() {
             Some(system) => system.with_batches(chosen),
@@ -235,6 +234,7 @@ impl Scenario {
         tenure: Tenure,
         directory: Arc<Directory>,
     ) -> Result<System, DbError> {
+        directory.regions.get_or_init(|| self.placement());
         match &self.system {
             Subject::Reference(mode) => {
                 reference::system(mode.clone(), nodes, self.clientele(), binary, directory)
@@ -357,7 +357,8 @@ impl Scenario {
 
     /// The host of each node; `lab` has those of the lab.
     pub(crate) fn hosts(&self, lab: &[Host]) -> Vec<Host> {
-        let mut lab = lab.iter();
+        let (mut lab, placement) = (lab.iter(), self.placement());
+        let region = |region: &usize| (REGION.to_owned(), self.regions[*region].name.clone());
         let hosts = self
             .nodes
             .iter()
@@ -370,6 +371,9 @@ impl Scenario {
                         .described()
                         .and_then(|system| system.local_port(at))
                         .or(host.service_port),
+                    vars: (host.vars.clone().into_iter())
+                        .chain(placement.nodes.get(at).map(region))
+                        .collect(),
                     ..host.clone()
                 }),
                 Control::Shell(host) | Control::Endpoint(host) => Some((**host).clone()),

@@ -62,20 +62,10 @@ impl Scenario {
                 true => "nothing".to_owned(),
                 false => offered.join(", "),
             };
-            let is_chosen = self.system.kind() == SystemName::MultiLeader;
-            return Err(
-                if is_chosen && self.system.kind().operations().contains(f) {
-                    format!(
-                        "the workload {workload} asks for {f}, which {system} with conflict = \"lww\" \
-                     does not do, as it would lose some; write conflict = \"merge\" in [{system}]"
-                    )
-                } else {
-                    format!(
-                        "the workload {workload} asks for {f}, which {system} does not do; it does \
-                     {offered}{remedy}"
-                    )
-                },
-            );
+            return Err(format!(
+                "the workload {workload} asks for {f}, which {system} does not do; it does \
+                 {offered}{remedy}"
+            ));
         }
         // The same word as that of counters, and more to answer.
         let unordered = matches!(
@@ -93,6 +83,7 @@ impl Scenario {
         self.load.validate()?;
         self.validate_beside()?;
         self.validate_roles()?;
+        self.validate_regions()?;
         self.validate_faults()?;
         if self.lab_disks && !self.uses_lab() {
             return Err("lab.disks is for a lab on this machine; remove it, or the hosts".into());

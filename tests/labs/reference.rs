@@ -22,3 +22,41 @@ fn a_deliberate_bug_is_found_on_hosts_and_not_without_it() {
     has(&said, &["quorum-off-by-one"]);
     has(&place.run(0, "check latest"), &["2 runs, 2 as expected"]);
 }
+
+#[test]
+fn a_region_is_far_away_and_is_cut_off_with_its_clients() {
+    let place = Place::new("regions");
+    let page = include_str!("../../docs/regions.md");
+    let trial = page.split("```").nth(1).unwrap().trim_start_matches("toml");
+    // A further delay must work beside the regions. It also brings the agent, which then proves the partition.
+    let slow = "[[fault]]\nkind = 'slow'\ntarget = 'us'\nfrom = 'asia'\nup-to-ms = 20\nat = '8s'\nfor = '1s'";
+    place.file("t.toml", &format!("purpose = 'comparison'{trial}{slow}"));
+    run(&place, "run t.toml");
+    let verdict = std::fs::read(place.0.join("runs/latest/verdict.json")).unwrap();
+    let figures = &serde_json::from_slice::<serde_json::Value>(&verdict).unwrap()["figures"];
+    // No write can commit before the nearest other region has answered, however fast the machine is.
+    assert!(figures["availability"]["write_p50_us"].as_u64() >= Some(40_000));
+    let [majority, minority] = [0, 1].map(|side| &figures["sides"]["writes"][side]);
+    assert!(majority[0].as_u64() > Some(0), "{majority}");
+    assert!(minority[0] == 0 && minority[1] != 0, "{minority}");
+}
+
+#[test]
+fn last_write_wins_loses_the_increments_that_merging_keeps() {
+    let place = Place::new("modes-counters");
+    let said = run(&place, "run multi-leader --modes lww,merge --skip kill");
+    let rows = Vec::from_iter(
+        said.lines()
+            .filter(|line| line.contains("node partitioned")),
+    );
+    assert_eq!(
+        Vec::from_iter(rows.iter().map(|row| row.matches("✓ 0").count() == 2)),
+        [false, true],
+        "{said}"
+    );
+    let page = std::fs::read_to_string(place.0.join("runs/latest/report.html")).unwrap();
+    has(
+        &page,
+        &["on counters", "Anomalies of lww", "latency of merge"],
+    );
+}

@@ -195,7 +195,6 @@ fn a_workload_that_a_mode_cannot_run_is_refused() {
             "queue",
             "asks for enqueue, which leaderless does not do",
         ),
-        ("multi-leader", "counter", "write conflict = \"merge\""),
         ("leaderless", "monotonic", "the value that it made"),
         ("redis", "bank", "asks for transfer"),
     ] {

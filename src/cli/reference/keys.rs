@@ -18,6 +18,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     (TRIAL, "FaultTable", "`[[fault]]`"),
     (TRIAL, "Round", "Round"),
     (TRIAL, "Lab", "`[lab]`"),
+    (TRIAL, "Region", "`[[region]]`"),
     (TRIAL, "Label", "`[label]`"),
     (TRIAL, "Variant", "Variant"),
     (TRIAL, "Host", "`[[host]]`"),

@@ -18,6 +18,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+#[cfg(target_os = "linux")]
+pub(super) use self::host::delay::DelayHere;
 use super::footprint::HOME;
 use super::remote::{Command, Exit, RemoteError};
 use super::{DbError, Node};
@@ -76,9 +78,12 @@ pub(crate) struct Freeze {
 }
 
 /// Holds back the frames that a device receives, and sends them back through it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Delay {
     pub device: String,
+    pub at_least: Duration,
+    /// The longest random delay that is added to that.
     pub up_to: Duration,
     pub again_percent: u64,
     pub overtake_percent: u64,

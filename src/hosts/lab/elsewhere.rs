@@ -13,6 +13,14 @@ pub struct LabArgs {
     words: Vec<String>,
 }
 
+pub(crate) struct Distances;
+
+impl Distances {
+    pub(crate) fn lay(ways: &[(usize, usize, std::time::Duration)]) -> Result<Self, LabError> {
+        ways.first().map_or(Ok(Self), |_| needs_linux())
+    }
+}
+
 fn needs_linux<T>() -> Result<T, LabError> {
     let remedy = "it needs Linux; use `schism sim`, or name Linux hosts in an inventory";
     Err(LabError::step("make a lab", remedy))

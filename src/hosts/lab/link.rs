@@ -19,6 +19,11 @@ pub(super) fn address(node: usize) -> String {
     format!("10.77.0.{node}")
 }
 
+/// A node's hardware address.
+pub(super) fn hardware(node: usize) -> String {
+    format!("02:73:63:68:00:{node:02x}")
+}
+
 /// Makes the bridge and gives the control host its address.
 pub(super) fn make_bridge() -> Result<(), LabError> {
     batch(&format!(
@@ -52,7 +57,7 @@ pub(super) fn try_firewall() -> Result<(), LabError> {
 /// is told the address: an ARP request from while the node was off would fail its next connection.
 pub(super) fn connect(nodes: &[(usize, Pid)]) -> Result<(), LabError> {
     let lines = nodes.iter().map(|(node, pid)| {
-        let hardware = format!("02:73:63:68:00:{node:02x}");
+        let hardware = hardware(*node);
         format!(
             "link add v{node} type veth peer name eth0 address {hardware} netns {}\n\
              link set v{node} master {BRIDGE} up\n\
@@ -88,18 +93,24 @@ pub(super) fn configure_node(ip: &Path, node: usize) -> Result<(), LabError> {
     let address = address(node);
     batch_by(
         ip,
+        "-batch",
         &format!("link set lo up\naddr add {address}/24 dev eth0\nlink set eth0 up\n"),
     )
 }
 
-fn batch(lines: &str) -> Result<(), LabError> {
-    batch_by(&tool("ip", "iproute2")?, lines)
+pub(super) fn batch(lines: &str) -> Result<(), LabError> {
+    batch_by(&tool("ip", "iproute2")?, "-batch", lines)
 }
 
-fn batch_by(ip: &Path, lines: &str) -> Result<(), LabError> {
-    let failed = |cause: String| LabError::step("set up the lab's network with ip", cause);
-    let mut child = Command::new(ip)
-        .args(["-batch", "-"])
+pub(super) fn rules(lines: &str) -> Result<(), LabError> {
+    batch_by(&tool("nft", "nftables")?, "-f", lines)
+}
+
+fn batch_by(program: &Path, flag: &str, lines: &str) -> Result<(), LabError> {
+    let name = program.file_name().unwrap_or_default().display();
+    let failed = |cause| LabError::step(format!("set up the lab's network with {name}"), cause);
+    let mut child = Command::new(program)
+        .args([flag, "-"])
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

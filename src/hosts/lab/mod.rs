@@ -31,6 +31,8 @@ pub mod command;
 #[cfg(target_os = "linux")]
 pub(super) mod disk;
 #[cfg(target_os = "linux")]
+mod distance;
+#[cfg(target_os = "linux")]
 mod idmap;
 #[cfg(target_os = "linux")]
 mod keeper;
@@ -53,7 +55,11 @@ pub(crate) mod tools;
 mod union;
 
 #[cfg(not(target_os = "linux"))]
+pub(crate) use command::Distances;
+#[cfg(not(target_os = "linux"))]
 pub use command::enter;
+#[cfg(target_os = "linux")]
+pub(crate) use distance::Distances;
 #[cfg(target_os = "linux")]
 pub(crate) use link::route;
 pub(crate) use tools::find_tool;

@@ -262,6 +262,7 @@ impl Injection for Delay {
     async fn inject(&self, site: &Site<'_>) -> Proof {
         let job = agent::Job::Delay(agent::Delay {
             device: HELD.to_owned(),
+            at_least: Duration::ZERO,
             up_to: Duration::from_millis(self.up_to_ms),
             again_percent: self.again_percent,
             overtake_percent: self.overtake_percent,

@@ -327,6 +327,7 @@ impl Scheduler {
         let (stepped, mut state) = (shared.stepped.take(), board.state());
         let cut_off = state.cut_off();
         shared.directory.cut_off(&cut_off);
+        (shared.directory).cut_regions(|one, other| state.is_cut(one, other));
         if stepped.has_ordered {
             shared.directory.steering.event.set(true);
         }

@@ -77,6 +77,16 @@ impl State {
                 .sum::<usize>()
     }
 
+    /// Whether a partition lies between two nodes.
+    pub(super) fn is_cut(&self, one: usize, other: usize) -> bool {
+        let in_force = self
+            .faults
+            .values()
+            .filter(|live| live.stage < Stage::Undone);
+        let mut partitions = in_force.filter_map(|live| live.partition.as_ref());
+        partitions.any(|cut| !cut.grudge.connected(one, other))
+    }
+
     /// The nodes that run and cannot hear the larger side: those that are paused or partitioned.
     pub(super) fn cut_off(&self) -> Vec<usize> {
         let in_force = self

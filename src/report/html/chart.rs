@@ -73,6 +73,37 @@ pub(crate) fn over_time(
     page
 }
 
+/// A row of bars for each kind of event, on the time axis of [`over_time`]. Times are in nanoseconds.
+pub(super) fn events(label: &str, rows: &[(&str, Vec<u64>)], (from, to): (u64, u64)) -> Markup {
+    const PARTS: u64 = 120;
+    let mut bars = Markup::default();
+    for (row, (name, times)) in rows.iter().enumerate() {
+        let mut counts = std::collections::BTreeMap::<u64, f64>::new();
+        for time in times {
+            *counts
+                .entry(time.min(&to).saturating_sub(from) * PARTS / (to.saturating_sub(from) + 1))
+                .or_default() += 1.0;
+        }
+        let most = counts.values().copied().fold(1.0, f64::max);
+        let (base, width) = (30.0 * (row + 1) as f64, WIDE / PARTS as f64);
+        label_at(&mut bars, base, name);
+        for (part, count) in counts {
+            let high = (count / most * 24.0).max(2.0);
+            bars.add(
+                r#"<rect class="s-bad" x="{}" y="{}" width="{}" height="{}"/>"#,
+                &[&(LEFT + part as f64 * width), &(base - high), &width, &high],
+            );
+        }
+    }
+    let (mut page, high) = (Markup::default(), 30.0 * rows.len() as f64 + 8.0);
+    page.add(
+        r#"<div class="fig" tabindex="0" role="region" aria-label="{}"><svg class="chart"
+        role="img" width="1040" height="{}" viewBox="0 0 1040 {}" aria-label="{}">{}</svg></div>"#,
+        &[&label, &high, &high, &label, &bars],
+    );
+    page
+}
+
 fn label_at(page: &mut Markup, y: f64, text: &str) {
     page.add(
         r#"<text class="t3" text-anchor="end" x="{}" y="{}">{}</text>"#,

@@ -22,6 +22,7 @@ mod ledger;
 pub(crate) mod levels;
 mod markup;
 mod method;
+pub(crate) mod modes;
 mod overview;
 pub mod pages;
 mod pairs;

@@ -34,20 +34,18 @@ const CAMPAIGN: [(&str, Column); 6] = [
 ];
 
 /// The columns of a comparison of modes. The latencies are medians.
-const MODES: [(&str, Column); 6] = [
+pub(in crate::report) const MODES: [(&str, Column); 6] = [
     ("lost\nwrites", |verdict| match Losses::of(verdict) {
         Some(losses) => format!("✗ {}", thousands(losses.lost)),
         None if verdict.claim(Claim::NO_LOST_WRITES).is_some() => {
             cell(verdict, Claim::NO_LOST_WRITES, "0")
         }
-        None => other_claims(verdict),
+        None => {
+            counted(verdict, |all| all.lost_increments).unwrap_or_else(|| other_claims(verdict))
+        }
     }),
     ("lost in\nconflicts", |verdict| {
-        match verdict.section::<Sides>().and_then(|all| all.dropped) {
-            Some(0) => "✓ 0".into(),
-            Some(dropped) => format!("✗ {}", thousands(dropped.into())),
-            None => NOTHING.into(),
-        }
+        counted(verdict, |all| all.dropped).unwrap_or_else(|| NOTHING.into())
     }),
     ("stale\nreads", |verdict| {
         cell(
@@ -69,6 +67,30 @@ const MODES: [(&str, Column); 6] = [
     ("writable,\nmajority/\nminority", writable_sides),
 ];
 
+fn counted(verdict: &RunVerdict, figure: fn(Sides) -> Option<u32>) -> Option<String> {
+    let count = figure(verdict.section()?)?;
+    let sign = if count == 0 { "✓" } else { "✗" };
+    Some(format!("{sign} {}", thousands(count.into())))
+}
+
+/// Returns the title of a comparison of modes, or none if these runs are no such comparison.
+pub(in crate::report) fn comparison_title(verdicts: &[RunVerdict]) -> Option<String> {
+    let (run, sides) = (verdicts.iter()).find_map(|run| Some((run, run.section::<Sides>()?)))?;
+    let mut title = match run.environment.mode {
+        Some(_) => format!("The modes of {}", one_line(&describe::system(run))),
+        None => "The modes of the reference nodes".to_owned(),
+    };
+    title.extend(sides.lost_increments.map(|_| ", on counters"));
+    title.extend(match sides.round_trips[..] {
+        [] => None,
+        [least, .., most] if least < most => Some(format!(
+            ", in regions with round trips of {least} to {most} ms"
+        )),
+        [ms, ..] => Some(format!(", in regions with a round trip of {ms} ms")),
+    });
+    Some(title)
+}
+
 /// Returns the share of its writes that each side of a partition acknowledged. Without a partition, that is the share of the time.
 fn writable_sides(verdict: &RunVerdict) -> String {
     let Some(sides) = verdict.section::<Sides>().and_then(|all| all.writes) else {
@@ -85,10 +107,9 @@ fn writable_sides(verdict: &RunVerdict) -> String {
 /// is not as expected, and why runs are not valid or partial.
 pub(crate) fn campaign(verdicts: &[RunVerdict], width: usize, charset: Charset) -> String {
     let has = |column: &Column| verdicts.iter().any(|verdict| column(verdict) != NOTHING);
-    let compared = verdicts
-        .iter()
-        .find(|verdict| verdict.section::<Sides>().is_some());
+    let compared = comparison_title(verdicts);
     let columns = compared
+        .as_ref()
         .map_or(&CAMPAIGN[..], |_| &MODES[..])
         .iter()
         .filter(|(_, column)| has(column));
@@ -135,13 +156,7 @@ pub(crate) fn campaign(verdicts: &[RunVerdict], width: usize, charset: Charset) 
         }
     }
     let notes = String::from_iter(verdicts.iter().map(notes));
-    let title = compared.map(|run| match run.environment.mode {
-        Some(_) => format!("The modes of {}\n", one_line(&describe::system(run))),
-        None => format!(
-            "The modes of the reference nodes ({})\n",
-            run.environment.system
-        ),
-    });
+    let title = compared.map(|title| fold(&format!("{title}\n"), width));
     let text = format!(
         "{}{table}\n{}",
         title.unwrap_or_default(),

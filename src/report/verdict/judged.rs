@@ -106,7 +106,7 @@ impl RunVerdict {
         });
         verdict.add_section(layout);
         let compares = plan.purpose == crate::trial::scenario::Purpose::Comparison;
-        verdict.add_section(compares.then(|| sides::Sides::of(calls, &verdict.faults)));
+        verdict.add_section(compares.then(|| sides::Sides::of_run(plan, calls, &verdict.faults)));
         verdict.add_section(assumed::Assumed::of(plan));
         verdict.add_section(unsynced::Unsynced::of(calls, &verdict));
         verdict.add_section(remedy::Remedy::of(plan, calls, &verdict));

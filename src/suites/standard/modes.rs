@@ -6,10 +6,11 @@ use super::builder::Builder;
 use crate::nemesis::target::Target;
 use crate::suggest;
 use crate::suites::selection;
-use crate::systems::workload::{Properties, Suite};
+use crate::systems::reference;
+use crate::systems::workload::{Objects, Properties, Suite};
 use crate::trial::catalog::built_in;
 use crate::trial::claim::{Claim, Expected};
-use crate::trial::scenario::Purpose;
+use crate::trial::scenario::{Purpose, Subject};
 use crate::trial::{Label, Scenario};
 
 /// The word of `--modes` for every mode.
@@ -17,8 +18,11 @@ pub(crate) const ALL: &str = "all";
 /// The time after which an operator promotes a replica.
 const PROMOTE_AFTER: Duration = Duration::from_secs(2);
 
+/// The number of replicas of each key in the reference modes with quorums.
+const REPLICAS: u8 = 3;
+
 /// Returns the system in each of these modes, with the mode's label. Each has the mode's name as its own.
-pub(crate) fn chosen(base: &Scenario, names: &[String]) -> Result<Vec<(String, Scenario)>, String> {
+fn chosen(base: &Scenario, names: &[String]) -> Result<Vec<(String, Scenario)>, String> {
     let mut all = Vec::new();
     for mode in base
         .system
@@ -29,6 +33,7 @@ pub(crate) fn chosen(base: &Scenario, names: &[String]) -> Result<Vec<(String, S
         crate::trial::check_name(&mode.name)?;
         let mut one = Scenario {
             name: mode.name.clone(),
+            regions: mode.regions.clone(),
             ..base.clone()
         };
         one.choose(mode.options.clone())
@@ -36,16 +41,17 @@ pub(crate) fn chosen(base: &Scenario, names: &[String]) -> Result<Vec<(String, S
         all.push((mode.label().to_owned(), one));
     }
     if base.system.described().is_none() {
-        let alike = selection::modes()
+        // A name can be that of any family, so that one table can have all three.
+        let offered = selection::modes()
             .into_iter()
-            .filter(|one| one.plan.system.kind() == base.system.kind());
-        let mut names = Vec::from_iter(alike.map(|trial| trial.mode));
+            .filter(|one| names != [ALL] || one.plan.system.kind() == base.system.kind());
+        let mut names = Vec::from_iter(offered.map(|trial| trial.mode));
         names.dedup();
-        all.extend(
-            names
-                .into_iter()
-                .filter_map(|name| Some((name.clone(), super::mode(&name, None)?))),
-        );
+        all.extend(names.into_iter().filter_map(|name| {
+            let mut one = super::mode(&name, None)?;
+            one.nodes.clone_from(&base.nodes);
+            Some((name, one))
+        }));
     }
     if all.is_empty() {
         return Err(format!(
@@ -70,26 +76,53 @@ pub(crate) fn chosen(base: &Scenario, names: &[String]) -> Result<Vec<(String, S
     named.collect()
 }
 
-/// Returns the trials of one mode. `speaks` has the operations that its client has in every mode.
-pub(crate) fn trials(
+/// Returns the trials that compare these modes. `speaks` has the operations of the system's client.
+pub(crate) fn comparison(
+    base: &Scenario,
+    names: &[String],
+    speaks: &[&str],
+) -> Result<Vec<Scenario>, String> {
+    let all = chosen(base, names)?;
+    let modes = || all.iter().map(|(_, one)| one);
+    let placed = modes().find(|one| !one.regions.is_empty()).unwrap_or(base);
+    // A register that keeps concurrent values has no single one to check. A counter shows conflicts in every mode.
+    let merges = modes().any(
+        |one| matches!(&one.system, Subject::Reference(mode) if reference::has_siblings(mode)),
+    );
+    let spoken = Suite::Standard
+        .workloads()
+        .find(|one| Properties::of(one).runs_with(speaks));
+    let trials = all.iter().map(|(label, one)| {
+        let mut one = Scenario {
+            regions: placed.regions.clone(),
+            ..one.clone()
+        };
+        // A node that is no replica of a counter holds only its own increments, which its final read would report as a loss.
+        if merges && modes().any(Scenario::is_sharded) {
+            one.resize(REPLICAS);
+        }
+        trials(label, &one, speaks, merges.then_some("counter").or(spoken))
+    });
+    Ok(trials.collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+/// Returns the trials of one mode.
+fn trials(
     label: &str,
     base: &Scenario,
     speaks: &[&str],
+    workload: Option<&str>,
 ) -> Result<Vec<Scenario>, String> {
     let builder = Builder::new(base, speaks, &[])?;
-    let mut workloads = Suite::Standard.workloads();
-    let workload = match base.system.described() {
-        Some(_) => workloads.find(|one| Properties::of(one).runs_with(speaks)),
-        // A reference mode names its workload, since one that merges values has no single value to read.
-        None => Some(&*base.load.workload),
+    let regions = base.nodes_by_region().into_iter().map(|(_, nodes)| nodes);
+    let regions = Vec::from_iter(regions.filter(|nodes| !nodes.is_empty()));
+    let (node, target) = match (base.system.has_leader(), regions.len()) {
+        (true, _) => ("leader", Target::Leader),
+        (false, 0 | 1) => ("node", Target::Random),
+        (false, _) => ("region", Target::Zones(regions)),
     };
     let trials = built_in("standard/modes").into_iter().map(|template| {
         let mut trial = builder.build(&template.plan, workload.expect("the builder has found one"));
-        let node = if base.system.has_leader() {
-            "leader"
-        } else {
-            "node"
-        };
         trial.name = format!("{}-{}", base.name, template.mode);
         trial.label = Some(Label {
             mode: label.to_owned(),
@@ -100,7 +133,7 @@ pub(crate) fn trials(
         for fault in &mut trial.faults {
             fault.promote_after = base.system.is_promoted().then_some(PROMOTE_AFTER);
             if !base.system.has_leader() {
-                fault.target = Some(Target::Random);
+                fault.target = Some(target.clone());
             }
         }
         // What a mode loses is the result, and fails nothing. A crash or an outage still does.
@@ -116,6 +149,12 @@ pub(crate) fn trials(
             trial
                 .expect
                 .extend(is_checked.then_some((claim, Expected::Any)));
+        }
+        if trial.load.objects() == Objects::Counters {
+            let claims = trial.claims().into_iter().chain([Claim::NO_STALE_READS]);
+            trial
+                .expect
+                .extend(claims.map(|claim| (claim, Expected::Any)));
         }
         trial.validate().map(|()| trial)
     });
@@ -140,9 +179,33 @@ mod tests {
                     Some(label),
                     "{name}"
                 );
-                let all = trials(label, one, &["read", "write"]).unwrap();
+                let all = trials(label, one, &["read", "write"], Some("register")).unwrap();
                 assert_eq!(all.len(), 2, "{name}");
             }
+        }
+    }
+
+    #[test]
+    fn all_modes_of_a_comparison_get_the_same_regions_and_workload() {
+        for (system, names, workload, regions) in [
+            ("cassandra", "quorum,local-quorum", "register", 3),
+            ("cassandra", "quorum,one", "register", 0),
+            ("lww", "async,lww,quorum", "register", 0),
+            ("lww", "async,lww,merge,quorum", "counter", 0),
+        ] {
+            let base = super::super::system(system.as_ref(), None)
+                .unwrap()
+                .unwrap();
+            let names = Vec::from_iter(names.split(',').map(String::from));
+            let all = comparison(&base, &names, &base.system.operations()).unwrap();
+            assert!(all.iter().all(|one| one.nodes == all[0].nodes));
+            let settings = all
+                .iter()
+                .map(|one| (&*one.load.workload, one.regions.len()));
+            assert_eq!(
+                Vec::from_iter(settings),
+                [(workload, regions)].repeat(names.len() * 2)
+            );
         }
     }
 

@@ -41,6 +41,7 @@ use crate::systems::error::{ErrorKind, OpError};
 use crate::systems::http::https;
 use crate::systems::notebook::Response;
 use crate::systems::operator::inspector::Inspector;
+use crate::systems::regions::travel;
 use crate::systems::routing::{Directory, RouteFeedback, Router, Routing};
 use crate::systems::workload::Properties;
 
@@ -405,6 +406,14 @@ impl Client for OwnClient {
             node = self.router.divert_write(node);
         }
         let (waiting, target) = (self.router.waits_at(node), proxy.unwrap_or(node));
+        // Only the proxy or the driver knows where its requests go.
+        let way = match proxy.is_some() || self.link.shared.options.client.chooses {
+            true => Duration::ZERO,
+            false => self.router.way(op.node.as_ref(), node),
+        };
+        let timeout = timeout.saturating_sub(way * 2);
+        request.clock_ms = self.directory.clock_ms(&self.router.name(node));
+        travel(way).await;
         let percent = self.directory.abandon_percent.get();
         let answer = match self
             .abandoner
@@ -414,6 +423,7 @@ impl Client for OwnClient {
             Some(answer) => answer,
             None => self.link.ask(target, &request, timeout).await,
         };
+        travel(way).await;
         drop(waiting);
         let shared = &self.link.shared;
         let (raw, chooses) = (self.link.raw_response(), shared.options.client.chooses);

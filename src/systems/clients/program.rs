@@ -560,6 +560,7 @@ impl Seat {
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
             is_final: request.is_final,
             must_lead: request.must_lead && request.only_reads() && node.is_some(),
+            clock_ms: request.clock_ms,
         });
         let (answer, mut answered) = oneshot::channel();
         {

@@ -65,6 +65,8 @@ pub(crate) struct Request {
     pub(crate) must_lead: bool,
     /// Whether a read must be one that no replica could serve, whatever a proxy does with it.
     pub(crate) proves_primary: bool,
+    /// The milliseconds by which a fault has put the clock of the client ahead.
+    pub(crate) clock_ms: i64,
     /// The token of the lock that is given back.
     pub(crate) token: Option<i64>,
     /// What an earlier part of the operation gave: a version, a receipt, or the id or the steps of a transaction.

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{SystemFile, Word};
+use crate::systems::regions::Region;
 
 /// A replication mode. Headlines name it, and `schism run --modes` compares the modes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -20,6 +21,9 @@ pub(crate) struct Mode {
     /// The options that select it. Give each mode all options in which the modes differ, also those with their default.
     #[serde(default)]
     pub options: BTreeMap<String, Word>,
+    /// The regions in which it is compared. All modes of a comparison get those of the first that has any.
+    #[serde(default, rename = "region", skip_serializing_if = "Vec::is_empty")]
+    pub regions: Vec<Region>,
 }
 
 impl Mode {

@@ -16,6 +16,7 @@ impl Clocks for Operator {
                 rate_percent,
                 strobe_ms,
             } = order;
+            self.directory.set_clock(&node.name, order);
             if order == ClockOrder::default() {
                 return agent::end(node, agent::CLOCK).await.map(drop);
             }

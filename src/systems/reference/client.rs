@@ -12,6 +12,7 @@ use super::{CLIENT_PORT, ClusterKind, Directory};
 use crate::hosts::Node;
 use crate::systems::client::{Client, Clientele, Connect, Reply};
 use crate::systems::http::{http, no_answer};
+use crate::systems::regions::travel;
 
 /// Opens clients.
 pub struct Clients {
@@ -68,7 +69,11 @@ impl Client for ReferenceClient {
             Ok(asked) => asked,
             Err(reply) => return reply,
         };
-        let answer = self.send(&asked, timeout).await;
+        travel(asked.way).await;
+        let answer = self
+            .send(&asked, timeout.saturating_sub(asked.way * 2))
+            .await;
+        travel(asked.way).await;
         self.session
             .conclude(&asked, answer.map_err(|error| no_answer(&error)))
     }

@@ -33,13 +33,6 @@ pub use super::routing::Directory;
 pub use client::{Clients, ReferenceClient};
 pub use simulated::{Ended, NETWORK, Simulated};
 
-/// The operations of clients in this mode, if they are not all that the system has.
-pub(crate) fn operations(mode: &Replication) -> Option<Vec<&'static str>> {
-    let last_wins =
-        matches!(mode, Replication::MultiLeader(mode) if mode.conflict == Conflict::Lww);
-    last_wins.then(|| LAST_WINS.to_vec())
-}
-
 /// Whether a register keeps all concurrent values, so that a read may return several.
 pub(crate) fn has_siblings(mode: &Replication) -> bool {
     match mode {
@@ -123,8 +116,6 @@ const MERGED: &[&str] = &[
     "decrement",
     "generate",
 ];
-/// Those where of concurrent writes one wins: counters would lose increments.
-const LAST_WINS: &[&str] = &["read", "write", "add", "remove", "read-set", "generate"];
 pub(crate) const CLIENT_PORT: u16 = 7400;
 const PEER_PORT: u16 = 7401;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);

@@ -72,6 +72,8 @@ pub(super) struct Session {
 /// A request and the node that it goes to.
 pub(super) struct Asked {
     pub(super) position: usize,
+    /// The time from the client to that node.
+    pub(super) way: std::time::Duration,
     pub(super) request: Request,
     /// What the workload gave the operation.
     argument: Value,
@@ -94,6 +96,7 @@ impl Session {
         };
         Ok(Asked {
             position,
+            way: self.router.way(op.node.as_ref(), position),
             argument: op.value.clone(),
             request: Request {
                 id,
@@ -170,6 +173,7 @@ mod tests {
             number: 1,
         };
         Asked {
+            way: std::time::Duration::ZERO,
             position: 0,
             request: Request::new(id, op),
             argument: Value::Nil,

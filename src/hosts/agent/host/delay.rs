@@ -2,20 +2,40 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use super::job::Running;
-use super::sys;
+use super::job::{Running, Stage};
+use super::{LIMIT, sys};
 use crate::hosts::agent::Delay;
 
 /// The delay is drawn anew this often. If each frame had its own, all would wait for the longest.
 const REDRAW: Duration = Duration::from_millis(20);
 /// The queue limit. Further frames are dropped, as a router would.
 const QUEUE: usize = 10_000;
+
+/// A delay in a thread of this process. It lasts until it is dropped.
+pub(crate) struct DelayHere(Arc<Running>);
+
+impl DelayHere {
+    pub(crate) fn start(job: Delay) -> Result<Self, String> {
+        let delay = Self(Arc::new(Running::new(Duration::from_secs(u32::MAX.into()))));
+        let running = Arc::clone(&delay.0);
+        std::thread::spawn(move || running.finish(run(&job, &running)));
+        delay.0.reach(Stage::InForce, LIMIT).map(|_| delay)
+    }
+}
+
+impl Drop for DelayHere {
+    fn drop(&mut self) {
+        self.0.end();
+        drop(self.0.reach(Stage::Undone, LIMIT));
+    }
+}
 
 pub(super) fn run(job: &Delay, running: &Running) -> io::Result<()> {
     let socket = sys::packet_socket(&job.device)?;
@@ -42,7 +62,7 @@ pub(super) fn run(job: &Delay, running: &Running) -> io::Result<()> {
         };
         let (frame, now) = (&buffer[..length], Instant::now());
         if now >= redraw {
-            (delay, redraw) = (job.up_to.mul_f64(rng.random()), now + REDRAW);
+            (delay, redraw) = (job.at_least + job.up_to.mul_f64(rng.random()), now + REDRAW);
         }
         if !held.is_empty() && rng.random_range(0..100) < job.overtake_percent {
             reordered += u64::from(send(frame));

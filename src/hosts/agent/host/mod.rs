@@ -2,7 +2,7 @@
 
 mod clock;
 mod container;
-mod delay;
+pub(super) mod delay;
 mod disk;
 mod files;
 mod firewall;

@@ -94,9 +94,10 @@ impl Firewall for Agent<'_> {
         let all = others
             .iter()
             .map(|to| SocketAddr::new(to.address, self.probe_port(to)));
+        let is_near = self.is_in_lab() && !self.0.node.vars.contains_key(crate::hosts::REGION);
         self.ask(Order::Probe(
             all.collect(),
-            if self.is_in_lab() { wait / 10 } else { wait },
+            if is_near { wait / 10 } else { wait },
         ))
     }
 

@@ -49,6 +49,8 @@ pub(super) struct Invoke<'r> {
     pub is_final: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub must_lead: bool,
+    #[serde(skip_serializing_if = "crate::settings::is_default")]
+    pub clock_ms: i64,
 }
 
 /// A line from a program.
