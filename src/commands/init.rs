@@ -97,10 +97,7 @@ impl ClientKind {
         match self {
             Self::Python => &[
                 ("client.py", include_str!("init/client.py")),
-                (
-                    "schism.py",
-                    include_str!("../../examples/clients/schism.py"),
-                ),
+                ("schism.py", crate::systems::described::LIBRARY),
             ],
             Self::Go => &[
                 ("client.go", include_str!("init/client.go")),

@@ -64,6 +64,25 @@ pub(super) const ERRORS: &[(&str, bool)] = &[
 /// The variable of a container with each `host:port` by which its peers may name it.
 const ALIASES: &str = "aliases";
 
+/// The client library for Python.
+pub(crate) const LIBRARY: &str = include_str!("../../examples/clients/schism.py");
+
+/// Where Debian's packages put what a client program looks for.
+const DEBIAN: [(&str, &str); 4] = [
+    ("PATH", "usr/bin"),
+    ("PYTHONPATH", "usr/lib/python3/dist-packages"),
+    ("NODE_PATH", "usr/share/nodejs"),
+    ("CLASSPATH", "usr/share/java/*"),
+];
+
+impl Client {
+    fn add_path(&mut self, variable: &str, place: &Path) {
+        let all = self.environment.entry(variable.to_owned()).or_default();
+        let separator = if all.is_empty() { "" } else { ":" };
+        *all += &format!("{separator}{}", place.display());
+    }
+}
+
 /// How much of a deployed cluster's life a run covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tenure {
@@ -151,9 +170,23 @@ impl SystemFile {
     pub(crate) fn is_equipped(&self) -> bool {
         !self.directory.as_os_str().is_empty()
             && self.client.drivers.is_empty()
+            && !self.lacks_library()
             && self.extends.is_none()
             && self.shipped_program().is_none()
             && self.project_in_lab().len() >= self.services_in_lab().len()
+    }
+
+    /// Whether its client is a Python script that uses schism's library, and has no copy of it.
+    fn lacks_library(&self) -> bool {
+        let uses_it = |word: &String| {
+            Path::new(word).extension() == Some("py".as_ref())
+                && std::fs::read_to_string(self.directory.join(word))
+                    .is_ok_and(|script| script.contains("schism"))
+        };
+        let own = std::env::var_os("PYTHONPATH").unwrap_or_default();
+        let mut places = std::env::split_paths(&own).chain([self.directory.clone()]);
+        self.client.program.iter().any(uses_it)
+            && !places.any(|place| self.directory.join(place).join("schism.py").exists())
     }
 
     /// Whether its directory is where some machine unpacked a shipped database.
@@ -192,6 +225,17 @@ impl SystemFile {
         if !drivers.is_empty() {
             let layer = images.of_clients().provide(&drivers, progress)?;
             self.client.environment = drivers.environment(&layer);
+            let libraries = format!("usr/lib/{}-linux-gnu", std::env::consts::ARCH);
+            let of_debian = DEBIAN.into_iter().chain([("LD_LIBRARY_PATH", &*libraries)]);
+            for (variable, place) in of_debian.filter(|_| !drivers.packages.is_empty()) {
+                self.client.add_path(variable, &layer.files.join(place));
+            }
+        }
+        if self.lacks_library() {
+            let name = format!("library-{}", hex::encode(&Sha256::digest(LIBRARY)[..8]));
+            let write = |place: &Path| std::fs::write(place.join("schism.py"), LIBRARY);
+            self.client
+                .add_path("PYTHONPATH", &images.keep(&name, write)?);
         }
         if let Some(base) = self
             .extends

@@ -110,7 +110,10 @@ pub(crate) async fn probe(
                     probe.say(Mark::Open, "at the nodes with the data:");
                     probe.run(network).await
                 }
-                (None, _) => probe.run(network).await,
+                (None, _) => {
+                    probe.run(network).await?;
+                    setting.try_without_relays(probe).await
+                }
             }
         },
     )
@@ -229,6 +232,30 @@ struct Setting<'a> {
 }
 
 impl<'a> Setting<'a> {
+    /// Says so if a client that could not write can do that without the relays.
+    async fn try_without_relays(&self, failed: &Probe<'_>) -> Result<(), DbError> {
+        if failed.relays.is_empty() || !failed.cannot_write {
+            return Ok(());
+        }
+        let direct = Setting {
+            is_direct: true,
+            report: &|_, _| {},
+            speaks: self.speaks.clone(),
+            ..*self
+        };
+        let group = (failed.nodes.iter()).map(|node| (node.clone(), self.options.target(node)));
+        let mut again = direct
+            .probe(group.collect(), failed.positions.clone())
+            .await?;
+        again.leader = failed.leader;
+        if again.values().await {
+            let text = "that write fails only through the relay that probe puts before each node; runs have none, so add --direct";
+            failed.say(Mark::Open, text);
+        }
+        again.end().await;
+        Ok(())
+    }
+
     /// A client that knows only these nodes. `positions` are theirs in the cluster.
     async fn probe(
         &self,
@@ -288,6 +315,7 @@ impl<'a> Setting<'a> {
             shared,
             speaks: self.speaks.clone(),
             leader: 0,
+            cannot_write: false,
             needs_contact: self.options.needs_contact(),
             reads_only_leader: self.options.followers_refuse_reads(),
             numbers: Cell::new(0),
@@ -350,6 +378,7 @@ struct Probe<'a> {
     speaks: Vec<&'static str>,
     link: Link,
     leader: usize,
+    cannot_write: bool,
     needs_contact: bool,
     reads_only_leader: bool,
     /// For new keys and clients.

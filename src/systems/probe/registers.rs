@@ -51,6 +51,7 @@ impl Probe<'_> {
                 Mark::Wrong,
                 format!("a write at {name}: {}", said(&written)),
             );
+            self.cannot_write = true;
             return false;
         }
         let mut slow = Duration::MAX;

@@ -1,11 +1,32 @@
 //! The steps of the system file.
 
+use std::time::{Duration, Instant};
+
 use super::{Mark, Probe};
 use crate::hosts::{Db, DbError, Leaders, Node};
 use crate::systems::description::{Step, Steps};
 use crate::systems::layout::Layout;
 
+/// A step `leads` that takes longer can overload the machine.
+const COSTLY: Duration = Duration::from_millis(200);
+
 impl Probe<'_> {
+    async fn warn_of_costly_leads(&self) -> Result<(), DbError> {
+        let mut least = Duration::MAX;
+        for _ in 0..3 {
+            let begun = Instant::now();
+            self.operator.leader(&self.nodes).await?;
+            least = least.min(begun.elapsed());
+        }
+        if least > COSTLY {
+            let text = format!(
+                "the step leads takes {least:.0?}, and a run repeats it on every node; if that is CPU time, it slows the servers, so use a cheaper command or an HTTP request"
+            );
+            self.say(Mark::Open, text);
+        }
+        Ok(())
+    }
+
     /// Tries the steps that change nothing, and names the others.
     pub(super) async fn steps(&mut self, nodes: &[Node], layout: &Layout) -> Result<(), DbError> {
         let (options, operator) = (self.shared.options.clone(), self.operator);
@@ -36,6 +57,7 @@ impl Probe<'_> {
                 self.leader = leader;
                 let name = self.name(leader);
                 self.say(Mark::Fine, format!("{name} says that it leads"));
+                self.warn_of_costly_leads().await?;
             }
         }
         match operator.version() {

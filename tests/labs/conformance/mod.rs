@@ -12,10 +12,6 @@ fn store(name: &str, system: &str) -> Place {
     place.file("system.toml", system);
     place.file("store.py", include_str!("store.py"));
     place.file("client.py", include_str!("client.py"));
-    place.file(
-        "schism.py",
-        include_str!("../../../examples/clients/schism.py"),
-    );
     place
 }
 
@@ -116,12 +112,9 @@ fn a_silent_node_does_not_keep_clients_from_the_others() {
         "conform-control",
         &format!("equals = true\n{}", SYSTEM.replace("leads =", "# ")),
     );
-    let table: toml::Table = include_str!("../../../trials/databases/no-leader.toml")
-        .parse()
-        .unwrap();
+    let load = "workload = 'mixed', clients = 12, rate = 100, time = '20s', timeout = '2s', clients-ask = 'random'";
     place.file("t.toml", &format!(
-        "name = 't'\nsystem = 'system.toml'\nlab.nodes = 3\nload = {}\nfault = [{{ kind = 'pause', target = ['n3'], at = '1s', for = '18s' }}]",
-        table["load"]
+        "name = 't'\nsystem = 'system.toml'\nlab.nodes = 3\nload = {{ {load} }}\nfault = [{{ kind = 'pause', target = ['n3'], at = '1s', for = '18s' }}]"
     ));
     schism(&place, 0, "run t.toml");
     let figures = &json(&place, "runs/latest/verdict.json")["figures"]["availability"];
@@ -178,4 +171,21 @@ fn a_refused_cas_that_the_client_acknowledges_accuses_no_server() {
             &["holds 7. It changed nothing."],
         );
     }
+}
+
+#[test]
+fn probe_names_its_relay_and_a_costly_step() {
+    let place = store(
+        "conform-relay",
+        &SYSTEM.replace("leads = \"", "leads = \"sleep 0.3; "),
+    );
+    let client = include_str!("client.py").replace(
+        "        self.node, self.run = node, run\n",
+        "        self.node, self.run = node, run\n        assert node.port == 7000\n",
+    );
+    place.file("client.py", &client);
+    has(
+        &schism(&place, 1, "probe system.toml --quick"),
+        &["fails only through the relay", "the step leads takes"],
+    );
 }
