@@ -62,7 +62,6 @@ track-record: ## Measure again which bugs schism finds (many hours)
 	@scripts/setup tests
 	cd track-record/power/stores/walstore && CGO_ENABLED=0 go test -parallel 4
 	$(RELEASE)
-	scripts/measure-databases
 	scripts/bench-power
 	scripts/bench-groups
 	scripts/bench-bugs
