@@ -157,7 +157,7 @@ fn modes_without_one_leader_run_every_workload_that_they_offer() {
             }
         }
         assert!(offered.contains(&"convergence") && offered.contains(&"unique-ids"));
-        assert_eq!(offered.contains(&"counter"), name != "last-wins");
+        assert!(offered.contains(&"counter"), "{name}");
     }
 }
 
