@@ -400,9 +400,12 @@ mod tests {
     }
 
     #[test]
-    fn every_database_has_a_remedy_and_an_unread_setting_gets_none() {
+    fn a_database_that_may_lose_writes_has_a_remedy_and_an_unread_setting_gets_none() {
         for database in all() {
-            assert!(!database.remedies().is_empty(), "{}", database.name);
+            // A loss with a remedy counts as permitted, and is told last. No readable setting of these permits one.
+            let never_loses = ["etcd", "zookeeper"].contains(&database.name);
+            let name = &database.name;
+            assert_eq!(database.remedies().is_empty(), never_loses, "{name}");
             for remedy in database.remedies() {
                 assert_eq!(
                     remedy.advice(&BTreeMap::new(), None).is_some(),
