@@ -69,3 +69,8 @@ fn workers_that_stay_with_a_deposed_primary_stall() {
         .contains("stalled")
     );
 }
+
+#[test]
+fn the_address_of_the_primary_follows_a_failover() {
+    run("pq", "--only deposed-leader", 0, &["0 lost"]);
+}

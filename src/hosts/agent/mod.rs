@@ -41,6 +41,11 @@ pub(crate) enum Job {
     Watch(Watch),
     Delay(Delay),
     Hold(Hold),
+    /// Forwards TCP connections, and closes them when it ends.
+    Forward {
+        from: std::net::SocketAddr,
+        to: std::net::SocketAddr,
+    },
     /// Notes when these logs grow. Its effect is the [`Sizes`] of each, as JSON.
     Growth(Vec<String>),
     /// Offsets the clocks of the node's processes.

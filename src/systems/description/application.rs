@@ -13,6 +13,14 @@ impl SystemFile {
         })
     }
 
+    /// Whether its workers get one address that follows the primary.
+    pub(crate) fn has_primary_address(&self) -> bool {
+        self.deploy
+            && self.steps.leads.is_some()
+            && (self.extends.is_some() || self.is_on_recognized())
+            && self.workers().next().is_some()
+    }
+
     /// Whether `add` only submits a job.
     pub(crate) fn has_late_effects(&self) -> bool {
         self.client

@@ -194,6 +194,7 @@ impl Operator {
             if stage.role == self.stage().role {
                 self.find_shards(&members).await?;
                 self.announce_leaders(nodes, limit).await?;
+                stage.offer_primary(nodes).await?;
             } else if steps.leads.is_some() {
                 stage.await_leader(&members, limit).await?;
             }

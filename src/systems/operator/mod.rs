@@ -14,6 +14,7 @@ mod logs;
 mod members;
 mod outputs;
 mod pace;
+mod primary;
 mod procedures;
 mod processes;
 mod second_start;
@@ -476,6 +477,7 @@ impl Db for Operator {
             self.prepare_load(nodes, limit).await?;
             self.save_outputs(&nodes[0]).await?;
             self.watch(nodes);
+            self.follow_primary(nodes);
             self.write_first().await;
             if self.directory.large_kb.get() > 0 {
                 let large = Arc::clone(&self.shared).write_large(Arc::clone(&self.directory));

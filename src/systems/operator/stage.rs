@@ -380,9 +380,16 @@ impl Stage {
                     .chain(url.map(|url| ("DB_URL".to_owned(), url))),
             )
         });
+        let primary = self.forwards(node).then(|| {
+            let address = super::primary::PRIMARY.to_string();
+            let url = self.shared.options.driver_url(&address);
+            let url = url.map(|url| ("DB_PRIMARY_URL".to_owned(), url));
+            url.into_iter().chain([("DB_PRIMARY".to_owned(), address)])
+        });
         let set = variables
             .chain(groups)
             .chain(for_drivers)
+            .chain(primary.into_iter().flatten())
             .chain(held(&self.outputs).at(&node.name))
             .chain(own);
         set.collect()

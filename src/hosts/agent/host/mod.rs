@@ -6,6 +6,7 @@ pub(super) mod delay;
 mod disk;
 mod files;
 mod firewall;
+mod forward;
 mod growth;
 mod hold;
 mod job;
@@ -233,6 +234,9 @@ impl Server {
             Job::Watch(job) => thread::spawn(move || running.finish(watch::run(&job, &running))),
             Job::Delay(job) => thread::spawn(move || running.finish(delay::run(&job, &running))),
             Job::Hold(job) => thread::spawn(move || running.finish(hold::run(&job, &running))),
+            Job::Forward { from, to } => {
+                thread::spawn(move || running.finish(forward::run(from, to, &running)))
+            }
             Job::Growth(files) => {
                 thread::spawn(move || running.finish(growth::run(&files, &running)))
             }

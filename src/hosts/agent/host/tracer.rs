@@ -309,7 +309,7 @@ impl Tracer {
                 self.syncs = 0;
                 find
             }
-            Job::Watch(_) | Job::Delay(_) | Job::Hold(_) | Job::Growth(_) => {
+            Job::Watch(_) | Job::Delay(_) | Job::Hold(_) | Job::Growth(_) | Job::Forward { .. } => {
                 unreachable!("these jobs have threads of their own")
             }
         };
