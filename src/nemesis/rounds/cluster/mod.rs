@@ -180,6 +180,8 @@ impl<'a, B: Backend> Cluster<'a, B> {
     pub(super) async fn within(&self, limit: Duration, holds: impl Fn(&State) -> bool) -> bool {
         let end = self.now() + limit;
         let is_over = |state: &mut State| {
+            // A condition may read a counter of the clients, whose change wakes no task. So this sets an alarm for the next look.
+            state.is_past(state.now + crate::nemesis::backend::POLL);
             holds(state) || state.is_past(end) || self.shared.has_lost_node.get()
         };
         self.board.during_load(is_over).await && holds(&self.board.state())
