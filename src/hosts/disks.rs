@@ -99,17 +99,21 @@ pub(crate) async fn fetch(
         .lines()
     {
         let to = file(directory, &node.name, name);
-        let plain = NamedTempFile::new().map_err(unusable(&to))?;
+        let copy = NamedTempFile::new().map_err(unusable(&to))?;
         node.remote
-            .download(&format!("{PLACE}/{name}"), plain.path())
+            .download(&format!("{PLACE}/{name}"), copy.path())
             .await?;
-        if !with_secrets && secrets::are_in_bytes(&fs::read(&plain).map_err(unusable(&to))?) {
+        let mut plain = Vec::new();
+        if !with_secrets {
+            unpack(copy.path(), &mut plain).map_err(unusable(&to))?;
+        }
+        if secrets::are_in_bytes(&plain) {
             return Err(unusable(&to)(io::Error::other(format!(
                 "the disks have a secret; {ON_REQUEST}"
             ))));
         }
         let made = fs::create_dir_all(directory.join(DISKS).join(&*node.name));
-        made.and_then(|()| zstd::stream::copy_encode(File::open(&plain)?, File::create(&to)?, 1))
+        made.and_then(|()| io::copy(&mut File::open(&copy)?, &mut File::create(&to)?))
             .map_err(unusable(&to))?;
     }
     Ok(())

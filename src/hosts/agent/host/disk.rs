@@ -1,4 +1,4 @@
-//! `schism agent disk VERB`: copies the data of a lab's host into a sparse archive, and puts such a copy back.
+//! `schism agent disk VERB`: copies the data of a lab's host into a compressed archive, and puts such a copy back.
 //!
 //! A copy has only what was written on the host. Of the files that schism placed there it has just a list, since the set-up of a new
 //! lab brings them again.
@@ -9,7 +9,7 @@ use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,8 @@ use crate::hosts::footprint::HOME;
 const DATA: &str = "/var/lib";
 /// The member of a copy that lists what it leaves out.
 const LIST: &str = "schism/left-out.json";
+/// A copy delays the restart of its node, and most of it is often a preallocated log of zeros. So the fastest compression is enough.
+const LEVEL: i32 = -5;
 
 type Entries = Vec<(PathBuf, Metadata)>;
 
@@ -143,16 +145,18 @@ pub(super) fn copy(name: &str, is_still: bool) -> io::Result<()> {
     let paths = written.iter().map(|(path, _)| path).chain([&list]);
     let names = Vec::from_iter(paths.filter_map(|path| path.strip_prefix(DATA).ok()));
     let archive = NamedTempFile::new_in(PLACE)?;
+    let mut compressed = zstd::Encoder::new(archive.as_file(), LEVEL)?;
     match is_still {
-        true => pack_still(&names, archive.as_file())?,
-        false => pack_changing(&names, archive.path())?,
+        true => pack_still(&names, &mut compressed)?,
+        false => pack_changing(&names, &mut compressed)?,
     }
+    compressed.finish()?;
     archive.persist(Path::new(PLACE).join(name))?;
     Ok(())
 }
 
-fn pack_still(names: &[&Path], to: &File) -> io::Result<()> {
-    let mut archive = tar::Builder::new(io::BufWriter::new(to));
+fn pack_still(names: &[&Path], to: &mut impl Write) -> io::Result<()> {
+    let mut archive = tar::Builder::new(to);
     archive.follow_symlinks(false);
     for name in names {
         match archive.append_path_with_name(Path::new(DATA).join(name), name) {
@@ -160,21 +164,24 @@ fn pack_still(names: &[&Path], to: &File) -> io::Result<()> {
             done => done?,
         }
     }
-    archive.into_inner()?.flush()
+    archive.finish()
 }
 
 /// Only the program `tar` copes with files that change meanwhile. It then exits with status 1.
-fn pack_changing(names: &[&Path], to: &Path) -> io::Result<()> {
+fn pack_changing(names: &[&Path], to: &mut impl Write) -> io::Result<()> {
     let mut list = NamedTempFile::new()?;
     for name in names {
         list.write_all(&[name.as_os_str().as_encoded_bytes(), b"\0"].concat())?;
     }
-    let status = Command::new("tar")
-        .args(["-cS", "--numeric-owner", "--ignore-failed-read"])
-        .args(["--no-recursion", "--null", "-T"])
-        .args([list.path(), "-f".as_ref(), to])
+    let mut tar = Command::new("tar")
+        .args(["-cS", "-b128", "--numeric-owner", "--ignore-failed-read"])
+        .args(["--no-recursion", "--null", "-f-", "-T"])
+        .arg(list.path())
         .current_dir(DATA)
-        .status()?;
+        .stdout(Stdio::piped())
+        .spawn()?;
+    let copied = io::copy(&mut tar.stdout.take().expect("it is piped"), to);
+    let status = copied.and(tar.wait())?;
     match status.code() {
         Some(0 | 1) => Ok(()),
         _ => Err(io::Error::other(format!("tar ended with {status}"))),
