@@ -202,6 +202,7 @@ fn prepare(
     } else {
         UnshareFlags::NEWNET
     };
+    own_socket_table();
     sys::unshare(own).map_err(|e| LabError::refused("enter the node's own namespaces", e))?;
     report
         .write_all(b".")
@@ -212,6 +213,7 @@ fn prepare(
     become_root()?;
     no_ipv6();
     cap_backoff();
+    usual_backlogs();
     link::configure_node(&blueprint.ip, node)?;
     if !blueprint.ids.user_namespace {
         drop_capabilities()?;
@@ -476,6 +478,25 @@ fn no_ipv6() {
         if let Err(error) = fs::write(&file, "1") {
             tracing::debug!("left {file} alone: {error}");
         }
+    }
+}
+
+/// Gives the next network namespace a small table of sockets of its own, on Linux 6.1 and later. Otherwise each read of
+/// `/proc/net/tcp` walks the table of the whole machine, which takes milliseconds.
+fn own_socket_table() {
+    drop(fs::write(
+        "/proc/sys/net/ipv4/tcp_child_ehash_entries",
+        "4096",
+    ));
+}
+
+/// The kernel derives these limits from the size of that table, so they get the values of a host with 8 GB.
+fn usual_backlogs() {
+    for (name, value) in [
+        ("tcp_max_syn_backlog", "512"),
+        ("tcp_max_tw_buckets", "32768"),
+    ] {
+        drop(fs::write(format!("/proc/sys/net/ipv4/{name}"), value));
     }
 }
 
