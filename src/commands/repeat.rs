@@ -19,7 +19,7 @@ use crate::systems::clients::left::{LEFT, UNFINISHED};
 use crate::trial::Scenario;
 
 pub(super) struct Repeater<'c> {
-    runner: Runner<'c>,
+    pub runner: Runner<'c>,
     console: &'c Console,
     scratch: PathBuf,
     progress: Mode,

@@ -246,6 +246,7 @@ fn run_campaign(
     let share =
         Some(left.max(least).min(job.budget.follow_up)).filter(|time| *time >= LEAST_FOLLOW_UP / 2);
     let follow_up = job.follow_up.or(share).unwrap_or_default();
+    let room = runner.room();
     drop(runner);
     if let earlier @ 1.. = verdict.runs.len() - done {
         let place = campaign.directory.display();
@@ -273,7 +274,7 @@ fn run_campaign(
         && let Err(refused) = super::follow::all(
             campaign,
             (&mut verdict.runs, &terms.known),
-            follow_up,
+            (follow_up, room),
             job,
             common,
             console,

@@ -126,11 +126,11 @@ fn cases(
     Ok(cases)
 }
 
-/// Follows all bugs at once, within this time.
+/// Follows all bugs at once, within this time and in as many labs as the campaign had `room` for.
 pub(super) fn all(
     campaign: &Campaign<'_>,
     (runs, known): (&mut [RunVerdict], &[String]),
-    time: Duration,
+    (time, room): (Duration, usize),
     job: &Job<'_>,
     common: &Common,
     console: &Console,
@@ -151,6 +151,7 @@ pub(super) fn all(
         ));
     }
     let work = |repeater: &mut Repeater<'_>| {
+        repeater.runner.resume(room);
         for case in &mut cases {
             // The first finding of a lost write may be a stale read.
             let verdict = verdict_in(&case.place)?;

@@ -76,6 +76,11 @@ impl Capacity {
         self.most = self.most.map(|most| to.map_or(most, |to| to.min(most)));
     }
 
+    /// Begins with as many labs as an earlier runner found room for, unless the user chose.
+    pub(super) fn resume(&mut self, labs: usize) {
+        self.limit = self.most.map_or(self.limit, |most| labs.clamp(1, most));
+    }
+
     /// Whether another lab may start. Those that are `waiting` do not count while the machine has CPU time and memory to spare.
     pub(super) fn has_room(&self, running: usize, waiting: usize) -> bool {
         running

@@ -210,6 +210,16 @@ impl<'a> Runner<'a> {
         self.capacity.restrict(most);
     }
 
+    /// Returns how many labs it has found room for.
+    pub(crate) fn room(&self) -> usize {
+        self.capacity.limit()
+    }
+
+    /// Takes over the [room](Self::room) of an earlier runner. Finding it anew takes longer than a short follow-up has.
+    pub(crate) fn resume(&mut self, labs: usize) {
+        self.capacity.resume(labs);
+    }
+
     pub(crate) fn stop_for_safety(&mut self) {
         self.is_unsafe = true;
     }
