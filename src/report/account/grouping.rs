@@ -96,7 +96,10 @@ pub(in crate::report) fn bugs(verdict: &RunVerdict, calls: &Calls) -> Vec<Bug> {
             Shape::Lost { .. } => Some("lost write"),
             Shape::Uncommitted { .. } => Some("dirty read"),
             Shape::Stale { .. } => Some("stale read"),
-            Shape::Other(_) => None,
+            // A watch that goes back repeats events or delivers older ones, depending on where it began.
+            Shape::Other(_) => ["watch-duplicate", "watch-out-of-order"]
+                .contains(&&*incident.finding.anomaly)
+                .then_some("watch out of order"),
         };
         let own = Bug::of(
             incident.finding,

@@ -54,6 +54,8 @@ pub(crate) struct Account {
     values: Vec<String>,
     /// The nodes that gave its responses, or that crashed.
     accused: Vec<String>,
+    /// Whether data is lost, or has diverged.
+    pub harms_data: bool,
     pub is_crash: bool,
     /// What a node that crashed has logged about that.
     pub last_words: Option<String>,
@@ -260,6 +262,10 @@ impl Account {
             has_cause: sentences.is_some(),
             is_decided,
             cause: cause.as_ref().map(|cause| cause.kind),
+            harms_data: matches!(shape, Shape::Lost { .. })
+                || [Claim::NO_LOST_WRITES, Claim::CONVERGENCE]
+                    .iter()
+                    .any(|claim| finding.claim == *claim),
             is_crash: finding.claim == Claim::NO_CRASH,
             last_words: crashed(finding)
                 .and(fatal::gravest(&finding.quoted()))

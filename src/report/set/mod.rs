@@ -309,7 +309,7 @@ impl<'a> Set<'a> {
             (
                 found.word,
                 found.is_permitted(),
-                found.account.as_ref().map(|account| account.rank),
+                (found.account.as_ref()).map(|one| (!one.harms_data, !one.is_crash, one.rank)),
                 std::cmp::Reverse(found.trials.len()),
             )
         });
