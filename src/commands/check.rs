@@ -67,8 +67,9 @@ pub(crate) struct CheckArgs {
     /// What a read that returned nil found: no value, or a value that was not recorded.
     #[arg(long, default_value = "absent")]
     pub nil: Nil,
-    /// What a failed compare-and-set shows: nothing, unless its error begins with mismatch, or that
-    /// there was always another value. The latter implies --model cas-register.
+    /// What a failed compare-and-set proves. By default it proves that the register had another value
+    /// only if its error begins with the word mismatch. The value mismatch says that each failure
+    /// proves this, and implies --model cas-register.
     #[arg(long, default_value = "nothing")]
     pub failed_cas: FailedCas,
     /// What may be assumed of registers in transactions, whose writes have no visible order: that each

@@ -347,7 +347,12 @@ impl Shown {
     pub(super) fn size(&self) -> String {
         let (plan, operations) = (&self.plan, self.operations);
         match plan.random_rounds().map(|all| &all.round[..]) {
-            Some([round]) => return format!("1 round ({round})"),
+            Some([round]) if !round.notable().is_empty() => {
+                return format!(
+                    "1 round ({})",
+                    crate::nemesis::rounds::phrase(&round.notable())
+                );
+            }
             Some(all) => return many(all.len(), "round"),
             None => {}
         }

@@ -230,7 +230,7 @@ impl Played {
                 .map(|words| format!(" To test more, add {words}.")),
         );
         format!(
-            "{rounds} of {workloads} covered {covered} of {} pairs of ingredients.{advice}",
+            "{rounds} of {workloads} covered {covered} of {} combinations of faults, loads and procedures.{advice}",
             pairs.len()
         )
     }

@@ -77,7 +77,7 @@ fn detail(record: &FaultRecord) -> String {
         .flatten();
     let from = Vec::from_iter(from.filter_map(Value::as_str)).join(" ");
     match record.done.get("process").and_then(Value::as_str) {
-        Some(ALL) => " (all processes)".to_owned(),
+        Some(ALL) => String::new(),
         Some(process) => format!(" ({process})"),
         None if from.is_empty() => from,
         None => format!(" from {from}"),

@@ -174,7 +174,7 @@ fn a_correct_raft_store_holds_in_drawn_rounds() {
         &[],
         "--only rounds-1,rounds-2",
         0,
-        &["pairs of ingredients"],
+        &["combinations of faults"],
     );
 }
 

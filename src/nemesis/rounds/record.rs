@@ -134,11 +134,7 @@ impl fmt::Display for Coverage {
         }
         let (hit, all, rounds) = (self.hit.len(), self.points.len(), self.rounds);
         let plural = if rounds == 1 { "" } else { "s" };
-        write!(
-            f,
-            "{hit} of {all} crash points in {rounds} round{plural}, {} with a quorum through the victim",
-            self.through_victim
-        )
+        write!(f, "{hit} of {all} crash points in {rounds} round{plural}")
     }
 }
 

@@ -118,8 +118,20 @@ impl<'r> Faults<'r> {
         times.flatten().map(|ms| ms.saturating_mul(MS)).collect()
     }
 
+    /// Returns the start and the end of a fault, and says so if it hit the only leader.
     fn words(&self, window: &Window) -> (String, String) {
-        words(window, &self.nodes)
+        let (mut start, end) = words(window, &self.nodes);
+        let mut leaders = self
+            .leads
+            .iter()
+            .filter(|lead| (lead.from..=lead.to + JUST_AFTER).contains(&began(window)));
+        if let (Some(lead), None, [node]) = (leaders.next(), leaders.next(), &window.nodes[..])
+            && lead.node == *node
+            && let Some(rest) = start.strip_prefix(&format!("{node} "))
+        {
+            start = format!("{node}, the leader, {rest}");
+        }
+        (start, end)
     }
 
     /// The replication group that an operation went to. Other roles and shards cannot have its write.

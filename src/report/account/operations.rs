@@ -121,6 +121,8 @@ impl Operation {
             (Kind::Info | Kind::Invoke, ..) => {
                 format!("got {}, and never acknowledged it", self.what)
             }
+            _ if self.f == "renew" && self.is_write => "renewed the lease".to_owned(),
+            _ if self.f == "renew" => "answered that the lease had expired".to_owned(),
             _ if self.is_write && self.f != "drain" => format!("acknowledged {}", self.what),
             (_, Value::List(all), Some(element)) if all.contains(element) => {
                 format!("returned {element}")

@@ -184,11 +184,11 @@ pub(crate) fn draw(finding: &Finding, intervals: &[Interval], windows: &[Window]
     let height = TOP + rows.len() as f64 * ROW + 6.0;
     page.add(
         r#"<div class="fig" tabindex="0" role="region" aria-label="Picture of {}"><svg class="ce"
-        role="group" aria-label="{} operations as intervals; the text below says the same"
+        role="group" aria-label="{} as intervals; the text below says the same"
         width="{}" height="{}" viewBox="0 0 {} {}">"#,
         &[
             &finding.id,
-            &intervals.len(),
+            &crate::report::words::many(intervals.len(), "operation"),
             &right,
             &height,
             &right,

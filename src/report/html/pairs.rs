@@ -8,7 +8,7 @@ use crate::report::rounds::Played;
 pub(super) fn grid(played: &Played) -> Markup {
     let (mut page, pairs) = (Markup::default(), played.pairs());
     let [columns, rows] = [0, 1].map(|at| BTreeSet::from_iter(pairs.keys().map(|pair| pair[at])));
-    page.add(r#"<p>Each cell counts the rounds that had both ingredients. An empty one is not possible.</p><div class="tw" tabindex="0" role="region" aria-label="Table: Combinations"><table class="pairs"><thead><tr><td></td>"#, &[]);
+    page.add(r#"<p>Each cell counts the rounds that had the values of both its row and its column. An empty cell is a combination that cannot occur.</p><div class="tw" tabindex="0" role="region" aria-label="Table: Combinations"><table class="pairs"><thead><tr><td></td>"#, &[]);
     for column in &columns {
         page.add(
             r#"<th scope="col"><span>{}</span></th>"#,

@@ -43,7 +43,7 @@ fn bug(page: &mut Markup, number: usize, found: &Found) {
     let trial = trial.file_name().unwrap_or_default().to_string_lossy();
     page.add(
         r#"<section class="found" id="found{}"><h2>{}. {}{}</h2><p class="plain">{} {}</p>{}{}
-        <p class="note">It occurred in {}. The example is <a href="{}">{}</a>, and its fingerprint is <code>{}</code>.
+        <p class="note">It occurred in {}. The example is {}, and its fingerprint is <code>{}</code>.
         To see it again, run <code>schism run {}/{}</code> in the directory of these runs.</p></section>"#,
         &[
             &number,
@@ -55,7 +55,6 @@ fn bug(page: &mut Markup, number: usize, found: &Found) {
             &story.unwrap_or_default(),
             &proof.unwrap_or_default(),
             &found.trials.join(", "),
-            &link(verdict),
             &found.example(),
             &found.bug.fingerprint,
             &directory_of(&verdict.name, verdict.seed),
@@ -123,12 +122,9 @@ pub(crate) fn page(set: &Set<'_>) -> String {
             text(row.remark()),
         ]
     });
-    fold(
-        &mut page,
-        "trials",
-        "Trials",
-        &table("Trials", "Trial|Verdict|Finding|Result", rows),
-    );
+    let mut trials = table("Trials", "Trial|Verdict|Finding|Result", rows);
+    trials.add(r#"<p class="note">Each name leads to the report of its trial, as long as this file is in the directory of the runs.</p>"#, &[]);
+    fold(&mut page, "trials", "Trials", &trials);
     if let Some(played) = crate::report::rounds::Played::of_all(set.runs) {
         fold(
             &mut page,

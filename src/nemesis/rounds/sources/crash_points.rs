@@ -168,7 +168,7 @@ impl Source for CrashPoints<'_> {
             .filter(|_| self.has_asked_for_lag && !has_lagged)
         {
             progress.tally.untested = Some(format!(
-                "its victim did not miss {writes} writes in time, so it may have needed no snapshot"
+                "the partitioned node did not miss {writes} writes in time, so it may have needed no snapshot"
             ));
         }
         let coverage = &mut progress.tally.coverage;
