@@ -6,6 +6,7 @@ use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::account::responses::Responses;
 use super::causes::Causes;
 use super::verdict::{Finding, RunVerdict};
 use super::windows::is_fault;
@@ -84,11 +85,11 @@ impl Bug {
 }
 
 impl RunVerdict {
-    /// Sorts the findings into bugs, unless the verdict has them already.
-    pub(crate) fn note_bugs(&mut self, calls: &Calls) {
-        if !self.findings.is_empty() && self.section::<Bugs>().is_none() {
+    /// Sorts the findings into bugs.
+    pub(crate) fn note_bugs(&mut self, calls: &Calls, responses: &Responses) {
+        if !self.findings.is_empty() {
             self.add_section(Some(Bugs {
-                all: super::account::bugs(self, calls),
+                all: super::account::bugs(self, calls, responses),
             }));
         }
     }

@@ -100,8 +100,13 @@ impl Recorded {
             let base = directory.file_name().unwrap_or_default().to_string_lossy();
             verdict.name = named.map_or(base.into_owned(), str::to_owned);
         }
-        if !calls.is_empty() {
-            verdict.note_bugs(&calls);
+        if !calls.is_empty() && verdict.section::<super::bugs::Bugs>().is_none() {
+            let responses = store::read_file(&directory.join(crate::systems::notebook::RESPONSES))
+                .unwrap_or_default();
+            verdict.note_bugs(
+                &calls,
+                &serde_json::from_slice(&responses).unwrap_or_default(),
+            );
         }
         // A URL gives no logs.
         let has_hosts =

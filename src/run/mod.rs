@@ -296,6 +296,13 @@ impl Record {
         verdict.environment.version = version;
         verdict.environment.hosts = hosts;
         verdict.environment.began = Some(began);
+        let mut responses = responses::Responses::new();
+        if let Ok(calls) = calls {
+            responses = responses::of(&verdict, calls, &routes.notebook);
+            if !responses.is_empty() {
+                verdict.note_bugs(calls, &responses);
+            }
+        }
         display.finish();
         let status = verdict.status.name().replace('-', " ");
         display.verdict(&status, verdict.findings.len());
@@ -306,7 +313,7 @@ impl Record {
         }
         if let Ok(calls) = calls {
             draw(plan, &verdict, calls, directory);
-            let responses = responses::write_to(directory, &verdict, calls, &routes.notebook);
+            let responses = responses::write_to(directory, &responses);
             if let Err(error) = ledger::write_to(calls, directory).and(responses) {
                 tracing::warn!("failed to {error}");
             }

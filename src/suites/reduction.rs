@@ -188,7 +188,17 @@ impl Reduction {
         if !self.is_thorough {
             // The variants of a trial are of no use once a smaller one replaces it.
             let is_settled = all.iter().all(|(plan, _)| self.tally(plan).ended > 0);
-            let variants = self.variants.iter().filter(|_| is_settled);
+            // The values of its round come first, since there is seldom time for the options too.
+            let values = without_each(best);
+            let are_measured = values
+                .iter()
+                .all(|(_, plan)| self.tally(plan).begun >= REPEATS);
+            let count = if are_measured {
+                usize::MAX
+            } else {
+                values.len()
+            };
+            let variants = self.variants.iter().filter(|_| is_settled).take(count);
             // A bug that some runs miss needs more of them, before chance is ruled out.
             let Rate { shown, runs } = self.tally(best).rate;
             let repeats = if shown < runs { 2 * REPEATS } else { REPEATS };
@@ -246,29 +256,29 @@ impl Reduction {
         let with = of_rounds(self.tally(best));
         let others = without_each(best).into_iter();
         let others = others.map(|(gone, trial)| (gone, of_rounds(self.tally(&trial))));
-        let others = Vec::from_iter(others);
-        let is_rarer = |without: &Rate| without.shown == 0 && with.fisher(*without) <= SIGNIFICANT;
-        let needed = others.iter().filter(|(_, without)| is_rarer(without));
-        if let count @ 1.. = needed.clone().map(|(_, rate)| rate.runs).sum::<u32>() {
-            return Some(format!(
-                "It needs {}. It occurred in {with} such rounds, and in none of {count} others.",
-                phrase(needed.map(|(gone, _)| gone))
-            ));
-        }
-        // There was no time to tell the values apart, but all of them together can be compared with the rest of the campaign.
-        let values = only_round(best)?.notable();
+        let (values, rates): (Vec<_>, Vec<_>) =
+            others.filter(|(_, without)| without.shown == 0).unzip();
+        let is_rarer = |runs| with.fisher(Rate { shown: 0, runs }) <= SIGNIFICANT;
+        let proven = values
+            .iter()
+            .zip(&rates)
+            .filter(|(_, rate)| is_rarer(rate.runs));
+        let proven = Vec::from_iter(proven.map(|(value, _)| value));
+        let needs = (!proven.is_empty()).then(|| format!("It needs {}. ", phrase(proven.clone())));
+        // There may have been no time to tell the values apart, but together they can be compared with the rest of the campaign too.
         let lacks = |round: &&Round| values.iter().any(|one| !round.notable().contains(one));
-        let lacking = Rate {
-            shown: others.iter().map(|(_, rate)| rate.shown).sum(),
-            runs: others.iter().map(|(_, rate)| rate.runs).sum::<u32>()
-                + self.elsewhere.iter().filter(lacks).map(|_| 1).sum::<u32>(),
+        let count = rates
+            .iter()
+            .map(|rate| rate.runs)
+            .chain(self.elsewhere.iter().filter(lacks).map(|_| 1))
+            .sum();
+        let rounds = match proven.len() == values.len() {
+            true => "such rounds".to_owned(),
+            false => format!("rounds with {}", phrase(&values)),
         };
-        is_rarer(&lacking).then(|| {
-            format!(
-                "It recurred in {with} rounds with {}, and in none of {} others.",
-                phrase(&values),
-                lacking.runs
-            )
+        let needs = needs.unwrap_or_default();
+        is_rarer(count).then(|| {
+            format!("{needs}It occurred in {with} {rounds}, and in none of {count} others.")
         })
     }
 
@@ -380,7 +390,7 @@ mod tests {
         assert_eq!(needs(1), None);
         assert_eq!(
             needs(20).unwrap(),
-            "It recurred in 3 of 3 rounds with a pause, and in none of 20 others."
+            "It occurred in 3 of 3 rounds with a pause, and in none of 20 others."
         );
     }
 

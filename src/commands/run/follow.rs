@@ -1,7 +1,7 @@
 //! The follow-up of a campaign, which looks for a small trial and a cause for each bug. Nothing here changes a result.
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use super::Common;
@@ -152,16 +152,16 @@ pub(super) fn all(
     }
     let work = |repeater: &mut Repeater<'_>| {
         repeater.runner.resume(room);
-        for case in &mut cases {
-            // The first finding of a lost write may be a stale read.
-            let verdict = verdict_in(&case.place)?;
-            let is_on_disk = [Claim::NO_CRASH, Claim::NO_LOST_WRITES]
-                .into_iter()
-                .filter_map(|claim| verdict.claim(claim))
-                .any(|of| of.findings.iter().any(|id| case.bug.findings.contains(id)));
-            case.causes.disks_show_it = is_on_disk
-                && !repeater.is_stopped()
-                && disks_show_it(&case.place, begun + time / 4);
+        for some in cases.chunks_mut(room) {
+            let deadline = begun + time / 4;
+            let may_boot = !repeater.is_stopped() && Instant::now() < deadline;
+            let boots = Vec::from_iter(
+                some.iter()
+                    .map(|case| may_boot.then(|| case.boot_from_disks()).flatten()),
+            );
+            for (case, boot) in some.iter_mut().zip(boots) {
+                case.causes.disks_show_it = boot.is_some_and(|boot| shows_it(boot, deadline));
+            }
         }
         reduce(repeater, &mut cases, begun, time)?;
         for case in &cases {
@@ -219,6 +219,28 @@ fn reduce(
 }
 
 impl Case {
+    /// Starts a lab on the kept disks, if they can show the bug. A lab is entered by a process without threads, so this runs the command
+    /// that it will print.
+    fn boot_from_disks(&self) -> Option<Child> {
+        // The first finding of a lost write may be a stale read.
+        let verdict = verdict_in(&self.place).ok()?;
+        let is_on_disk = [Claim::NO_CRASH, Claim::NO_LOST_WRITES]
+            .into_iter()
+            .filter_map(|claim| verdict.claim(claim))
+            .any(|of| of.findings.iter().any(|id| self.bug.findings.contains(id)));
+        (is_on_disk && self.place.join(DISKS).exists()).then_some(())?;
+        let mut command = Command::new(std::env::current_exe().ok()?);
+        command
+            .arg("run")
+            .arg(&self.place)
+            .args(["--from-disks", "--yes"]);
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        command.spawn().ok()
+    }
+
     /// Writes the small trial, and adds what was measured to the verdict of the run and to its `row` in the campaign.
     fn conclude(&self, row: &mut RunVerdict, console: &Console) -> Result<(), Refused> {
         let causes = Causes {
@@ -256,27 +278,10 @@ impl Case {
     }
 }
 
-/// A lab is entered by a process without threads, so this runs the command that it will print.
-fn disks_show_it(run: &Path, deadline: Instant) -> bool {
-    let program = std::env::current_exe()
-        .ok()
-        .filter(|_| run.join(DISKS).exists());
-    let child = program.and_then(|program| {
-        let mut command = Command::new(program);
-        command.arg("run").arg(run).args(["--from-disks", "--yes"]);
-        command
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .ok()
-    });
-    let Some(mut child) = child else {
-        return false;
-    };
-    while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {
+fn shows_it(mut boot: Child, deadline: Instant) -> bool {
+    while matches!(boot.try_wait(), Ok(None)) && Instant::now() < deadline {
         std::thread::sleep(Duration::from_millis(100));
     }
-    drop(child.kill());
-    child.wait().is_ok_and(|status| status.code() == Some(1))
+    drop(boot.kill());
+    boot.wait().is_ok_and(|status| status.code() == Some(1))
 }

@@ -14,7 +14,7 @@ use crate::trial::evidence::Observed;
 use crate::nemesis::narration::narrate;
 use crate::report::leaders::{Lead, leads};
 use crate::report::recorded::{Recorded, nodes};
-use crate::report::verdict::{Finding, RunVerdict};
+use crate::report::verdict::RunVerdict;
 use crate::report::windows::{Window, single_faults};
 use crate::systems::clients::ANY_NODE;
 use crate::systems::layout::Layout;
@@ -25,7 +25,7 @@ pub(super) const JUST_AFTER: Nanos = 1000 * MS;
 
 pub(super) struct Faults<'r> {
     verdict: &'r RunVerdict,
-    calls: &'r Calls,
+    pub calls: &'r Calls,
     /// Only schism's own runs record every fault and leader.
     is_run: bool,
     windows: Vec<Window>,
@@ -121,11 +121,7 @@ impl<'r> Faults<'r> {
     /// Returns the start and the end of a fault, and says so if it hit the only leader.
     fn words(&self, window: &Window) -> (String, String) {
         let (mut start, end) = words(window, &self.nodes);
-        let mut leaders = self
-            .leads
-            .iter()
-            .filter(|lead| (lead.from..=lead.to + JUST_AFTER).contains(&began(window)));
-        if let (Some(lead), None, [node]) = (leaders.next(), leaders.next(), &window.nodes[..])
+        if let (Some(lead), [node]) = (self.leader_at(window), &window.nodes[..])
             && lead.node == *node
             && let Some(rest) = start.strip_prefix(&format!("{node} "))
         {
@@ -228,7 +224,7 @@ impl<'r> Faults<'r> {
     }
 
     /// Returns the faults in this time that touched one of the nodes. Without nodes it returns all.
-    fn touching<'s>(
+    pub(super) fn touching<'s>(
         &'s self,
         nodes: &'s [&str],
         from: Nanos,
@@ -249,54 +245,13 @@ impl<'r> Faults<'r> {
             .any(|window| window.fault == "power-loss")
     }
 
-    /// Returns what the accused node had just been through, in the words of a bug's name. There are only a few such classes, since
-    /// one bug shows after a kill as after a clean stop, and after a pause as after a partition.
-    pub(super) fn been_through(&self, shape: &Shape, finding: &Finding) -> Option<&'static str> {
-        let is_cut_off = |window: &Window| {
-            ["partition", "pause", "hold", "unreachable"].contains(&&*window.fault)
-        };
-        let class = |window: &Window| match &*window.fault {
-            "power-loss" if matches!(shape, Shape::Lost { .. }) => Some((0, "after a power loss")),
-            "clock" => Some((1, "under a wrong clock")),
-            _ if restarts(window) => Some((2, "after a restart")),
-            _ => is_cut_off(window).then_some((3, "after a partition or a pause")),
-        };
-        let (from, to, nodes) = match (shape, super::crashed(finding)) {
-            (_, Some(node)) => {
-                return self
-                    .touching(
-                        &[node],
-                        0,
-                        finding.noticed(self.calls).unwrap_or(Nanos::MAX),
-                    )
-                    .last()
-                    .and_then(class)
-                    .map(|(_, words)| words);
-            }
-            (Shape::Uncommitted { write, .. }, _) if write.has_failed() => return None,
-            (Shape::Lost { write, miss, .. }, _) => (write.began, miss.ended, Vec::new()),
-            (
-                Shape::Stale { newer: first, read }
-                | Shape::Uncommitted {
-                    write: first, read, ..
-                },
-                _,
-            ) => (first.began, read.ended, self.servers(read)),
-            (Shape::Other(_), _) => return None,
-        };
-        // Polls may have missed the leader that served a forwarded read, but the trace of the write finds its restart.
-        if !nodes.is_empty()
-            && let Some(restart) = self.cause(shape).and_then(|cause| cause.restart)
-        {
-            return class(&restart).map(|(_, words)| words);
-        }
-        // A node that is cut off during a read could not have known better, whatever it has been through before.
-        let asked = &nodes[..nodes.len().min(1)];
-        let is_isolated = !asked.is_empty() && self.touching(asked, to, to).any(is_cut_off);
-        let classes = self
-            .touching(&nodes, from, to)
-            .filter(|window| !(is_isolated && restarts(window)));
-        classes.filter_map(class).min().map(|(_, words)| words)
+    /// Returns the leader at the start of a fault, if there was exactly one.
+    pub(super) fn leader_at(&self, window: &Window) -> Option<&Lead> {
+        let mut all = self
+            .leads
+            .iter()
+            .filter(|lead| (lead.from..=lead.to + JUST_AFTER).contains(&began(window)));
+        all.next().filter(|_| all.next().is_none())
     }
 
     /// Returns the starts of the faults in this time that touched one of the nodes, and the ends of a few.

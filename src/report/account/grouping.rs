@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use checkers::calls::Calls;
 use checkers::history::Nanos;
 
-use super::faults::{Faults, JUST_AFTER};
+use super::circumstance::STALE_READ;
+use super::faults::{Faults, JUST_AFTER, MS};
+use super::responses::Responses;
 use super::shape::Shape;
 use super::{crashed, gravity};
 use crate::report::bugs::Bug;
@@ -18,7 +20,10 @@ use crate::trial::claim::Claim;
 
 /// Of the findings with one claim, anomaly and line, this many are examined, since each takes a pass over the history.
 /// The rest join the bug of the first one.
-const EXAMINED: usize = 100;
+pub(super) const EXAMINED: usize = 100;
+
+const TOGETHER: Nanos = 20 * MS;
+const LOST_DELETE: &str = "lost delete";
 
 struct Incident<'v> {
     finding: &'v Finding,
@@ -47,6 +52,13 @@ impl Incident<'_> {
             return isolation::is_level(&other.claim)
                 || matches!(&graver.shape, Shape::Lost { write, .. } if write.f == "txn");
         }
+        // Reads that waited for a new leader are answered together, whichever node each was sent to.
+        if let (Shape::Stale { read, .. }, Shape::Stale { read: other, .. }) =
+            (&self.shape, &graver.shape)
+            && read.ended.abs_diff(other.ended) < TOGETHER
+        {
+            return true;
+        }
         let Some(((from, to), (other_from, other_to))) = self.window.zip(graver.window) else {
             return false;
         };
@@ -62,7 +74,11 @@ impl Incident<'_> {
 }
 
 /// Returns the bugs, the gravest first. The first finding of each is the one that says most.
-pub(in crate::report) fn bugs(verdict: &RunVerdict, calls: &Calls) -> Vec<Bug> {
+pub(in crate::report) fn bugs(
+    verdict: &RunVerdict,
+    calls: &Calls,
+    responses: &Responses,
+) -> Vec<Bug> {
     let faults = Faults::new(verdict, calls, true);
     let mut alike = BTreeMap::<_, Vec<&Finding>>::new();
     for finding in &verdict.findings {
@@ -75,7 +91,8 @@ pub(in crate::report) fn bugs(verdict: &RunVerdict, calls: &Calls) -> Vec<Bug> {
         .values()
         .flat_map(|all| all.iter().copied().take(EXAMINED));
     let mut incidents = Vec::from_iter(examined.map(|finding| {
-        let shape = Shape::of(calls, finding);
+        let mut shape = Shape::of(calls, finding);
+        shape.name_nodes(responses);
         Incident {
             finding,
             window: shape.window(),
@@ -90,12 +107,21 @@ pub(in crate::report) fn bugs(verdict: &RunVerdict, calls: &Calls) -> Vec<Bug> {
     // An anomaly that the trial allows must not lend its fingerprint to one that fails the run.
     let allowed = verdict.violations().1;
     incidents.sort_by_key(|one| allowed.iter().any(|claim| claim.claim == one.finding.claim));
+    // Few bugs bring several deleted keys back and lose nothing else, so that symptom needs no circumstance.
+    let lost = incidents.iter().filter_map(|one| match &one.shape {
+        Shape::Lost { write, .. } => Some((write.call, write.f == "delete")),
+        _ => None,
+    });
+    let lost = BTreeMap::from_iter(lost);
+    let loses_only_deletes = lost.len() > 1 && lost.values().all(|is_delete| *is_delete);
     let (mut bugs, mut places) = (Vec::<Bug>::new(), Vec::<usize>::new());
     for (at, incident) in incidents.iter().enumerate() {
-        let symptom = match incident.shape {
+        let symptom = match &incident.shape {
+            Shape::Lost { .. } if loses_only_deletes => Some(LOST_DELETE),
             Shape::Lost { .. } => Some("lost write"),
             Shape::Uncommitted { .. } => Some("dirty read"),
             Shape::Stale { .. } => Some("stale read"),
+            Shape::Other(_) if incident.finding.anomaly == STALE_READ => Some("stale read"),
             // A watch that goes back repeats events or delivers older ones, depending on where it began.
             Shape::Other(_) => ["watch-duplicate", "watch-out-of-order"]
                 .contains(&&*incident.finding.anomaly)
@@ -104,7 +130,9 @@ pub(in crate::report) fn bugs(verdict: &RunVerdict, calls: &Calls) -> Vec<Bug> {
         let own = Bug::of(
             incident.finding,
             symptom,
-            faults.been_through(&incident.shape, incident.finding),
+            faults
+                .been_through(&incident.shape, incident.finding)
+                .filter(|_| symptom != Some(LOST_DELETE)),
         );
         let cause = incidents[..at]
             .iter()

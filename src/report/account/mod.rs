@@ -3,6 +3,7 @@
 //! It is made from the directory of a run, and changes nothing in the verdict.
 
 pub(crate) mod cause;
+mod circumstance;
 mod faults;
 mod grouping;
 pub(crate) mod logs;

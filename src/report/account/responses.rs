@@ -5,39 +5,40 @@ use std::path::Path;
 
 use checkers::calls::Calls;
 
-use super::CANDIDATES;
+use super::grouping::EXAMINED;
 use super::shape::Shape;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::RunVerdict;
 use crate::store::{self, StoreError};
 use crate::systems::notebook::{Notebook, RESPONSES, Response};
 
-pub(crate) fn write_to(
-    directory: &Path,
-    verdict: &RunVerdict,
-    calls: &Calls,
-    notebook: &Notebook,
-) -> Result<(), StoreError> {
+/// The responses, by the index of their invocations. They name the node that was asked where the history does not.
+pub(crate) type Responses = BTreeMap<usize, Response>;
+
+pub(crate) fn of(verdict: &RunVerdict, calls: &Calls, notebook: &Notebook) -> Responses {
     let ids = verdict
         .claims
         .iter()
-        .flat_map(|claim| claim.findings.iter().take(CANDIDATES));
+        .flat_map(|claim| claim.findings.iter().take(EXAMINED));
     let shown = ids
         .filter_map(|id| verdict.finding(id))
         .flat_map(|finding| Shape::of(calls, finding).calls());
-    let all = BTreeMap::from_iter(shown.filter_map(|call| {
+    BTreeMap::from_iter(shown.filter_map(|call| {
         let (invocation, completion) = calls.ops(call);
         Some((
             invocation.index,
             notebook.response(&invocation, &completion?)?,
         ))
-    }));
+    }))
+}
+
+pub(crate) fn write_to(directory: &Path, all: &Responses) -> Result<(), StoreError> {
     match all.is_empty() {
         true => Ok(()),
-        false => store::write_json(&directory.join(RESPONSES), &all),
+        false => store::write_json(&directory.join(RESPONSES), all),
     }
 }
 
-pub(super) fn read(run: &Recorded) -> BTreeMap<usize, Response> {
+pub(super) fn read(run: &Recorded) -> Responses {
     run.json(RESPONSES)
 }

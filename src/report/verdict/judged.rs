@@ -129,7 +129,7 @@ impl RunVerdict {
         verdict.exit_code = verdict.code();
         // Simulations of the reference nodes run by the thousand, so theirs are sorted only when a run is read.
         if plan.system.described().is_some() {
-            verdict.note_bugs(calls);
+            verdict.note_bugs(calls, &Default::default());
         }
         verdict
     }

@@ -111,6 +111,21 @@ fn a_summary_tells_each_bug_in_fifteen_lines() {
     has(&summary, &[lines[starts[2]]]);
 }
 
+#[test]
+fn lost_data_comes_before_a_stale_read_and_a_lost_delete_is_a_bug_of_its_own() {
+    let place = stored_runs();
+    place.run(1, "merge early-read index-saved-apart snapshot-merged");
+    let mut ci = place.command("ci");
+    has(
+        &output(1, ci.env_remove("SCHISM_VERBOSE")),
+        &[
+            ". Lost delete (fingerprint",
+            ". Lost write after a restart",
+            "3. Stale read after a restart or a reconnection",
+        ],
+    );
+}
+
 /// The polls of this run saw only one of its three new leaders.
 #[test]
 fn a_loss_across_interrupted_elections_is_told_by_their_chain() {

@@ -1,0 +1,134 @@
+//! What the accused node of a finding had just been through. It is a part of the bug's name and of its fingerprint.
+
+use checkers::history::Nanos;
+
+use super::faults::{Faults, ended, restarts};
+use super::operations::Operation;
+use super::shape::Shape;
+use crate::report::verdict::Finding;
+use crate::report::windows::Window;
+
+pub(super) const STALE_READ: &str = "stale-read";
+
+/// Where several apply, the first one counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Class {
+    PowerLoss,
+    Clock,
+    Restart,
+    /// A node serves reads again after a restart, or after a partition in which it did not lead.
+    Return,
+    CutOff,
+}
+
+impl Class {
+    fn of(window: &Window) -> Option<Self> {
+        match &*window.fault {
+            "clock" => Some(Self::Clock),
+            "partition" | "pause" | "hold" | "unreachable" => Some(Self::CutOff),
+            _ => restarts(window).then_some(Self::Restart),
+        }
+    }
+
+    fn words(self) -> &'static str {
+        match self {
+            Self::PowerLoss => "after a power loss",
+            Self::Clock => "under a wrong clock",
+            Self::Restart => "after a restart",
+            Self::Return => "after a restart or a reconnection",
+            Self::CutOff => "after a partition or a pause",
+        }
+    }
+}
+
+impl Faults<'_> {
+    /// Returns what the accused node had just been through, in the words of a bug's name. There are only a few such classes, since
+    /// one bug shows after a kill as after a clean stop, and after a pause as after a partition.
+    pub(super) fn been_through(&self, shape: &Shape, finding: &Finding) -> Option<&'static str> {
+        let class = match (shape, super::crashed(finding)) {
+            (_, Some(node)) => {
+                let noticed = finding.noticed(self.calls).unwrap_or(Nanos::MAX);
+                self.touching(&[node], 0, noticed)
+                    .last()
+                    .and_then(Class::of)
+            }
+            (Shape::Uncommitted { write, .. }, _) if write.has_failed() => None,
+            (Shape::Lost { write, miss, .. }, _) => self.before_loss(write, miss),
+            (
+                Shape::Stale { newer: first, read }
+                | Shape::Uncommitted {
+                    write: first, read, ..
+                },
+                _,
+            ) => {
+                // Polls may have missed the leader that served a forwarded read, but the trace of the write finds its restart.
+                match self.cause(shape).and_then(|cause| cause.restart) {
+                    Some(_) => Some(Class::Return),
+                    None => self.before_read(first.began, read),
+                }
+            }
+            // Concurrent writes can leave it open which read of a contradiction is the stale one.
+            (Shape::Other(all), _) if finding.anomaly == STALE_READ => {
+                let reads = all.iter().filter(|op| op.is_read() && !op.is_final());
+                reads
+                    .filter_map(|read| self.before_read(all[0].began, read))
+                    .min()
+            }
+            (Shape::Other(_), _) => return None,
+        };
+        // A date from a clock that was ahead goes on hiding later writes after that clock is right again.
+        let earlier = || {
+            let (began, _) = shape
+                .window()
+                .filter(|_| !shape.culprit().is_some_and(Operation::has_failed))?;
+            self.touching(&[], 0, began)
+                .filter_map(Class::of)
+                .find(|class| *class == Class::Clock)
+        };
+        class.or_else(earlier).map(Class::words)
+    }
+
+    /// Any node may have had a write that is lost.
+    fn before_loss(&self, write: &Operation, miss: &Operation) -> Option<Class> {
+        let classes =
+            self.touching(&[], write.began, miss.ended)
+                .filter_map(|window| match &*window.fault {
+                    "power-loss" => Some(Class::PowerLoss),
+                    // A clock can only give a write the wrong date.
+                    "clock" if !window.meets(write.began, write.ended) => None,
+                    _ => Class::of(window),
+                });
+        classes.min()
+    }
+
+    fn before_read(&self, from: Nanos, read: &Operation) -> Option<Class> {
+        let (nodes, to) = (self.servers(read), read.ended);
+        // A node that is cut off during a read could not have known better, whatever it has been through before.
+        let asked = &nodes[..nodes.len().min(1)];
+        let is_cut_off = |window: &Window| Class::of(window) == Some(Class::CutOff);
+        let is_isolated = !asked.is_empty() && self.touching(asked, to, to).any(is_cut_off);
+        // A follower that returns from a partition is behind, just as one that returns from a restart.
+        let has_returned = |window: &Window| {
+            is_cut_off(window)
+                && ended(window) <= read.ended
+                && self
+                    .leader_at(window)
+                    .is_some_and(|leader| !window.nodes.contains(&leader.node))
+        };
+        let class = |window: &Window| match Class::of(window)? {
+            Class::Restart if is_isolated => None,
+            Class::Restart => Some(Class::Return),
+            _ if !is_isolated
+                && has_returned(window)
+                && asked
+                    .iter()
+                    .all(|node| window.nodes.iter().any(|one| one == node)) =>
+            {
+                Some(Class::Return)
+            }
+            class => Some(class),
+        };
+        let among = |nodes: &[&str]| self.touching(nodes, from, to).filter_map(class).min();
+        among(&nodes).or_else(|| among(&[]).filter(|_| read.is_forwarded))
+    }
+}
