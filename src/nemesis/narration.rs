@@ -39,9 +39,40 @@ pub(crate) fn narrate(fault: &str, who: &str, was: &str) -> (String, String) {
             format!("the transfer to {who} was cut by a reset"),
             format!("{who} could connect again"),
         ),
-        "stalled-disk" => (
+        "stalled-disk" | "disk-slow" => (
             format!("the disk of {who} stalled"),
             format!("the disk of {who} worked again"),
+        ),
+        "disk-error" | "disk-full" | "disk-read-only" => (
+            format!(
+                "the disk of {who} became {}",
+                fault["disk-".len()..].replace("error", "faulty")
+            ),
+            format!("the disk of {who} worked again"),
+        ),
+        "disk-old" => (
+            format!("{who} got an old copy of its disk"),
+            format!("{who} restarted"),
+        ),
+        "damage" => (
+            format!("files of {who} were damaged"),
+            format!("{who} restarted"),
+        ),
+        "leave" => (
+            format!("{who} left the cluster"),
+            format!("{who} joined again"),
+        ),
+        "throttle" => (
+            format!("the bandwidth of {who} was limited"),
+            "that limit ended".to_owned(),
+        ),
+        "unreachable" => (
+            format!("{who} {was} cut off from the clients"),
+            format!("{who} {was} reconnected"),
+        ),
+        "command" => (
+            format!("your command ran on {who}"),
+            "that command was undone".to_owned(),
         ),
         "repeat" => (
             "requests were repeated".to_owned(),
@@ -55,5 +86,21 @@ pub(crate) fn narrate(fault: &str, who: &str, was: &str) -> (String, String) {
             format!("{who} had the fault “{}”", other.replace('-', " ")),
             format!("“{}” ended on {who}", other.replace('-', " ")),
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_fault_of_a_history_has_words_of_its_own() {
+        let names = checkers::faults::FAULTS.iter().map(|fault| fault.name);
+        for name in names.chain(["disk-slow", "hold", "stop"]) {
+            assert!(
+                !super::narrate(name, "n1", "was")
+                    .0
+                    .contains("had the fault"),
+                "{name}"
+            );
+        }
     }
 }

@@ -73,5 +73,8 @@ pub(crate) fn phrase<'v>(values: impl IntoIterator<Item = &'v Ingredient>) -> St
             )
         });
     let others = rest.into_iter().map(Ingredient::phrase);
-    Vec::from_iter(fault.into_iter().chain(others)).join(" and ")
+    match &Vec::from_iter(fault.into_iter().chain(others))[..] {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        one => one.concat(),
+    }
 }
