@@ -32,6 +32,8 @@ impl Sample {
 
 pub(super) struct Capacity {
     limit: usize,
+    /// The highest limit so far.
+    pub peak: usize,
     cores: usize,
     /// None if the user chose the limit.
     most: Option<usize>,
@@ -56,6 +58,7 @@ impl Capacity {
     ) -> Self {
         Self {
             limit: jobs.map_or(1, NonZero::get),
+            peak: jobs.map_or(1, NonZero::get),
             most: jobs.is_none().then_some(cores * MOST_PER_CORE),
             target_percent: if is_calm {
                 CALM_TARGET_PERCENT
@@ -165,6 +168,7 @@ impl Capacity {
                 .min(self.cores * 2)
                 .max(running + (running / GROWTH).max(1));
             self.limit = fit.min(step).min(most);
+            self.peak = self.peak.max(self.limit);
             self.busy.clear();
         }
     }
@@ -229,6 +233,20 @@ mod tests {
             capacity.limit()
         };
         assert_eq!([1, 13, 50].map(labs), [6, 4, 1]);
+    }
+
+    #[test]
+    fn a_later_runner_begins_with_the_labs_of_an_earlier_one_unless_the_user_chose() {
+        let mut earlier = Capacity::new(None, false, 2, 8000);
+        assert_eq!(
+            [15, 20].map(|percent| settled(&mut earlier, percent, 100, true)),
+            [5, 3]
+        );
+        for (jobs, labs) in [(None, 5), (NonZero::new(2), 2)] {
+            let mut later = Capacity::new(jobs, false, 2, 8000);
+            later.resume(earlier.peak);
+            assert_eq!(later.limit(), labs);
+        }
     }
 
     #[test]

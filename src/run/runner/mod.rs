@@ -210,9 +210,9 @@ impl<'a> Runner<'a> {
         self.capacity.restrict(most);
     }
 
-    /// Returns how many labs it has found room for.
+    /// Returns the most labs that it has found room for.
     pub(crate) fn room(&self) -> usize {
-        self.capacity.limit()
+        self.capacity.peak
     }
 
     /// Takes over the [room](Self::room) of an earlier runner. Finding it anew takes longer than a short follow-up has.
