@@ -278,6 +278,7 @@ fn of_set(
         .zip(1..)
         .skip(if set.word.passes() { 0 } else { told });
     let mut lines = set.body(&[], style);
+    lines.extend(others.clone().next().map(|_| String::new()));
     lines.extend(others.flat_map(|(found, number)| found.title(number, style)));
     let mut gone = context.previous.clone().unwrap_or_default();
     gone.retain(|print| {

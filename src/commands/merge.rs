@@ -8,7 +8,7 @@ use clap::Args;
 use walkdir::WalkDir;
 
 use super::{Console, Refused, campaign_end, runs_in, sim, verdict_in};
-use crate::report::campaign::{self, RunList, directory_of, missing_runs};
+use crate::report::campaign::{self, RunList, directories_of, missing_runs};
 use crate::report::html::{REPORT, pages};
 use crate::report::results::{COLUMNS, TrialRuns, rows};
 use crate::report::set::Set;
@@ -82,13 +82,9 @@ fn gather(args: &MergeArgs) -> Result<(PathBuf, Option<String>), Refused> {
     for run in found {
         let read = Scenario::load(&run.join(store::PLAN));
         let plan = read.map_err(|error| Refused::usage(error.to_string()))?;
-        let base = directory_of(&plan.name, plan.seed);
-        let mut place = directory.join(&base);
-        let mut number = 2;
-        while place.exists() && !is_same_run(&place, &run) {
-            place = directory.join(format!("{base}-{number}"));
-            number += 1;
-        }
+        let mut places = directories_of(&plan.name, plan.seed).map(|name| directory.join(name));
+        let place = places.find(|place| !place.exists() || is_same_run(place, &run));
+        let place = place.expect("the numbers do not end");
         if place.exists() {
             if is_finished(&place) || !is_finished(&run) {
                 continue;

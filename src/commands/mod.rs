@@ -315,7 +315,7 @@ fn story(run: &Path, console: &Console) -> Option<String> {
 /// That of the first run that fails a campaign, since its table gives no cause.
 fn first_violation(runs: &[RunVerdict], directory: &Path, console: &Console) -> Option<String> {
     let run = runs.iter().find(|run| run.word() == Word::Violated)?;
-    let name = campaign::directory_of(&run.name, run.seed);
+    let name = campaign::directory_in(directory, run);
     let text = story(&directory.join(&name), console)?;
     Some(format!(
         "{}:\n{}\n\n",

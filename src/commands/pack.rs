@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use clap::Args;
 use flate2::{Compression, write::GzEncoder};
+use walkdir::WalkDir;
 
 use self::portable::{Portable, SYSTEM};
 use super::{Console, Refused, one_run, shrink, verdict_in};
@@ -142,11 +143,7 @@ fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<
     let certificate = result.run(run)?.certificate.and_then(Result::ok);
     ".".clone_into(&mut recorded.place);
     recorded.verdict.reproduce = vec!["schism check .".into(), format!("schism run {PLAN}")];
-    recorded
-        .files
-        .retain(|(file, _)| with_disks || Path::new(file).iter().all(|part| part != DISKS));
-    let copied = recorded.files.iter().map(|(file, _)| file);
-    for file in copied.filter(|file| !REWRITTEN.contains(&file.as_str())) {
+    for file in &files(run, with_disks) {
         let target = to.join(file);
         let copied = fs::create_dir_all(target.parent().unwrap_or(to))
             .and_then(|()| store::open_file(&run.join(file)))
@@ -195,14 +192,16 @@ fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<
         .map(|what| portable.scrub(what))
         .collect();
     let page = html::page(&recorded);
-    let readme = readme(&recorded, portable, certificate.is_some());
+    let readme = readme(&recorded, portable, to, certificate.is_some());
     let mut texts = vec![
         (REPORT, page),
         (README, readme),
         (PLAN, plan),
         (VERDICT, verdict),
     ];
-    texts.extend(issue::text(&recorded, &portable.plan).map(|text| (ISSUE, portable.scrub(&text))));
+    texts.extend(
+        issue::text(&recorded, &portable.plan, to).map(|text| (ISSUE, portable.scrub(&text))),
+    );
     texts.extend(certificate.map(|text| (CERTIFICATE, text)));
     for (file, text) in texts {
         store::write_file(&to.join(file), text.as_bytes()).map_err(Refused::failed)?;
@@ -248,7 +247,12 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// What was found, on what, and how to check it.
-fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> String {
+fn readme(
+    recorded: &Recorded,
+    portable: &Portable,
+    archive: &Path,
+    has_certificate: bool,
+) -> String {
     let verdict = &recorded.verdict;
     let paragraphs = [describe::story(verdict), describe::background(verdict)];
     let paragraphs = paragraphs.iter().filter(|sentences| !sentences.is_empty());
@@ -286,12 +290,7 @@ fn readme(recorded: &Recorded, portable: &Portable, has_certificate: bool) -> St
         false => "runs it again, once you have put your hosts in it",
     };
     commands.push((format!("schism run {PLAN}"), again));
-    if verdict.may_show_on_disks()
-        && recorded
-            .files
-            .iter()
-            .any(|(file, _)| Path::new(file).starts_with(DISKS))
-    {
+    if verdict.may_show_on_disks() && archive.join(DISKS).exists() {
         commands.push((
             "schism run . --from-disks".to_owned(),
             "shows it from the kept data",
@@ -340,4 +339,15 @@ fn compress(staging: &Path, archive: &Path) -> io::Result<()> {
     tar.mode(tar::HeaderMode::Deterministic);
     tar.append_dir_all("", staging)?;
     tar.into_inner()?.finish().map(drop)
+}
+
+/// Returns the files of a run that are copied as they are. Links are not followed.
+fn files(run: &Path, with_disks: bool) -> Vec<String> {
+    let all = WalkDir::new(run).sort_by_file_name().into_iter();
+    let all =
+        all.filter_entry(|entry| with_disks || entry.depth() == 0 || entry.file_name() != DISKS);
+    let files = all.flatten().filter(|entry| entry.file_type().is_file());
+    let names =
+        files.filter_map(|file| Some(file.path().strip_prefix(run).ok()?.to_str()?.to_owned()));
+    names.filter(|name| !REWRITTEN.contains(&&**name)).collect()
 }

@@ -87,6 +87,27 @@ pub(crate) fn directory_of(name: &str, seed: u64) -> String {
     format!("{name}-s{seed}")
 }
 
+/// Returns the names that the directory of a run can have. `schism merge` numbers runs of the same trial and seed.
+pub(crate) fn directories_of(name: &str, seed: u64) -> impl Iterator<Item = String> {
+    let base = directory_of(name, seed);
+    std::iter::once(base.clone()).chain((2..).map(move |number| format!("{base}-{number}")))
+}
+
+/// Returns the name of the directory that has this run of a campaign.
+pub(crate) fn directory_in(campaign: &Path, run: &RunVerdict) -> String {
+    let all = directories_of(&run.name, run.seed);
+    let all = Vec::from_iter(all.take_while(|name| campaign.join(name).exists()));
+    let is_own = |name: &&String| match read(&campaign.join(name)) {
+        Ok(AnyVerdict::Run(other)) => {
+            other.environment.began == run.environment.began
+                && other.row().findings == run.clone().row().findings
+        }
+        Ok(AnyVerdict::Campaign(_)) | Err(_) => false,
+    };
+    let own = all.iter().skip(1).find(is_own).cloned();
+    own.unwrap_or_else(|| directory_of(&run.name, run.seed))
+}
+
 /// What more time would have added to a campaign.
 pub(crate) fn omitted(directory: &Path) -> Option<String> {
     let mut list = RunList::read(directory).ok()??;
@@ -319,7 +340,7 @@ impl CampaignVerdict {
         }
         let whole = |row: &RunVerdict| {
             trial::check_name(&row.name).ok()?;
-            let names = [directory_of(&row.name, row.seed), row.name.clone()];
+            let names = [directory_in(directory, row), row.name.clone()];
             names
                 .iter()
                 .find_map(|name| match read(&directory.join(name)) {

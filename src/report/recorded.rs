@@ -1,23 +1,15 @@
 //! The directory of a run: everything in it that can be read, and what is missing.
 
-use std::fs;
-use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use checkers::calls::Calls;
 use serde_json::Value;
-use walkdir::WalkDir;
 
 use super::verdict::{RunVerdict, coverage, faults};
 use crate::store::{self, HISTORY, Loaded, PLAN, Recording, VERDICT};
 
 /// Only so much of a log is read. It is more than a run keeps, so the end of a kept log is read too.
 pub(super) const LOG_BYTES: u64 = 33 << 20;
-/// So many lines of a log that report trouble are kept.
-const LOG_LINES: usize = 20;
-/// So many files are listed.
-const FILES: usize = 500;
-
 /// Everything that a run left.
 #[derive(Debug)]
 pub struct Recorded {
@@ -33,27 +25,8 @@ pub struct Recorded {
     pub verdict: RunVerdict,
     /// The history; empty if there is none.
     pub calls: Calls,
-    /// The logs of the nodes.
-    pub logs: Vec<Log>,
-    /// All files, with their sizes.
-    pub files: Vec<(String, u64)>,
     /// What is missing or could not be read, in sentences.
     pub missing: Vec<String>,
-}
-
-/// A node's log.
-#[derive(Clone, Debug, Default)]
-pub struct Log {
-    /// The node.
-    pub node: String,
-    /// The file.
-    pub file: String,
-    /// How many lines were read.
-    pub lines: usize,
-    /// How many of them report trouble.
-    pub troubled: usize,
-    /// The first of those, with their numbers.
-    pub troubled_lines: Vec<(usize, String)>,
 }
 
 /// The nodes that were asked, and those that only the recovery names.
@@ -111,11 +84,10 @@ impl Recorded {
         // A URL gives no logs.
         let has_hosts =
             !verdict.environment.hosts.is_empty() || verdict.environment.began.is_none();
-        let logs = match has_hosts || directory.join("nodes").exists() {
-            true => logs_of(directory, &mut missing),
-            false => Vec::new(),
-        };
-        let files = list(directory).collect();
+        if has_hosts && !directory.join("nodes").exists() {
+            missing.push("no logs of the nodes were kept".to_owned());
+        }
+
         Self {
             directory: directory.to_owned(),
             place: directory.display().to_string(),
@@ -123,8 +95,6 @@ impl Recorded {
             plan,
             verdict,
             calls,
-            logs,
-            files,
             missing,
         }
     }
@@ -140,8 +110,6 @@ impl Recorded {
             plan: None,
             verdict,
             calls,
-            logs: Vec::new(),
-            files: Vec::new(),
             missing: Vec::new(),
         }
     }
@@ -230,95 +198,6 @@ fn history_of(directory: &Path, missing: &mut Vec<String>) -> Calls {
             Calls::default()
         }
     }
-}
-
-/// Words in lines that report trouble.
-const TROUBLE: [&str; 6] = [
-    "panic",
-    "fatal",
-    "corrupt",
-    "out of memory",
-    "assert",
-    "segfault",
-];
-
-fn logs_of(directory: &Path, missing: &mut Vec<String>) -> Vec<Log> {
-    let place = directory.join("nodes");
-    let mut logs = Vec::new();
-    let Ok(nodes) = fs::read_dir(&place) else {
-        missing.push("no logs of the nodes were kept".to_owned());
-        return logs;
-    };
-    let mut nodes: Vec<PathBuf> = nodes.flatten().map(|entry| entry.path()).collect();
-    nodes.sort();
-    for node in nodes {
-        let name = node.file_name().unwrap_or_default().to_string_lossy();
-        let files = fs::read_dir(&node).into_iter().flatten().flatten();
-        let mut files: Vec<PathBuf> = files.map(|entry| entry.path()).collect();
-        // The configuration of a node is no log.
-        files.retain(|file| file.extension().is_none_or(|extension| extension != "json"));
-        files.sort();
-        if files.is_empty() {
-            missing.push(format!("no log of {name} was kept"));
-        }
-        for file in files {
-            match log_of(&file) {
-                Ok(log) => logs.push(Log {
-                    node: name.clone().into_owned(),
-                    ..log
-                }),
-                Err(error) => {
-                    missing.push(format!(
-                        "the log {} cannot be read: {error}",
-                        file.display()
-                    ));
-                }
-            }
-        }
-    }
-    logs
-}
-
-fn log_of(file: &Path) -> std::io::Result<Log> {
-    let name = file.file_name().unwrap_or_default().to_string_lossy();
-    let mut log = Log {
-        file: name.into_owned(),
-        ..Log::default()
-    };
-    let mut input = BufReader::new(store::open_file(file)?.take(LOG_BYTES));
-    let mut line = Vec::new();
-    while input.read_until(b'\n', &mut line)? > 0 {
-        log.lines += 1;
-        let text = String::from_utf8_lossy(&line);
-        let lower = text.to_ascii_lowercase();
-        if TROUBLE.iter().any(|word| lower.contains(word)) {
-            log.troubled += 1;
-            if log.troubled_lines.len() < LOG_LINES {
-                let text: String = text.trim_end().chars().take(1000).collect();
-                log.troubled_lines.push((log.lines, text));
-            }
-        }
-        line.clear();
-    }
-    Ok(log)
-}
-
-/// The files below a directory, with their sizes. Links are not followed.
-fn list(directory: &Path) -> impl Iterator<Item = (String, u64)> {
-    let all = WalkDir::new(directory).max_depth(5).sort_by_file_name();
-    let files = all.into_iter().flatten().filter_map(move |entry| {
-        let about = entry.metadata().ok().filter(|about| about.is_file())?;
-        Some((
-            entry
-                .path()
-                .strip_prefix(directory)
-                .ok()?
-                .display()
-                .to_string(),
-            about.len(),
-        ))
-    });
-    files.take(FILES)
 }
 
 /// A number in a figure that is a map.

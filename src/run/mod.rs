@@ -10,7 +10,6 @@ mod elections;
 pub(crate) mod episodes;
 pub mod interpreter;
 pub(crate) mod live;
-mod offsets;
 pub(crate) mod order;
 mod pace;
 pub mod phases;
@@ -55,8 +54,7 @@ use crate::report::ledger;
 use crate::report::terminal::{self, Summary};
 use crate::report::verdict::RunVerdict;
 use crate::report::{dot, html, table::Charset, timeline};
-use crate::run::interpreter::{Recorder, World};
-use crate::run::offsets::Offsets;
+use crate::run::interpreter::Recorder;
 use crate::run::phases::{Observable, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::run::real_time::RealTime;
@@ -191,11 +189,8 @@ async fn record(
                 has_partitions: plan.has_fault(Kind::Partition),
                 has_disks: plan.needs_disks(),
                 keeps_tmp: plan.lab_disks,
-                moves_clocks: plan.has_fault(Kind::Clock),
-                shares_clock: plan.uses_lab() || plan.has_only_endpoints() || plan.in_docker(),
                 has_hosts: !plan.has_only_endpoints() && !plan.in_docker(),
                 has_loss: plan.has_fault(Kind::Loss),
-                offsets: None,
                 needs_agent: plan.needs_agent(),
                 watches_all_but: plan.watches_files().then(|| plan.files_without_data()),
                 is_untraced: plan.has_only_untraced_rounds(),
@@ -348,15 +343,11 @@ struct HostTestbed {
     /// Whether hosts have disks, which can lose what was not synced.
     has_disks: bool,
     keeps_tmp: bool,
-    moves_clocks: bool,
     needs_agent: bool,
     /// Set if file calls are traced: the files that are left out.
     watches_all_but: Option<Vec<String>>,
     is_untraced: bool,
     has_concurrent_faults: bool,
-    /// Whether the hosts have the clock of this machine.
-    shares_clock: bool,
-    offsets: Option<Offsets>,
 }
 
 impl Testbed for HostTestbed {
@@ -453,17 +444,8 @@ impl Testbed for HostTestbed {
             .absent()
             .iter()
             .for_each(|node| self.witness.excuse(*node));
-        if self.moves_clocks || !self.shares_clock {
-            self.offsets = Some(Offsets::watch(Arc::clone(&self.cluster), self.moves_clocks));
-        }
         self.ready_at = Some(Instant::now());
         Ok(())
-    }
-
-    fn offsets(&mut self) -> Option<Value> {
-        let now = self.world.now();
-        let offsets = self.offsets.take()?.until(now);
-        (offsets != Value::map([])).then_some(offsets)
     }
 
     fn has_roles(&self) -> bool {

@@ -74,11 +74,6 @@ pub trait Testbed {
     /// Whether the nodes have roles that can be asked for.
     fn has_roles(&self) -> bool;
 
-    /// How far the clocks of nodes were from that of this machine since they were set up, where they can be.
-    fn offsets(&mut self) -> Option<Value> {
-        None
-    }
-
     /// Undoes all faults.
     fn heal(&mut self) -> impl Future<Output = Result<Value, NemesisError>>;
 
@@ -393,10 +388,6 @@ impl<T: Observable> Phases<'_, T> {
 
         if let Some(what) = first.filter(|_| has_failed && !load.stop_on_first) {
             self.display.contradiction(&what);
-        }
-
-        if let Some(offsets) = self.testbed.offsets() {
-            self.note("clocks", offsets);
         }
 
         let aftermath = if loaded.ok == 0 {

@@ -163,7 +163,7 @@ fn drawn_rounds_find_forgotten_deletes() {
         STORE,
         &[("\"none\"", "\"forgets-deletes\"")],
         "rounds --follow-up 0s",
-        &["VIOLATED", "coverage", "pairs of"],
+        &["VIOLATED", "coverage", "combinations of faults"],
     );
 }
 

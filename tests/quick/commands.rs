@@ -84,6 +84,10 @@ fn a_packed_run_can_be_checked_elsewhere() {
     let place = with_run("pack");
     let smallest = read(&place, &format!("runs/{ID}/plan.toml"));
     place.file(&format!("runs/{ID}/min-schedule.toml"), &smallest);
+    // These come before the history in the order of names.
+    for number in 0..600 {
+        place.file(&format!("runs/{ID}/extra-{number}.txt"), "");
+    }
     place.run(0, &format!("pack {ID}"));
     let mut tar = Command::new("tar");
     output(

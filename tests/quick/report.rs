@@ -75,11 +75,9 @@ fn every_section_stands_on_the_page_of_a_whole_run() {
         "faults",
         "coverage",
         "availability",
-        "method",
         "limits",
         "reproduce",
         "environment",
-        "files",
     ] {
         assert!(
             page.contains(&format!(" id=\"{id}\" aria-labelledby")),
@@ -91,7 +89,6 @@ fn every_section_stands_on_the_page_of_a_whole_run() {
         "a contradiction is marked"
     );
     assert!(page.contains("<b>Lost write.</b>"));
-    assert!(page.contains("panicked at x"), "logs are searched");
     assert!(
         !page.contains("This report is incomplete"),
         "nothing is missing"

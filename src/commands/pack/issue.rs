@@ -1,5 +1,7 @@
 //! The bug report of an archive, in Markdown. What a server or a user wrote stands in code blocks.
 
+use std::path::Path;
+
 use crate::hosts::disks::DISKS;
 use crate::nemesis::rounds::Procedure;
 use crate::report::account::Account;
@@ -38,7 +40,7 @@ fn prose(text: &str) -> String {
 }
 
 /// None if the run found nothing.
-pub(super) fn text(run: &Recorded, plan: &Scenario) -> Option<String> {
+pub(super) fn text(run: &Recorded, plan: &Scenario, archive: &Path) -> Option<String> {
     let verdict =
         Some(&run.verdict).filter(|verdict| verdict.refutes() || verdict.has_symptoms())?;
     let story = describe::story(verdict);
@@ -67,7 +69,7 @@ pub(super) fn text(run: &Recorded, plan: &Scenario) -> Option<String> {
             .map(|(what, result)| prose(&format!("{what}: {result}"))),
     );
     text += &format!("## Versions and settings\n\n{}", set_up(run, plan));
-    Some(text + &format!("## To reproduce\n\n{}", commands(run, plan)))
+    Some(text + &format!("## To reproduce\n\n{}", commands(run, plan, archive)))
 }
 
 fn counterexample(run: &Recorded) -> String {
@@ -195,12 +197,8 @@ fn set_up(run: &Recorded, plan: &Scenario) -> String {
         )
 }
 
-fn commands(run: &Recorded, plan: &Scenario) -> String {
-    let has = |name: &str| {
-        run.files
-            .iter()
-            .any(|(file, _)| file.split('/').next() == Some(name))
-    };
+fn commands(run: &Recorded, plan: &Scenario, archive: &Path) -> String {
+    let has = |name: &str| archive.join(name).exists();
     let mut all = Vec::from_iter(
         secrets::variables(&plan.to_toml())
             .iter()

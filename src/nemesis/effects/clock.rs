@@ -208,7 +208,7 @@ async fn look(clocks: &dyn Clocks, node: &Node) -> Result<Option<Look>, DbError>
 }
 
 /// What the wall clock of a host shows, in nanoseconds since 1970.
-pub(crate) async fn clock_ns(node: &Node) -> Result<i128, DbError> {
+async fn clock_ns(node: &Node) -> Result<i128, DbError> {
     let date = Command::args(["date", "+%s%N"]);
     let date = node.remote.run(&date).await?.stdout;
     date.trim().parse().map_err(|_| {

@@ -64,14 +64,14 @@ impl Faults<'_> {
                 // Polls may have missed the leader that served a forwarded read, but the trace of the write finds its restart.
                 match self.cause(shape).and_then(|cause| cause.restart) {
                     Some(_) => Some(Class::Return),
-                    None => self.before_read(first.began, read),
+                    None => self.before_read(first, read),
                 }
             }
             // Concurrent writes can leave it open which read of a contradiction is the stale one.
             (Shape::Other(all), _) if finding.anomaly == STALE_READ => {
                 let reads = all.iter().filter(|op| op.is_read() && !op.is_final());
                 reads
-                    .filter_map(|read| self.before_read(all[0].began, read))
+                    .filter_map(|read| self.before_read(&all[0], read))
                     .min()
             }
             (Shape::Other(_), _) => return None,
@@ -101,8 +101,8 @@ impl Faults<'_> {
         classes.min()
     }
 
-    fn before_read(&self, from: Nanos, read: &Operation) -> Option<Class> {
-        let (nodes, to) = (self.servers(read), read.ended);
+    fn before_read(&self, missed: &Operation, read: &Operation) -> Option<Class> {
+        let (nodes, from, to) = (self.servers(read), missed.began, read.ended);
         // A node that is cut off during a read could not have known better, whatever it has been through before.
         let asked = &nodes[..nodes.len().min(1)];
         let is_cut_off = |window: &Window| Class::of(window) == Some(Class::CutOff);
@@ -129,6 +129,14 @@ impl Faults<'_> {
             class => Some(class),
         };
         let among = |nodes: &[&str]| self.touching(nodes, from, to).filter_map(class).min();
-        among(&nodes).or_else(|| among(&[]).filter(|_| read.is_forwarded))
+        // A partition has two sides, and the write may have been on the smaller one.
+        let of_writer = || {
+            let writer = [missed.node.as_deref()?];
+            let is_apart = self.touching(&writer, from, missed.ended).any(is_cut_off);
+            is_apart.then_some(Class::CutOff)
+        };
+        among(&nodes)
+            .or_else(|| among(&[]).filter(|_| read.is_forwarded))
+            .or_else(of_writer)
     }
 }

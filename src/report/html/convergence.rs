@@ -1,8 +1,7 @@
-//! Whether the nodes agree in the end: the status of each, and node against node.
+//! Whether the nodes agree in the end: the status of each. A finding names the data that differs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use checkers::history::Kind;
 use serde_json::Value;
 
 use super::Story;
@@ -39,7 +38,6 @@ pub(crate) fn convergence(story: &Story<'_>) -> Markup {
         );
     }
     states(&mut page, &recovery.nodes);
-    differences(&mut page, story);
     page
 }
 
@@ -77,68 +75,4 @@ fn states(page: &mut Markup, nodes: &BTreeMap<String, Value>) {
     });
     let table = table("States of nodes", "What|Is it the same|Which", rows);
     page.add("<h3>The status of the nodes in the end</h3>{}", &[&table]);
-}
-
-/// For each pair of nodes: on how many objects their final reads differ.
-fn differences(page: &mut Markup, story: &Story<'_>) {
-    let calls = &story.recorded.calls;
-    // The result of the last read, by object and node.
-    let mut finals: BTreeMap<u32, BTreeMap<u16, u32>> = BTreeMap::new();
-    for at in 0..calls.len() {
-        let call = u32::try_from(at).unwrap_or(u32::MAX);
-        if calls.outcome[at] == Kind::Ok
-            && calls.name(call).starts_with("final-read")
-            && let Some(node) = calls.node(call)
-        {
-            let object = finals.entry(calls.key[at]).or_default();
-            object.insert(node, calls.result(call));
-        }
-    }
-    let nodes: BTreeSet<u16> = finals
-        .values()
-        .flat_map(|read| read.keys().copied())
-        .collect();
-    if nodes.is_empty() || nodes.len() > NODES {
-        let why = if nodes.is_empty() {
-            "No node was read at the end, so there is no comparison of node with node."
-        } else {
-            "There are too many nodes to compare each with each."
-        };
-        page.add(r#"<p class="note">{}</p>"#, &[&why]);
-        return;
-    }
-    let name = |node: &u16| calls.nodes()[usize::from(*node)].to_string();
-    let mut nodes: Vec<u16> = nodes.into_iter().collect();
-    nodes.sort_by_key(name);
-    page.add(
-        r#"<h3>Objects on which two nodes differ in their final reads</h3><div class="tw"
-        tabindex="0" role="region" aria-label="Differences between nodes"><table
-        class="matrix"><thead><tr><td></td>"#,
-        &[],
-    );
-    for node in &nodes {
-        page.add(r#"<th scope="col" class="num">{}</th>"#, &[&name(node)]);
-    }
-    page.add("</tr></thead><tbody>", &[]);
-    for one in &nodes {
-        page.add(r#"<tr><th scope="row">{}</th>"#, &[&name(one)]);
-        for other in &nodes {
-            let both = finals
-                .values()
-                .filter_map(|read| Some((read.get(one)?, read.get(other)?)));
-            let compared = both.clone().count();
-            match both.filter(|(a, b)| a != b).count() {
-                _ if one == other => page.add(r#"<td class="num self">·</td>"#, &[]),
-                _ if compared == 0 => page.add(r#"<td class="num">–</td>"#, &[]),
-                0 => page.add(r#"<td class="num">0</td>"#, &[]),
-                differ => page.add(r#"<td class="num bad">{}</td>"#, &[&differ]),
-            }
-        }
-        page.add("</tr>", &[]);
-    }
-    page.add(
-        r#"</tbody></table></div><p class="note">Compared: {} objects. A dash: nothing was read on
-        both.</p>"#,
-        &[&finals.len()],
-    );
 }

@@ -1,9 +1,6 @@
 //! The timeline, the faults, and how the system answered: coverage, availability.
 
-use std::collections::BTreeMap;
-
 use checkers::faults::{AT_MS, INSTANT, PLANNED_MS};
-use checkers::history::Kind;
 use serde_json::Value;
 
 use super::data::{self, Bin};
@@ -12,7 +9,7 @@ use super::{Story, chart};
 use crate::report::recorded::number as figure;
 use crate::report::table::thousands;
 use crate::report::windows::is_fault;
-use crate::report::words::{capital, micros, millis, permille, seconds, share};
+use crate::report::words::{capital, micros, millis, permille, share};
 
 /// Rows of one table.
 const ROWS: usize = 300;
@@ -127,7 +124,7 @@ pub(crate) fn drill(story: &Story<'_>) -> Markup {
     )
 }
 
-/// The faults and remedies, each with its proof, and those of the plan.
+/// The faults and remedies, each with its proof.
 pub(crate) fn faults(story: &Story<'_>) -> Markup {
     let faults = &story.recorded.verdict.faults;
     if faults.is_empty() {
@@ -168,22 +165,6 @@ pub(crate) fn faults(story: &Story<'_>) -> Markup {
             &[&more],
         );
     }
-    let plan = story.recorded.plan.as_ref();
-    if let Some(planned) = plan.and_then(|plan| plan.get("fault")?.as_array()) {
-        let rows = planned.iter().take(ROWS).map(|fault| {
-            let cell = |name| match fault.get(name) {
-                None => text(""),
-                Some(toml::Value::String(word)) => text(word.clone()),
-                Some(value) => text(value.to_string()),
-            };
-            ["kind", "target", "at", "when", "for"].map(cell).into()
-        });
-        let planned_table = table("Planned faults", "Kind|Target|At|When|For", rows);
-        page.add(
-            "<details><summary>As planned: {}</summary>{}</details>",
-            &[&planned.len(), &planned_table],
-        );
-    }
     page
 }
 
@@ -205,10 +186,9 @@ fn proof(done: &Value) -> String {
     }
 }
 
-/// How many operations of each kind ended how, in which phase and on which node.
+/// How many operations of each kind ended how.
 pub(crate) fn coverage(story: &Story<'_>) -> Markup {
     let verdict = &story.recorded.verdict;
-    let calls = &story.recorded.calls;
     if verdict.coverage.is_empty() {
         return Markup::of("<p>No operation was recorded.</p>");
     }
@@ -235,105 +215,7 @@ pub(crate) fn coverage(story: &Story<'_>) -> Markup {
     if let Some(points) = super::points::points_table(std::slice::from_ref(verdict)) {
         page.add("{}", &[&points]);
     }
-    let mut by_node: BTreeMap<(usize, Option<u16>), [u64; 3]> = BTreeMap::new();
-    let mut phase = 0;
-    for at in 0..calls.len() {
-        let begins = calls.time(calls.begins[at]);
-        while story
-            .phases
-            .get(phase + 1)
-            .is_some_and(|(_, from)| *from <= begins)
-        {
-            phase += 1;
-        }
-        let call = u32::try_from(at).unwrap_or(u32::MAX);
-        let outcome = match calls.outcome[at] {
-            Kind::Ok => 0,
-            Kind::Fail => 1,
-            Kind::Info | Kind::Invoke => 2,
-        };
-        by_node.entry((phase, calls.node(call))).or_default()[outcome] += 1;
-    }
-    let rows = by_node.iter().take(ROWS).map(|((phase, node), counts)| {
-        let phase = story.phases.get(*phase).map_or("all", |(name, _)| name);
-        let node = node.map_or("unknown", |node| &calls.nodes()[usize::from(node)]);
-        let mut row = vec![text(phase), text(node)];
-        row.extend(numbers(*counts));
-        row
-    });
-    let head = "Phase|Node|#Ok|#Failed|#Unknown|#Ok of all";
-    let by_node = table("Coverage by phase and node", head, rows);
-    let (most, mean) = concurrency(story);
-    page.add(
-        r#"{}<ul class="plainlist"><li>Concurrent operations: {} at most, {} on average.</li>"#,
-        &[&by_node, &most, &format!("{mean:.1}")],
-    );
-    if let Some(keys) = verdict.figure("loss", "keys_finally_read") {
-        page.add(
-            "<li>Keys read on every node in the end: {}.</li>",
-            &[&thousands(keys)],
-        );
-    }
-    if let Some(recovered) = verdict.figure("loss", "recovered") {
-        page.add(
-            "<li>Operations of unknown outcome that turned out to have happened: {}.</li>",
-            &[&thousands(recovered)],
-        );
-    }
-    let promoted = verdict
-        .faults
-        .iter()
-        .filter(|fault| fault.fault == "promote")
-        .count();
-    page.add(
-        "<li>Leaders promoted by the operator: {}.</li>",
-        &[&promoted],
-    );
-    let leads = story.leads.iter().take(ROWS);
-    let leads = leads.map(|lead| {
-        format!(
-            "{} from {} to {}",
-            lead.node,
-            seconds(lead.from),
-            seconds(lead.to)
-        )
-    });
-    let leads: Vec<String> = leads.collect();
-    if !leads.is_empty() {
-        page.add(
-            "<li>Leaders, by their own reports: {}.</li>",
-            &[&leads.join(", ")],
-        );
-    }
-    page.add("</ul>", &[]);
     page
-}
-
-/// The most operations under way at once, and the average over the time of the load.
-fn concurrency(story: &Story<'_>) -> (usize, f64) {
-    let calls = &story.recorded.calls;
-    let mut edges: Vec<(u64, i8)> = Vec::with_capacity(calls.len() * 2);
-    let mut busy = 0_u128;
-    let (mut first, mut last) = (u64::MAX, 0);
-    for at in 0..calls.len() {
-        if calls.ends[at] == checkers::calls::NEVER {
-            continue;
-        }
-        let (from, to) = (calls.time(calls.begins[at]), calls.time(calls.ends[at]));
-        edges.push((from, 1));
-        edges.push((to, -1));
-        busy += u128::from(to - from);
-        (first, last) = (first.min(from), last.max(to));
-    }
-    // Equal times are concurrent: starts before ends.
-    edges.sort_unstable_by_key(|(at, step)| (*at, -step));
-    let (mut now, mut most) = (0_i64, 0);
-    for (_, step) in edges {
-        now += i64::from(step);
-        most = most.max(now);
-    }
-    let mean = busy as f64 / last.saturating_sub(first).max(1) as f64;
-    (usize::try_from(most).unwrap_or(0), mean)
 }
 
 /// Before, during and after the faults, and around each fault.
@@ -400,27 +282,6 @@ pub(crate) fn availability(story: &Story<'_>) -> Markup {
         r#"<p class="note">Writable: the share of time without a gap in successful writes {}</p>"#,
         &[&limit],
     );
-    for window in story.windows.iter().take(6) {
-        let begins = window.from_ms.saturating_mul(1_000_000);
-        let ends = window
-            .to_ms
-            .map_or(story.length, |to| to.saturating_mul(1_000_000));
-        let margin = (ends.saturating_sub(begins) / 2).clamp(500_000_000, 10_000_000_000);
-        let from = begins.saturating_sub(margin);
-        let to = ends.saturating_add(margin).min(story.length);
-        if from >= to {
-            continue;
-        }
-        let fault = window.in_words();
-        let label = format!(
-            "Throughput and latency from {} to {}, around the {fault}",
-            seconds(from),
-            seconds(to),
-        );
-        let bins = data::bins(&story.recorded.calls, (from, to), 120);
-        let chart = chart::over_time(&label, &bins, (from, to), &story.windows);
-        page.add("<h3>Around the {}</h3>{}", &[&fault, &chart]);
-    }
     if let Some(by_node) = figures.get("by_node").and_then(Value::as_object) {
         let rows = by_node.iter().take(ROWS).map(|(node, counts)| {
             let outcomes = outcomes(counts);

@@ -1,12 +1,10 @@
 //! The data-loss ledger: the fate of acknowledged writes, with the names of those that are lost.
 
-use std::collections::BTreeMap;
-
 use checkers::loss::CsvWriter;
 use serde_json::Value;
 
+use super::Story;
 use super::markup::{Cell, Markup, number, table, text};
-use super::{Story, figure};
 use crate::report::table::thousands;
 use crate::report::words::{capital, millis, spaced};
 use crate::trial::claim::Claim;
@@ -70,9 +68,6 @@ pub(crate) fn ledger(story: &Story<'_>) -> Markup {
             &[&thousands(keys), &thousands(all)],
         );
     }
-    for sentence in distances(story) {
-        page.add("<li>{}</li>", &[&sentence]);
-    }
     page.add("</ul>", &[]);
     let maps = loss
         .as_object()
@@ -99,47 +94,6 @@ pub(crate) fn ledger(story: &Story<'_>) -> Markup {
         None,
     );
     page
-}
-
-/// How long before the next fault lost writes were acknowledged, of those that are findings.
-fn distances(story: &Story<'_>) -> Vec<String> {
-    let mut by_fault: BTreeMap<String, Vec<u64>> = BTreeMap::new();
-    let findings = story.recorded.verdict.findings.iter();
-    let lost = findings.filter(|finding| finding.anomaly.starts_with("lost-"));
-    for finding in lost.take(super::findings::LISTED) {
-        let evidence = figure::evidence(&story.recorded.calls, finding);
-        let write = figure::culprit(finding, &evidence).map(|place| &evidence[place]);
-        let Some(end) = write.and_then(|write| write.ends) else {
-            continue;
-        };
-        let mut windows = story.windows.iter();
-        let during = windows.clone().find(|window| window.covers(end));
-        let next = windows.find(|window| window.from_ms >= end / 1_000_000);
-        if let Some(window) = during {
-            let name = format!("during the {}", window.in_words());
-            by_fault.entry(name).or_default().push(0);
-        } else if let Some(window) = next {
-            let name = format!("before the {}", window.in_words());
-            by_fault
-                .entry(name)
-                .or_default()
-                .push(window.from_ms - end / 1_000_000);
-        }
-    }
-    let sentences = by_fault.into_iter().take(20).map(|(name, distances)| {
-        let verb = if distances.len() == 1 { "was" } else { "were" };
-        let most = distances.iter().max().copied().unwrap_or(0);
-        let most = match most {
-            0 => String::new(),
-            most => format!(
-                ", at most {} before it",
-                millis(i64::try_from(most).unwrap_or(i64::MAX))
-            ),
-        };
-        let count = distances.len();
-        format!("Of the lost writes listed as findings {count} {verb} acknowledged {name}{most}.")
-    });
-    sentences.collect()
 }
 
 fn ids(page: &mut Markup, loss: &Value, field: &str, title: &str, all: Option<i64>) {

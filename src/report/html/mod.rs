@@ -9,7 +9,6 @@
 mod account;
 mod chart;
 mod checklist;
-mod clocks;
 mod convergence;
 mod cycle;
 mod data;
@@ -21,11 +20,9 @@ pub(crate) mod grid;
 mod ledger;
 pub(crate) mod levels;
 mod markup;
-mod method;
 pub(crate) mod modes;
 mod overview;
 pub mod pages;
-mod pairs;
 mod points;
 pub(crate) mod set;
 mod staleness;
@@ -107,7 +104,7 @@ type Part = (&'static str, &'static str, fn(&Story<'_>) -> Markup);
 const FOLDED: &str = "claims";
 
 #[rustfmt::skip]
-const PARTS: [Part; 19] = [
+const PARTS: [Part; 16] = [
     ("drill", "What the failover cost", evidence::drill),
     ("account", "What happened", account::lead),
     ("timeline", "Timeline", evidence::timeline),
@@ -120,13 +117,10 @@ const PARTS: [Part; 19] = [
     ("convergence", "Convergence", convergence::convergence),
     ("situations", "Situations", overview::situations),
     ("faults", "Faults, with evidence", evidence::faults),
-    ("clocks", "Clocks", clocks::clocks),
-    ("coverage", "Coverage", evidence::coverage),
+    ("coverage", "Operations and their outcomes", evidence::coverage),
     ("availability", "Availability and latency", evidence::availability),
-    ("method", "What was checked, and how", method::method),
-    ("limits", "Limits", method::limits),
+    ("limits", "Limits", overview::limits),
     ("environment", "Environment", environment::environment),
-    ("files", "Logs and files", environment::files),
 ];
 
 /// Whether a section can have content. Of a history from another program nothing else is known.
@@ -134,7 +128,7 @@ fn is_known(recorded: &Recorded, section: &str) -> bool {
     let verdict = &recorded.verdict;
     recorded.is_run()
         || match section {
-            "convergence" | "availability" | "environment" | "files" => false,
+            "convergence" | "availability" | "environment" => false,
             "ledger" => verdict.figures.contains_key("loss"),
             "staleness" => verdict.figures.contains_key("stale"),
             "faults" => !verdict.faults.is_empty(),

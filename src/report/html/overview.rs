@@ -225,6 +225,15 @@ pub(crate) fn claims(story: &Story<'_>) -> Markup {
     page
 }
 
+/// Returns what a pass does not prove.
+pub(crate) fn limits(_: &Story<'_>) -> Markup {
+    Markup::of(
+        r#"<p>A test can find violations, but it cannot prove that there are none. What no operation touched during a fault was not tested
+ under that fault. All times are from the clock of the control node. An operation of unknown outcome may have taken effect at any time
+ after its invocation, or never.</p>"#,
+    )
+}
+
 /// Which situations the run reached.
 pub(crate) fn situations(story: &Story<'_>) -> Markup {
     story
@@ -349,7 +358,7 @@ pub(crate) fn reproduce(story: &Story<'_>) -> Markup {
         }
         return page;
     }
-    let has = |name: &str| story.recorded.files.iter().any(|(file, _)| file == name);
+    let has = |name: &str| story.recorded.directory.join(name).exists();
     let trial = REPEATS.into_iter().find(|name| has(name)).unwrap_or(PLAN);
     let verb = if on_hosts_only(story.recorded) {
         "run"

@@ -4,14 +4,9 @@ use super::markup::{Cell, Long, Markup, Prose, table, text};
 use super::overview::{class, tag};
 use super::pages::{path, situations_table};
 use super::{REPORT, account, findings, fold, foot, head};
-use crate::report::campaign::directory_of;
+use crate::report::campaign::directory_in;
 use crate::report::set::{Found, Set};
-use crate::report::verdict::RunVerdict;
 use crate::report::words::capital;
-
-fn link(run: &RunVerdict) -> String {
-    format!("{}/{REPORT}", path(&directory_of(&run.name, run.seed)))
-}
 
 /// Marks a finding that fails nothing, since the same anomaly may fail other trials.
 fn standing(found: &Found) -> &'static str {
@@ -57,7 +52,7 @@ fn bug(page: &mut Markup, number: usize, found: &Found) {
             &found.trials.join(", "),
             &found.example(),
             &found.bug.fingerprint,
-            &directory_of(&verdict.name, verdict.seed),
+            &&*found.place.file_name().unwrap_or_default().to_string_lossy(),
             &&*trial,
         ],
     );
@@ -107,7 +102,8 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     }
     let rows = set.rows.iter().map(|row| {
         let mut name = Markup::default();
-        name.add(r#"<a href="{}">{}</a>"#, &[&link(row.run), &row.name]);
+        let place = path(&directory_in(&set.directory, row.run));
+        name.add(r#"<a href="{}/{}">{}</a>"#, &[&place, &REPORT, &row.name]);
         let word = row
             .word
             .as_str()
@@ -125,14 +121,6 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     let mut trials = table("Trials", "Trial|Verdict|Finding|Result", rows);
     trials.add(r#"<p class="note">Each name leads to the report of its trial, as long as this file is in the directory of the runs.</p>"#, &[]);
     fold(&mut page, "trials", "Trials", &trials);
-    if let Some(played) = crate::report::rounds::Played::of_all(set.runs) {
-        fold(
-            &mut page,
-            "combinations",
-            "Combinations",
-            &super::pairs::grid(&played),
-        );
-    }
     if let Some(all) = &set.situations {
         fold(
             &mut page,

@@ -230,7 +230,7 @@ impl Set<'_> {
             .first()
             .map(|_| format!("the main trials of {}", listed(&omitted & &faults)));
         let mut left = vec![
-            listed(&omitted - &faults),
+            listed(&(&omitted - &faults) - &held),
             partly.unwrap_or_default(),
             listed(&(&claims(Verdict::Undecided) - &held) - &violated),
         ];

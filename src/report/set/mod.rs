@@ -9,7 +9,7 @@ use checkers::Verdict;
 
 use super::account::Account;
 use super::bugs::Bug;
-use super::campaign::directory_of;
+use super::campaign::directory_in;
 use super::describe::{self, harms};
 use super::luck::Luck;
 use super::metric::Metric;
@@ -30,11 +30,13 @@ use crate::trial::situation::{Reach, Situations};
 pub(crate) const MOST_LISTED: usize = 8;
 /// No line is wider, also in a log, which has no width.
 const WIDEST: usize = 80;
+/// This many words at the start of a fatal line say where a server failed.
+const TELLING_WORDS: usize = 6;
 
 pub(crate) struct Set<'a> {
     pub word: Word,
     code: u8,
-    directory: PathBuf,
+    pub directory: PathBuf,
     /// From worst to best, and by finding.
     pub rows: Vec<Row<'a>>,
     /// The gravest comes first, and those that fail nothing last.
@@ -66,7 +68,7 @@ pub(crate) struct Found {
     pub trials: Vec<String>,
     pub run: Recorded,
     /// The directory of that trial's run.
-    place: PathBuf,
+    pub place: PathBuf,
     pub account: Option<Account>,
     /// Whether `run` is the shrunk repeat of that trial.
     pub is_shrunk: bool,
@@ -123,6 +125,13 @@ impl Found {
         files
             .find(|file| file.exists())
             .unwrap_or_else(|| self.place.join(PLAN))
+    }
+
+    /// Returns how many words at the start of their fatal lines are equal.
+    fn common_words(&self, other: &Self) -> usize {
+        let [own, other] = [self, other].map(|one| one.bug.line.as_deref().unwrap_or_default());
+        let pairs = own.split_whitespace().zip(other.split_whitespace());
+        pairs.take_while(|(own, other)| own == other).count()
     }
 
     /// Whether a setting of the database is known to permit it.
@@ -248,7 +257,7 @@ fn tested(run: &RunVerdict) -> Option<String> {
 fn place(directory: &Path, run: &RunVerdict) -> PathBuf {
     match directory.join(PLAN).exists() {
         true => directory.to_owned(),
-        false => directory.join(directory_of(&run.name, run.seed)),
+        false => directory.join(directory_in(directory, run)),
     }
 }
 
@@ -304,6 +313,7 @@ impl<'a> Set<'a> {
                 run,
             });
         }
+        set.join_undecided();
         set.describe_bugs();
         set.found.sort_by_key(|found| {
             (
@@ -330,15 +340,34 @@ impl<'a> Set<'a> {
         Some(set)
     }
 
+    /// A node that refuses to start may be right, so that is undecided by itself. It joins a proven bug whose line begins alike, since
+    /// the end of such a line depends on the damaged bytes. That excuses nothing: each trial keeps its own result.
+    fn join_undecided(&mut self) {
+        let is_open = |found: &mut Found| found.word == Word::Undecided;
+        for open in Vec::from_iter(self.found.extract_if(.., is_open)) {
+            let is_alike = |found: &&mut Found| {
+                found.word == Word::Violated && found.common_words(&open) >= TELLING_WORDS
+            };
+            match self.found.iter_mut().find(is_alike) {
+                Some(found) => found.trials.extend(open.trials),
+                None => self.found.push(open),
+            }
+        }
+    }
+
     /// Measures the cause of each bug, and tells bugs of one name apart by the first words of their lines.
     fn describe_bugs(&mut self) {
-        let names = Vec::from_iter(self.found.iter().map(|found| found.name.clone()));
-        for found in &mut self.found {
+        let common = Vec::from_iter(self.found.iter().map(|found| {
+            let others = self.found.iter().filter(|other| {
+                other.name == found.name && other.bug.fingerprint != found.bug.fingerprint
+            });
+            others.map(|other| found.common_words(other)).max()
+        }));
+        for (found, common) in self.found.iter_mut().zip(common) {
             found.measured = Played::cause(self.runs, &found.run.verdict, &found.rounds);
-            let is_ambiguous = names.iter().filter(|name| **name == found.name).count() > 1;
-            if let Some(line) = found.bug.line.as_ref().filter(|_| is_ambiguous) {
-                let words = Vec::from_iter(line.split_whitespace().take(6));
-                found.name += &format!(" (\"{} …\")", words.join(" "));
+            if let Some((line, common)) = found.bug.line.as_ref().zip(common) {
+                let words = line.split_whitespace().take(TELLING_WORDS.max(common + 2));
+                found.name += &format!(" (\"{} …\")", Vec::from_iter(words).join(" "));
             }
         }
     }

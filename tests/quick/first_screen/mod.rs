@@ -53,7 +53,7 @@ fn the_first_screen_names_the_anomaly_the_node_and_the_fault() {
         ("early-self-ack", "Lost write", "n3 acknowledged", "n3 was killed between `write wal-*`"),
         ("index-saved-apart", "Lost write", "n2 returned", "n2 was killed between `rename applied.tmp`"),
         ("log-error", "Stale read", "n2 acknowledged", "n2 got an I/O error"),
-        ("snapshot-merged", "Lost delete", "n2 returned", "n2 was partitioned"),
+        ("snapshot-merged", "Lost delete", "n1 returned", "n2 was killed between `write snapshot"),
         ("snapshot-unsynced", "Lost write", "n3: recovered 3 records", "n3 lost power"),
         ("tombstone-purged", "Stale read", "n2 returned", "n2 was killed between `rename snapshot"),
         ("torn-tail", "Lost write", "n3 lost power", "in a write across two blocks"),
@@ -124,6 +124,13 @@ fn lost_data_comes_before_a_stale_read_and_a_lost_delete_is_a_bug_of_its_own() {
             "3. Stale read after a restart or a reconnection",
         ],
     );
+}
+
+/// In this run of Cassandra at ONE, reads on each side of a partition missed writes of the other.
+#[test]
+fn stale_reads_on_both_sides_of_a_partition_are_one_bug() {
+    let place = unpacked(include_bytes!("both-sides.tar.gz"));
+    assert_eq!(fingerprints(&place, "both-sides"), ["c8daeca83adf"]);
 }
 
 /// The polls of this run saw only one of its three new leaders.
@@ -206,14 +213,14 @@ fn a_known_bug_is_excused_under_all_its_claims_and_excuses_no_other_bug() {
     }
 }
 
-/// 0.5.0 gave these fingerprints to the findings under `linearizable`. The run `background-repair` has two groups of them.
+/// 0.5.0 gave this fingerprint to the findings under `linearizable`, both of a stale read and of a lost write.
 #[test]
 fn an_entry_of_an_earlier_release_excuses_a_bug_only_if_it_matches_no_other() {
     let place = stored_runs();
     know(&place, &["0e09259b73f3".to_owned()]);
     let said = place.run(0, "ci early-read --known known.toml");
     has(&said, &["is from an earlier release; replace it with"]);
-    know(&place, &["4f2096062751".to_owned()]);
-    let said = place.run(1, "ci background-repair --known known.toml");
+    place.run(1, "merge early-read index-saved-apart");
+    let said = place.run(1, "ci --known known.toml");
     has(&said, &["matches several bugs, so it excuses none"]);
 }
