@@ -266,7 +266,9 @@ impl Operator {
             let limit = stage.ready_limit().max(limit);
             self.await_settled(nodes, limit).await;
             self.await_replication(limit).await?;
-            self.await_watchers(limit).await?;
+            // Sentinel asks for the replicas every ten seconds, and they replicate by now.
+            self.await_watchers(limit.min(Duration::from_secs(35)))
+                .await?;
         }
         self.prove_settings(&nodes[leader]).await?;
         self.read_durability(leader).await;
@@ -291,9 +293,10 @@ impl Operator {
                     .iter()
                     .find(|(_, server)| server.lacks_data && server.members.len() < data)
                 {
-                    Some((_, server)) => {
-                        Err(format!("it knows {} of {data} nodes", server.members.len()))
-                    }
+                    Some((_, server)) => Err(format!(
+                        "it watches only {}, and {data} nodes have data; correct the address in its configuration",
+                        server.members.join(", ")
+                    )),
                     None => Ok(()),
                 }
             });
