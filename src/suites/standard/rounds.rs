@@ -35,7 +35,7 @@ pub(super) fn apart(trial: &Scenario) -> Option<(String, Scenario)> {
 }
 
 /// The cluster whose leader is paused again and again beside leases. A lease is a promise about time, which a pause tests most, and few
-/// drawn rounds have one that is long enough.
+/// drawn rounds have one that is long enough. What a leader does as it resumes is a race, so it takes many pauses, which cost little.
 pub(super) fn of_leases(trial: &Scenario) -> Option<(String, Scenario)> {
     let mut workloads = trial.load.workloads();
     let at = workloads.position(|name| Objects::of(name) == Objects::Leases)?;
@@ -46,7 +46,7 @@ pub(super) fn of_leases(trial: &Scenario) -> Option<(String, Scenario)> {
         Ingredient::Fault(Fault::Pause),
         Ingredient::Length(Length::Noticed),
     ])];
-    (rounds.repeat, rounds.time) = (true, Some(Span(Duration::from_secs(20))));
+    (rounds.repeat, rounds.time) = (true, Some(Span(Duration::from_secs(60))));
     cluster.validate().ok()?;
     Some((format!("{ALL}-leases"), cluster))
 }
