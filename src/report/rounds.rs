@@ -48,7 +48,7 @@ impl RunVerdict {
     }
 
     /// Returns the rounds in which a bug occurred. A proof that spans more than two rounds belongs to none of them.
-    pub(super) fn rounds_showing(&self, bug: &Bug) -> Vec<Round> {
+    pub(crate) fn rounds_showing(&self, bug: &Bug) -> Vec<Round> {
         let played = self.rounds().unwrap_or_default();
         let round = |index: &usize| {
             played

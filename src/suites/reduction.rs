@@ -8,6 +8,7 @@ use super::ablation;
 use super::shrink::{candidates, rounds};
 use super::signature::{Rate, SIGNIFICANT};
 use crate::nemesis::rounds::{Ingredient, Missed, Round, phrase};
+use crate::report::bugs::Bug;
 use crate::report::causes::{Causes, Variant};
 use crate::report::metric::Metric;
 use crate::report::verdict::RunVerdict;
@@ -32,6 +33,43 @@ struct Tally {
     took: Duration,
 }
 
+/// The rounds of the campaign's other runs that could have shown the bug, and those among them that did.
+#[derive(Default)]
+pub(crate) struct Elsewhere {
+    played: Vec<Round>,
+    showing: Vec<Round>,
+}
+
+impl Elsewhere {
+    /// Returns nothing if one of these runs has the bug, and it is not known in which of its rounds.
+    pub(crate) fn of<'a>(runs: impl Iterator<Item = &'a RunVerdict>, bug: &Bug) -> Option<Self> {
+        let mut all = Self::default();
+        for (run, played) in runs.filter_map(|run| Some((run, run.rounds()?))) {
+            let mut bugs = run.bugs().into_iter();
+            if let Some(same) = bugs.find(|one| one.fingerprint == bug.fingerprint) {
+                let showing = Some(run.rounds_showing(&same));
+                all.showing.extend(showing.filter(|all| !all.is_empty())?);
+            }
+            all.played.extend(played.rounds);
+        }
+        Some(all)
+    }
+
+    /// Returns how often the rounds with all these values showed the bug, and how many other rounds there were. They are no evidence
+    /// for the values if one of the others showed it too.
+    fn compare(&self, values: &[Ingredient]) -> (Rate, u32) {
+        let split = |rounds: &[Round]| {
+            let has_all = |round: &Round| values.iter().all(|one| round.notable().contains(one));
+            let with: u32 = rounds.iter().map(|round| u32::from(has_all(round))).sum();
+            (with, u32::try_from(rounds.len()).unwrap_or(with) - with)
+        };
+        match (split(&self.showing), split(&self.played)) {
+            ((shown, 0), (runs, others)) => (Rate { shown, runs }, others),
+            _ => Default::default(),
+        }
+    }
+}
+
 pub(crate) struct Reduction {
     /// The trials that may show the bug, the smallest first.
     starts: Vec<Scenario>,
@@ -44,8 +82,7 @@ pub(crate) struct Reduction {
     tallies: Vec<(Scenario, Tally)>,
     /// How many more runs smaller trials may get.
     pub tries: usize,
-    /// The rounds of other runs that could have shown the bug, if none of those runs did.
-    pub elsewhere: Vec<Round>,
+    pub elsewhere: Elsewhere,
     /// Whether it also looks for fewer nodes, clients and keys, in place of measuring the causes.
     is_thorough: bool,
     /// How long the load of the first run took.
@@ -133,7 +170,7 @@ impl Reduction {
             variants: Vec::new(),
             tallies: Vec::new(),
             tries: usize::MAX,
-            elsewhere: Vec::new(),
+            elsewhere: Elsewhere::default(),
             is_thorough,
             load: Duration::from_millis(verdict.total(Metric::LoadMs).unsigned_abs()),
         }
@@ -266,20 +303,21 @@ impl Reduction {
         let proven = Vec::from_iter(proven.map(|(value, _)| value));
         let needs = (!proven.is_empty()).then(|| format!("It needs {}. ", phrase(proven.clone())));
         // There may have been no time to tell the values apart, but together they can be compared with the rest of the campaign too.
-        let lacks = |round: &&Round| values.iter().any(|one| !round.notable().contains(one));
-        let count = rates
-            .iter()
-            .map(|rate| rate.runs)
-            .chain(self.elsewhere.iter().filter(lacks).map(|_| 1))
-            .sum();
+        let (pooled, others) = self.elsewhere.compare(&values);
+        let all = Rate {
+            shown: with.shown + pooled.shown,
+            runs: with.runs + pooled.runs,
+        };
+        let runs = others + rates.iter().map(|rate| rate.runs).sum::<u32>();
         let rounds = match proven.len() == values.len() {
             true => "such rounds".to_owned(),
             false => format!("rounds with {}", phrase(&values)),
         };
         let needs = needs.unwrap_or_default();
-        is_rarer(count).then(|| {
-            format!("{needs}It occurred in {with} {rounds}, and in none of {count} others.")
-        })
+        let is_significant =
+            !values.is_empty() && all.fisher(Rate { shown: 0, runs }) <= SIGNIFICANT;
+        is_significant
+            .then(|| format!("{needs}It occurred in {all} {rounds}, and in none of {runs} others."))
     }
 
     /// Returns what the runs have measured.
@@ -378,20 +416,20 @@ mod tests {
         });
         let best = reduction.best.clone().unwrap();
         reduction.tallies.retain(|(plan, _)| *plan == best);
-        let mut needs = |others: usize| {
-            // A round with the same values is no control.
-            reduction.elsewhere = [
-                vec![Round::default(); others],
-                vec![only_round(&best).unwrap().clone(); 9],
-            ]
-            .concat();
+        let same = only_round(&best).unwrap().clone();
+        let mut needs = |others: usize, showing: &Round| {
+            reduction.elsewhere = Elsewhere {
+                played: [vec![Round::default(); others], vec![same.clone(); 2]].concat(),
+                showing: vec![showing.clone()],
+            };
             reduction.causes().needs
         };
-        assert_eq!(needs(1), None);
+        assert_eq!(needs(1, &same), None);
         assert_eq!(
-            needs(20).unwrap(),
-            "It occurred in 3 of 3 rounds with a pause, and in none of 20 others."
+            needs(20, &same).unwrap(),
+            "It occurred in 4 of 5 rounds with a pause, and in none of 20 others."
         );
+        assert_eq!(needs(20, &Round::default()), None);
     }
 
     #[test]

@@ -20,7 +20,7 @@ use crate::report::words::{about, many};
 use crate::run::campaign::Campaign;
 use crate::run::{self, progress::Mode};
 use crate::store::{self, PLAN};
-use crate::suites::reduction::Reduction;
+use crate::suites::reduction::{Elsewhere, Reduction};
 use crate::suites::signature::Signature;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
@@ -83,18 +83,8 @@ fn cases(
                 .enumerate()
                 .filter(|(other, _)| other != row)
                 .map(|(_, run)| run);
-            let has_it = |run: &RunVerdict| {
-                run.bugs()
-                    .iter()
-                    .any(|one| one.fingerprint == bug.fingerprint)
-            };
-            if !others.clone().any(has_it) {
-                let checks = others.filter(|run| run.claim(signature.claim).is_some());
-                let played = checks.filter_map(RunVerdict::rounds);
-                reduction
-                    .elsewhere
-                    .extend(played.flat_map(|all| all.rounds));
-            }
+            let checks = others.filter(|run| run.claim(signature.claim).is_some());
+            reduction.elsewhere = Elsewhere::of(checks, &bug).unwrap_or_default();
             if !is_search && plan.random_rounds().is_none() {
                 reduction.tries = 0;
             }
