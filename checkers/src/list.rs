@@ -162,6 +162,14 @@ impl About {
         })
     }
 
+    /// Returns what this checker means by an anomaly. If its own page does not say, that of a checker of the same histories does.
+    #[must_use]
+    pub fn meaning(&self, anomaly: &str) -> Option<String> {
+        Self::of_anomaly(anomaly)
+            .min_by_key(|(other, _)| (other.name != self.name, other.needs != self.needs))
+            .map(|(_, text)| text)
+    }
+
     /// The anomalies that the page explains, each with its text.
     fn items(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let list = self.part("Names").unwrap_or("").split("\n\n").next();
@@ -222,5 +230,13 @@ mod tests {
         let (_, text) = About::of_anomaly("future-read").next().expect("it is one");
         assert!(text.ends_with("a value was read before its write began."));
         assert_eq!(About::of_anomaly("no such anomaly").count(), 0);
+        for (checker, anomaly, word) in [
+            ("serializable", "lost-update", "transactions"),
+            ("linearizable", "lost-update", "compare-and-sets"),
+            ("queue", "lost-element", "drained"),
+        ] {
+            let meaning = About::find(checker).and_then(|about| about.meaning(anomaly));
+            assert!(meaning.expect("it is one").contains(word), "{checker}");
+        }
     }
 }

@@ -9,6 +9,7 @@ use crate::report::recorded::Recorded;
 use crate::report::verdict::{Finding, RunVerdict};
 use crate::report::words::{capital, exact, many, seconds};
 use crate::report::{anomaly, isolation};
+use crate::trial::claim::Claim;
 
 /// Findings beyond these are only counted.
 pub(crate) const LISTED: usize = 2000;
@@ -177,14 +178,15 @@ fn one(page: &mut Markup, story: &Story<'_>, finding: &Finding, group: &Group<'_
     );
     let body = of_transactions(story, finding);
     let body = body.unwrap_or_else(|| of_operations(story, finding, group));
-    page.add("{}{}</article>\n", &[&body, &definition(&finding.anomaly)]);
+    page.add("{}{}</article>\n", &[&body, &definition(finding)]);
 }
 
 /// Returns what an anomaly is, as the page of its checker defines it.
-pub(super) fn definition(anomaly: &str) -> Markup {
+fn definition(finding: &Finding) -> Markup {
     let mut page = Markup::default();
-    let base = anomaly::split_order(anomaly).map_or(anomaly, |(base, _)| base);
-    if let Some((_, meaning)) = checkers::About::of_anomaly(base).next() {
+    let base = anomaly::split_order(&finding.anomaly).map_or(&*finding.anomaly, |(base, _)| base);
+    let claim = finding.claim.parse::<Claim>();
+    if let Some(meaning) = claim.ok().and_then(|claim| claim.about().meaning(base)) {
         page.add(
             r#"<p class="note">Definition of {}</p>"#,
             &[&Prose(&meaning)],
@@ -195,7 +197,7 @@ pub(super) fn definition(anomaly: &str) -> Markup {
 
 /// Returns the proof of a finding for the page of a campaign, which must be whole without the pages of its runs.
 pub(super) fn proof(run: &Recorded, finding: &Finding) -> Markup {
-    let (story, mut page) = (Story::new(run), definition(&finding.anomaly));
+    let (story, mut page) = (Story::new(run), definition(finding));
     let proof = of_transactions(&story, finding).unwrap_or_else(|| {
         let intervals = figure::evidence(&run.calls, finding);
         let mut proof = figure::draw(finding, &intervals, &story.windows);
