@@ -73,9 +73,14 @@ pub(crate) fn page(set: &Set<'_>) -> String {
         );
     }
     page.add(
-        r##"<li><a href="#tested">What was tested</a></li><li><a href="#trials">Trials</a></li></ol></nav><main id="main" tabindex="-1"><div class="{}"><div class="word">{} <span>{}</span></div><h1>{}. {}</h1>"##,
-        &[&class(set.word), &set.word.as_str(), &set.share(), &product, &set.headline()],
+        r##"<li><a href="#tested">What was tested</a></li><li><a href="#trials">Trials</a></li></ol></nav><main id="main" tabindex="-1"><div class="{}"><div class="word">{} <span>{}</span></div>"##,
+        &[&class(set.word), &set.word.as_str(), &set.share()],
     );
+    let title = match set.found.len() {
+        0 | 1 => "<h1>{}. {}</h1>",
+        _ => r#"<h1>{}</h1><p class="lede">{}</p>"#,
+    };
+    page.add(title, &[&product, &set.headline()]);
     for sentence in set.caveats() {
         page.add(r#"<p class="lede">{}</p>"#, &[&Prose(&sentence)]);
     }
