@@ -98,7 +98,13 @@ impl Faults<'_> {
                     "clock" if !window.meets(write.began, write.ended) => None,
                     _ => Class::of(window),
                 });
-        classes.min()
+        // A leader that has come back may go on acknowledging writes, until it learns of its successor.
+        let of_writer = || {
+            let last = self.touching(&[], 0, write.began).last()?;
+            let writer = write.node.as_ref()?;
+            Class::of(last).filter(|_| last.nodes.contains(writer))
+        };
+        classes.min().or_else(of_writer)
     }
 
     fn before_read(&self, missed: &Operation, read: &Operation) -> Option<Class> {

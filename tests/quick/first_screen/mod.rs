@@ -133,6 +133,13 @@ fn stale_reads_on_both_sides_of_a_partition_are_one_bug() {
     assert_eq!(fingerprints(&place, "both-sides"), ["c8daeca83adf"]);
 }
 
+/// The primary of this Redis was replaced during a pause, and still acknowledged writes two seconds after it had resumed.
+#[test]
+fn a_write_that_a_former_leader_loses_belongs_to_its_last_fault() {
+    let place = unpacked(include_bytes!("former-leader.tar.gz"));
+    assert_eq!(fingerprints(&place, "former-leader"), ["515cd3712d47"]);
+}
+
 /// The polls of this run saw only one of its three new leaders.
 #[test]
 fn a_loss_across_interrupted_elections_is_told_by_their_chain() {
