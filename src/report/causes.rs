@@ -77,29 +77,21 @@ impl Causes {
         format!("{SHORTEST}{}", number.filter(is_plain).unwrap_or_default())
     }
 
-    /// The rates, and what was not measured.
+    /// Returns the rates that were measured.
     pub(crate) fn rates(&self) -> Option<String> {
         if self.missed > 0 {
             return Some(not_reproduced(self.missed));
         }
-        let (run, left): (Vec<_>, Vec<_>) = self.variants.iter().partition(|one| one.runs > 0);
-        let mut all = Vec::from_iter(
-            run.iter()
-                .map(|one| format!("{} of {} {}", one.shown, one.runs, one.words)),
-        );
-        if !left.is_empty() && !run.is_empty() {
-            all.push(format!(
-                "no result {}",
-                Vec::from_iter(left.iter().map(|one| &*one.words)).join(", or ")
-            ));
-        }
+        let run = self.variants.iter().filter(|one| one.runs > 0);
+        let mut all =
+            Vec::from_iter(run.map(|one| format!("{} of {} {}", one.shown, one.runs, one.words)));
         all.extend(self.smallest.iter().map(|size| {
             format!(
                 "{} shows it with {size}",
                 self.trial.as_deref().unwrap_or("min-schedule.toml")
             )
         }));
-        (!run.is_empty() || self.smallest.is_some()).then(|| all.join("; "))
+        (!all.is_empty()).then(|| all.join("; "))
     }
 }
 

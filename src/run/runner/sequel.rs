@@ -23,7 +23,7 @@ impl Runner<'_> {
         let deserves_repeat = match controlled {
             Some(_) => !job.directory.join(ATTEMPTS).exists(),
             // To run alone would take the time of all labs.
-            None => was_crowded && job.deadline.is_none(),
+            None => was_crowded && job.deadline.is_none() && self.deadline.is_none(),
         };
         if goes_on && let Some(job) = self.on_real_disks(&done) {
             set_aside(&job.directory)?;
