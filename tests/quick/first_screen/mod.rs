@@ -137,7 +137,11 @@ fn stale_reads_on_both_sides_of_a_partition_are_one_bug() {
 #[test]
 fn a_write_that_a_former_leader_loses_belongs_to_its_last_fault() {
     let place = unpacked(include_bytes!("former-leader.tar.gz"));
-    assert_eq!(fingerprints(&place, "former-leader"), ["515cd3712d47"]);
+    let mut ci = place.command("ci");
+    has(
+        &output(1, ci.arg("former-leader").env_remove("SCHISM_VERBOSE")),
+        &[": 1 bug ", "1. Lost write after a partition or a pause"],
+    );
 }
 
 /// The polls of this run saw only one of its three new leaders.
