@@ -536,6 +536,10 @@ impl Observable for HostTestbed {
         }
     }
 
+    async fn watch_anew(&mut self) {
+        self.witness.begin().await;
+    }
+
     async fn seen(&mut self) -> Seen {
         let seen = self.witness.conclude().await;
         if let Some(experiment) = self.election.take() {

@@ -126,6 +126,9 @@ pub(crate) trait Observable: Testbed {
         Ok(())
     }
 
+    /// Finds the servers' processes again, after a restore has replaced them.
+    async fn watch_anew(&mut self) {}
+
     /// Keeps what may explain why nodes did not recover.
     async fn diagnose(&mut self) {}
 
@@ -292,39 +295,8 @@ impl<T: Observable> Phases<'_, T> {
         self.begin("load");
         directory.cut_off_only_reads.set(load.cut_off_only_reads);
         directory.abandon_percent.set(load.abandon_percent.into());
-        let (origin, is_attached) = (Duration::from_nanos(self.now()), self.plan.is_attached());
-        let layout = self.layout();
-        let shards = layout.shards.len();
-        let schedule = Schedule {
-            faults: self
-                .plan
-                .faults_on(&layout)
-                .map_err(|cause| NemesisError::Host {
-                    fault: "plan the faults".to_owned(),
-                    cause,
-                })?,
-            layout,
-            seed: self.plan.seed,
-            rng: Seeds::new(self.plan.seed).source("targets"),
-            origin,
-            load: load.time,
-            deadline: self.testbed.deadline().unwrap_or(Duration::MAX),
-            is_attached,
-            ends_after_faults: self.plan.ends_after_faults(),
-            warms_up: self.plan.warms_up(),
-            survives_power_loss: self
-                .plan
-                .system
-                .is(|system| system.survives_on_one("power-loss")),
-            recovery: load.recovery(),
-            clock: self.clock(),
-            replicas_agree: !self.plan.may_differ(),
-            majority_bound: self.plan.majority_bound(),
-            timeout: load.timeout,
-            directory: self.testbed.directory(),
-        };
-        schedule.directory.let_stay(self.plan.stay_percent());
-        self.faults = Some(Scheduler::new(self.testbed.backend(), schedule));
+        let (origin, shards) = (self.elapsed(), self.layout().shards.len());
+        self.schedule(self.plan, origin)?;
         if load.stop_on_first {
             self.recorder.watch();
         } else if self.plan.promises_linearizability() {
@@ -400,6 +372,40 @@ impl<T: Observable> Phases<'_, T> {
             Aftermath::Open
         };
         Ok((workload, aftermath))
+    }
+
+    /// Prepares the faults of this plan, for a load that begins at `origin`.
+    fn schedule(&mut self, plan: &Scenario, origin: Duration) -> Result<&Scheduler, NemesisError> {
+        let (load, layout) = (&plan.load, self.layout());
+        let schedule = Schedule {
+            faults: plan
+                .faults_on(&layout)
+                .map_err(|cause| NemesisError::Host {
+                    fault: "plan the faults".to_owned(),
+                    cause,
+                })?,
+            layout,
+            seed: plan.seed,
+            rng: Seeds::new(plan.seed).source("targets"),
+            origin,
+            load: load.time,
+            deadline: self.testbed.deadline().unwrap_or(Duration::MAX),
+            is_attached: plan.is_attached(),
+            ends_after_faults: plan.ends_after_faults(),
+            warms_up: plan.warms_up(),
+            survives_power_loss: plan
+                .system
+                .is(|system| system.survives_on_one("power-loss")),
+            recovery: load.recovery(),
+            clock: self.clock(),
+            replicas_agree: !plan.may_differ(),
+            majority_bound: plan.majority_bound(),
+            timeout: load.timeout,
+            directory: self.testbed.directory(),
+        };
+        schedule.directory.let_stay(plan.stay_percent());
+        let faults = Scheduler::new(self.testbed.backend(), schedule);
+        Ok(self.faults.insert(faults))
     }
 
     /// Undoes every fault, also after the first error.

@@ -313,6 +313,28 @@ fn a_link_that_holds_data_stops_commits_until_it_is_healed() {
 }
 
 #[test]
+fn a_restored_follower_that_cannot_lead_is_found() {
+    let keys = "steps.backup = 'cp *.json $BACKUP'\nsteps.restore = 'cp $BACKUP/* .; touch restored'\nsteps.leads";
+    let healthy = ("steps.leads", keys);
+    let led = ["a follower of a restored cluster then led it"];
+    run(RAFT, &[healthy], "--only backups --verbose", 0, &led);
+    // It exits if it becomes the leader after it has followed another one.
+    let changes = [
+        healthy,
+        (
+            "        ok = at <",
+            "        if m['commit']: open('followed', 'a').close()\n        ok = at <",
+        ),
+        (
+            "    if path == \"/leader\"",
+            "    if os.path.exists('restored') and os.path.exists('followed'): os._exit(1)\n    if path == \"/leader\"",
+        ),
+    ];
+    let parts = ["A restored cluster did not work", "then crashed"];
+    run(RAFT, &changes, "--only backups", 1, &parts);
+}
+
+#[test]
 fn a_backup_waits_for_a_leader_that_is_not_yet_known() {
     let keys = "steps.backup = 'echo $NODE >$BACKUP/from; cp *.json $BACKUP'\nsteps.restore = 'cp $BACKUP/* .'\nsteps.state = 'echo 1 $(cat from)'\n\
                 steps.leads = \"echo >>/run/asked; [ $(($(wc -l </run/asked) % 3)) = 0 ] && curl";

@@ -9,6 +9,7 @@
 
 mod actions;
 mod bulk;
+mod handover;
 mod members;
 mod probes;
 mod reads;

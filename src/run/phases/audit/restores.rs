@@ -5,7 +5,7 @@ use checkers::history::{Nanos, Op, Value};
 use super::probes::Probe;
 use super::rest::{Goal, Rest};
 use super::{Audit, Observable, Phases, RunError};
-use crate::nemesis::rounds::{Backup, Breach, Flaw, Results};
+use crate::nemesis::rounds::{Backup, Breach, Condition, Flaw, Results};
 use crate::report::words::many;
 use crate::run::interpreter::Interpreter;
 use crate::trial::evidence::snapshots::{Held, Write, Writes};
@@ -107,12 +107,22 @@ impl<T: Observable> Phases<'_, T> {
             .plan
             .random_rounds()
             .map_or(0, |_| results.backups.len() - 1);
+        // A backup during a failover shows that the nodes elect their leader, and that the trial allows a partition of it.
+        let elects = (results.backups.iter()).any(|backup| backup.under == Condition::Failover);
+        let mut has_led = false;
         for (at, backup) in results.backups.iter().copied().enumerate().skip(skipped) {
-            let (result, under) = (
+            let (time, under) = (backup.began_ms * MS, backup.under.words());
+            let result = async {
                 self.restore(interpreter, audit, (at, backup), &source)
-                    .await,
-                backup.under.words(),
-            );
+                    .await?;
+                if elects && !has_led {
+                    has_led = self
+                        .change_leader(interpreter, audit, time, &source)
+                        .await?;
+                }
+                self.overwrite(interpreter, audit, time).await
+            };
+            let result = result.await;
             results.comparisons += usize::from(matches!(result, Ok(()) | Err(Failure::Flawed(..))));
             match result {
                 Ok(()) => continue,
@@ -146,6 +156,9 @@ impl<T: Observable> Phases<'_, T> {
                 many(due, "write")
             ),
         });
+        results
+            .proved
+            .extend(has_led.then(|| "a follower of a restored cluster then led it".to_owned()));
         Ok(())
     }
 
@@ -163,18 +176,59 @@ impl<T: Observable> Phases<'_, T> {
                 .map_err(|error| Failure::Untested(format!("failed to {error}")))?;
         }
         interpreter.reconnect();
-        let (ledger, time, restored_at) = (audit.ledger, backup.began_ms * MS, self.now());
-        let rest = self
-            .await_copy(interpreter, audit, ledger, |held| {
-                flaw(ledger, time, held, source)
-            })
-            .await?;
+        let (ledger, time) = (audit.ledger, backup.began_ms * MS);
+        let rest = self.audit_copy(interpreter, audit, time, source).await?;
         let has_later = ledger
             .acknowledged_before(Nanos::MAX)
             .any(|write| write.began > backup.ended_ms * MS);
         if has_later && Held::of(&rest.events) == *source {
             return Err(Failure::Untested("the cluster still had all later writes, so it was not empty; correct the step wipe".to_owned()));
         }
+        Ok(())
+    }
+
+    /// Lets a follower of the restored cluster lead, and audits that cluster again. Returns whether the follower did lead.
+    async fn change_leader(
+        &mut self,
+        interpreter: &mut Interpreter,
+        audit: &mut Audit<'_>,
+        time: Nanos,
+        source: &Held,
+    ) -> Result<bool, Failure> {
+        const WHEN: &str =
+            "After the restore, nodes were partitioned so that a follower would lead.";
+        let Some(probe) = Probe::of(&self.plan.load).filter(|_| !self.plan.may_differ()) else {
+            return Ok(false);
+        };
+        let handover = Box::pin(self.hand_over(interpreter, &probe)).await?;
+        let because = match handover.crash {
+            Some(crash) => {
+                let conclusion = format!("was restored, but {} then crashed.", crash.node);
+                vec![crash.how, conclusion]
+            }
+            None => match self.audit_copy(interpreter, audit, time, source).await {
+                Err(Failure::Flawed(_, because)) => because,
+                other => return other.map(|_| handover.has_led),
+            },
+        };
+        let because = [vec![WHEN.to_owned()], because].concat();
+        Err(Failure::Flawed(Flaw::BrokenRestore, because))
+    }
+
+    /// Checks that a restored cluster has the data of the backup that began at `time`, and that each node serves.
+    async fn audit_copy(
+        &mut self,
+        interpreter: &mut Interpreter,
+        audit: &mut Audit<'_>,
+        time: Nanos,
+        source: &Held,
+    ) -> Result<Rest, Failure> {
+        let (ledger, restored_at) = (audit.ledger, self.now());
+        let rest = self
+            .await_copy(interpreter, audit, ledger, |held| {
+                flaw(ledger, time, held, source)
+            })
+            .await?;
         let broken = |what: String| {
             flawed(
                 Flaw::BrokenRestore,
@@ -210,7 +264,7 @@ impl<T: Observable> Phases<'_, T> {
             };
             return Err(Failure::Untested(format!("the restored cluster {why}")));
         }
-        self.overwrite(interpreter, audit, time).await
+        Ok(rest)
     }
 
     /// A restored cluster may reuse its old revisions, so that new writes lose against restored ones.
