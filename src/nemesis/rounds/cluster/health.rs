@@ -65,6 +65,8 @@ impl<B: Backend> Cluster<'_, B> {
     /// Whether all members get ready in time, and with `compares` whether their states become equal.
     async fn is_well(&self, compares: bool, timeout: Duration) -> Result<bool, End> {
         let (nodes, mut wait) = (self.hosts.nodes(), self.wait(timeout));
+        // Members that are ready and stay different get less time, since the audit waits for them again.
+        let mut lag = self.wait(self.timeout());
         loop {
             if ask_all(&self.all_members(), |node| self.hosts.has_crashed(*node))
                 .await
@@ -85,7 +87,10 @@ impl<B: Backend> Cluster<'_, B> {
                 && (!compares
                     || health.has_equal_states() && (has_states || self.reads_agree().await));
             drop(rest);
-            if is_well || wait.expiry(self.now()).is_some() {
+            if !health.unready().is_empty() {
+                lag.renew();
+            }
+            if is_well || wait.expiry(self.now()).or(lag.expiry(self.now())).is_some() {
                 return Ok(is_well);
             }
             // A replica may need a write to notice that it lags.
