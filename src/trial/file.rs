@@ -175,7 +175,7 @@ impl JsonSchema for SystemWord {
         json_schema!({"anyOf": [
             generator.subschema_for::<SystemName>(),
             {"type": "string", "enum": Vec::from_iter(shipped().map(|(name, _)| name))},
-            {"type": "string", "pattern": "\\.toml$"},
+            {"type": "string", "pattern": "\\.(toml|ya?ml)$"},
         ]})
     }
 }

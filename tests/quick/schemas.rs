@@ -73,6 +73,7 @@ fn the_trial_that_a_run_records_is_accepted() {
 #[test]
 fn mistakes_in_a_trial_are_rejected() {
     let trial = validator("trial");
+    trial("name = 't'\nsystem = 'compose.yaml'").unwrap();
     assert!(trial("seed = 1").unwrap_err().contains("name"));
     for (line, named) in [
         ("system = 'postgress'", "/system"),
