@@ -191,6 +191,7 @@ impl Scenario {
             let (mut first, mut rare) = (menu.failovers(), menu.rare_rounds().into_iter());
             for at in 0..OF_ONE_CLUSTER {
                 let fixed = (at % 2 == 1).then(|| rare.next()).flatten();
+                let is_drawn = fixed.is_none();
                 let round =
                     fixed.unwrap_or_else(|| first.take().as_ref().unwrap_or(&menu).draw(rng));
                 // A new member has no past, so a cluster that replaced them all the time would never get old.
@@ -200,6 +201,10 @@ impl Scenario {
                 // It costs as much as five other rounds.
                 if round.missed == Missed::Thousands {
                     menu.0.remove(&Ingredient::Missed(Missed::Thousands));
+                }
+                // It excludes most values of the other dimensions.
+                if is_drawn && round.load == Load::Refused {
+                    menu.0.remove(&Ingredient::Load(Load::Refused));
                 }
                 rounds.round.push(round);
             }

@@ -188,6 +188,7 @@ impl Menu {
     pub(crate) fn failovers(&self) -> Option<Self> {
         let mut menu = self.clone();
         menu.0.retain(|one| match one {
+            Ingredient::Load(load) => *load != Load::Refused,
             Ingredient::Victim(who) => *who == NodeRole::Leader,
             Ingredient::Missed(missed) => *missed == Missed::Nothing,
             Ingredient::Fault(fault) => matches!(fault, Fault::Pause | Fault::Partition),

@@ -110,7 +110,8 @@ fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
         let of_others: &[&str] = match (at + at / 4) % 2 {
             _ if count == CLUSTERS.0 || system.promises.in_memory => &[],
             1 if rounds.by.is_none() => &crate::trial::rounds::TRACED,
-            _ => &["lost-replies", "hold", "slow", "loss", "reset"],
+            // A cut transfer holds and resets its connection, and needs the low thresholds of the first cluster.
+            _ => &["lost-replies", "slow", "loss"],
         };
         rounds.without = std::collections::BTreeSet::from_iter(excused.chain(of_others))
             .into_iter()

@@ -67,7 +67,7 @@ fn each_workload_with_a_promise_meets_rounds() {
 
 #[test]
 fn a_cluster_begins_with_a_failover_and_every_drawn_round_is_valid() {
-    use crate::nemesis::rounds::{Length, Moment, NodeRole};
+    use crate::nemesis::rounds::{Fault, Length, Load, Moment, NodeRole};
     for (name, elects) in [("etcd", true), ("postgresql", false)] {
         let base = system(Path::new(name), None).unwrap().unwrap();
         let set = Standard::of(&base, &["read", "write"], &["rounds".to_owned()]).unwrap();
@@ -82,6 +82,12 @@ fn a_cluster_begins_with_a_failover_and_every_drawn_round_is_valid() {
                 .all(|all| (all[0].victim, all[0].length) == (NodeRole::Leader, Length::Noticed)),
             elects
         );
+        for all in clusters.iter().filter(|all| all.len() > 1) {
+            assert!(!elects || matches!(all[0].fault, Fault::Pause | Fault::Partition));
+            assert!(all.iter().any(|one| one.fault == Fault::CutTransfer));
+            let refused = all.iter().filter(|one| one.load == Load::Refused);
+            assert!(matches!(refused.count(), 1 | 2), "{name}");
+        }
         let all = clusters.concat();
         assert!(
             all.iter()
