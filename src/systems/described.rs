@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock};
 use checkers::history::Value;
 use sha2::{Digest, Sha256};
 
+use super::System;
 use super::attach::{self, access::Access};
 use super::clients::left::{UNFINISHED, UNREAD};
 use super::clients::program::{self, Programs, Surroundings};
@@ -25,7 +26,6 @@ use super::operator::Operator;
 use super::routing::{Directory, Routing};
 use super::shards::Shards;
 use super::tls::Tls;
-use super::{About, System, table};
 use crate::consent::Consent;
 use crate::hosts::attached::Attached;
 use crate::hosts::footprint::nonce;
@@ -37,16 +37,7 @@ use crate::systems::error::ErrorKind;
 use crate::systems::workload::Properties;
 use crate::{secrets, settings};
 
-/// What is known about such systems in general.
-pub(super) const ABOUT: About = About {
-    name: "own",
-    operations: OPERATIONS,
-    errors: || table(ERRORS),
-    is_promoted_by_operator: true,
-    is_simulated: false,
-};
-
-/// What is the same for all of them; the client says for every other error what it means.
+/// The errors that all such systems share. The client says for every other error what it means.
 pub(super) const ERRORS: &[(&str, bool)] = &[
     (ErrorKind::NotConnected.prefix(), true),
     (ErrorKind::NotSent.prefix(), true),

@@ -43,21 +43,6 @@ pub struct System {
     pub clients: AnyConnect,
 }
 
-/// What is known about a system without its options.
-#[derive(Debug)]
-pub struct About {
-    /// The word that trial files use, and the name of the table with its options.
-    pub name: &'static str,
-    /// The operations of workloads that its clients offer, with some choice of its options.
-    pub operations: &'static [&'static str],
-    /// Its errors; see [`SystemName::errors`].
-    pub errors: fn() -> Vec<(String, bool)>,
-    /// Whether an operator makes another node lead; else the nodes decide for themselves.
-    pub is_promoted_by_operator: bool,
-    /// Whether its nodes also run in memory.
-    pub is_simulated: bool,
-}
-
 /// What the makers of a system say of its acknowledged writes, in their own words.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -68,94 +53,84 @@ pub struct Promise {
     pub source: String,
 }
 
-/// Makes the list of systems: what each is, in one sentence, its variant, and its [`About`].
-macro_rules! systems {
-    ($(#[doc = $what:literal] $name:ident = $about:expr,)*) => {
-        /// The systems that can be tested.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-        #[serde(rename_all = "kebab-case")]
-        pub enum SystemName {
-            $(#[doc = $what] $name,)*
-        }
-
-        impl SystemName {
-            /// All systems, in the order of the lists.
-            pub const ALL: [Self; [$($what),*].len()] = [$(Self::$name),*];
-
-            /// What it is, for lists.
-            #[must_use]
-            pub fn about(self) -> &'static str {
-                let what = match self {
-                    $(Self::$name => $what,)*
-                };
-                what.trim_start()
-            }
-
-            fn row(self) -> &'static About {
-                match self {
-                    $(Self::$name => &$about,)*
-                }
-            }
-        }
-    };
-}
-
-systems! {
+/// The systems that can be tested.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::EnumMessage,
+    strum::IntoStaticStr,
+)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+pub enum SystemName {
     /// the reference node for leader–follower replication
-    LeaderFollower = reference::LEADER_FOLLOWER,
+    #[default]
+    LeaderFollower,
     /// the reference node for Raft
-    Raft = reference::RAFT,
+    Raft,
     /// the reference node for multi-leader replication
-    MultiLeader = reference::MULTI_LEADER,
+    MultiLeader,
     /// the reference node for leaderless replication
-    Leaderless = reference::LEADERLESS,
+    Leaderless,
     /// a system of your own, which a file describes
-    Own = described::ABOUT,
-}
-
-impl Default for SystemName {
-    fn default() -> Self {
-        Self::ALL[0]
-    }
+    Own,
 }
 
 impl SystemName {
+    /// All systems, in the order of the lists.
+    pub(crate) const ALL: [Self; 5] = [
+        Self::LeaderFollower,
+        Self::Raft,
+        Self::MultiLeader,
+        Self::Leaderless,
+        Self::Own,
+    ];
+
+    /// What it is, for lists. This is the comment of its variant.
+    pub(crate) fn about(self) -> &'static str {
+        strum::EnumMessage::get_documentation(&self).unwrap_or_default()
+    }
+
     /// The word that trial files use, and the name of the table with its options.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        self.row().name
+    pub(crate) fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// The operations of workloads that its clients offer, with some choice of its options.
-    #[must_use]
-    pub fn operations(self) -> &'static [&'static str] {
-        self.row().operations
+    pub(crate) fn operations(self) -> &'static [&'static str] {
+        match self {
+            Self::LeaderFollower | Self::Raft => reference::ORDERED,
+            Self::MultiLeader | Self::Leaderless => reference::MERGED,
+            Self::Own => clients::request::OPERATIONS,
+        }
     }
 
     /// Whether an operator makes another node lead; else the nodes decide for themselves.
-    #[must_use]
-    pub fn is_promoted_by_operator(self) -> bool {
-        self.row().is_promoted_by_operator
+    pub(crate) fn is_promoted_by_operator(self) -> bool {
+        matches!(self, Self::LeaderFollower | Self::Own)
     }
 
     /// Whether its nodes also run in memory.
-    #[must_use]
-    pub fn is_simulated(self) -> bool {
-        self.row().is_simulated
+    pub(crate) fn is_simulated(self) -> bool {
+        self != Self::Own
     }
 
     /// Its errors, and whether each promises that an operation that changes something did not
     /// happen and never will. After any other error the outcome is unknown.
-    #[must_use]
-    pub fn errors(self) -> Vec<(String, bool)> {
-        (self.row().errors)()
+    pub(crate) fn errors(self) -> Vec<(String, bool)> {
+        let own = |(error, definite): &(&str, bool)| ((*error).to_owned(), *definite);
+        match self {
+            Self::Own => described::ERRORS.iter().map(own).collect(),
+            _ => reference::errors(),
+        }
     }
-}
-
-/// A table of errors as [`About::errors`] returns it.
-fn table(errors: &[(&str, bool)]) -> Vec<(String, bool)> {
-    let own = |(error, definite): &(&str, bool)| ((*error).to_owned(), *definite);
-    errors.iter().map(own).collect()
 }
 
 #[cfg(test)]

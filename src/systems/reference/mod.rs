@@ -21,8 +21,8 @@ use std::time::Duration;
 
 use fixtures::config::{Conflict, Member, Mode, NodeConfig, Replication};
 
+use super::System;
 use super::http::http;
-use super::{About, System};
 use crate::hosts::daemon::{Daemon, Found};
 use crate::hosts::footprint::{self, HOME, UNPRIVILEGED};
 use crate::hosts::remote::Command;
@@ -31,6 +31,7 @@ use crate::systems::client::{AnyConnect, Clientele};
 
 pub use super::routing::Directory;
 pub use client::{Clients, ReferenceClient};
+pub(super) use session::errors;
 pub use simulated::{Ended, NETWORK, Simulated};
 
 /// Whether a register keeps all concurrent values, so that a read may return several.
@@ -62,26 +63,8 @@ pub(crate) fn system(
     })
 }
 
-const fn about(name: &'static str, operations: &'static [&'static str]) -> About {
-    About {
-        name,
-        operations,
-        errors: session::errors,
-        is_promoted_by_operator: false,
-        is_simulated: true,
-    }
-}
-
-pub(super) const LEADER_FOLLOWER: About = About {
-    is_promoted_by_operator: true,
-    ..about("leader-follower", ORDERED)
-};
-pub(super) const RAFT: About = about("raft", ORDERED);
-pub(super) const MULTI_LEADER: About = about("multi-leader", MERGED);
-pub(super) const LEADERLESS: About = about("leaderless", MERGED);
-
 /// The operations that clients speak where one node orders the writes.
-const ORDERED: &[&str] = &[
+pub(super) const ORDERED: &[&str] = &[
     "read",
     "write",
     "cas",
@@ -106,7 +89,7 @@ const ORDERED: &[&str] = &[
     "insert",
 ];
 /// Those where several nodes take writes and merge them.
-const MERGED: &[&str] = &[
+pub(super) const MERGED: &[&str] = &[
     "read",
     "write",
     "add",

@@ -13,7 +13,7 @@ use crate::systems::client::{Clientele, NoAnswer, Outcome, Reply};
 use crate::systems::routing::{RouteFeedback, Router, Routing};
 
 /// The errors of a node, and whether each promises that a write did not happen and never will.
-pub(super) fn errors() -> Vec<(String, bool)> {
+pub(in crate::systems) fn errors() -> Vec<(String, bool)> {
     let row = |code: ErrorCode| (format!("{code:?}"), code.definite());
     ErrorCode::ALL.iter().copied().map(row).collect()
 }
