@@ -1,6 +1,6 @@
 //! The reference nodes, in each of their replication modes, as systems under test.
 //!
-//! [`Nodes`] installs and operates the nodes over SSH and HTTP, and [`Clients`] opens their clients.
+//! `Nodes` installs and operates the nodes over SSH and HTTP, and [`Clients`] opens their clients.
 //! [`Simulated`] does both for nodes in memory and in virtual time. Both share the sessions of clients and
 //! the decisions of the operator. A client sends one request for each operation: no retries and no
 //! redirects.
@@ -51,12 +51,15 @@ pub(crate) fn system(
     binary: &Path,
     directory: Arc<Directory>,
 ) -> Result<System, DbError> {
+    let kind = ClusterKind::of(&mode, nodes.len());
+    let clients = Clients::new(nodes, clientele, Arc::clone(&directory), kind);
     let db = Nodes {
+        mode,
+        binary: Binary::read(binary)?,
+        http: http().build().expect("no setting of it can fail"),
         directory,
-        ..Nodes::new(mode, binary)?
+        cluster: format!("schism-{}", footprint::nonce()),
     };
-    let kind = ClusterKind::of(&db.mode, nodes.len());
-    let clients = Clients::new(nodes, clientele, db.directory(), kind);
     Ok(System {
         db: Arc::new(db),
         clients: AnyConnect::new(clients),
@@ -106,7 +109,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 const START_LIMIT: Duration = Duration::from_secs(10);
 
 /// The nodes of a cluster, as files and processes on hosts.
-pub struct Nodes {
+struct Nodes {
     mode: Replication,
     binary: Binary,
     http: reqwest::Client,
@@ -148,33 +151,6 @@ struct Binary {
 }
 
 impl Nodes {
-    /// `binary` is the node program on this machine.
-    ///
-    /// # Errors
-    ///
-    /// [`DbError::Artefact`] when it is missing or not a program.
-    ///
-    /// # Panics
-    ///
-    /// Never: the HTTP client has no setting that can fail.
-    pub fn new(mode: impl Into<Replication>, binary: &Path) -> Result<Self, DbError> {
-        let binary = Binary::read(binary)?;
-        let http = http().build().expect("no setting of it can fail");
-        Ok(Self {
-            mode: mode.into(),
-            binary,
-            http,
-            directory: Arc::default(),
-            cluster: format!("schism-{}", footprint::nonce()),
-        })
-    }
-
-    /// What the clients of a run share with its operator.
-    #[must_use]
-    pub fn directory(&self) -> Arc<Directory> {
-        Arc::clone(&self.directory)
-    }
-
     /// The switches of the only mode in which an operator promotes.
     fn operated(&self) -> Result<&Mode, String> {
         match &self.mode {
