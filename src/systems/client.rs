@@ -126,7 +126,7 @@ pub struct AnyClient(Box<dyn Boxed>);
 
 /// Opens the clients of any system.
 #[derive(Clone)]
-pub struct AnyConnect(Arc<dyn Opens>);
+pub struct AnyConnect(pub(super) Arc<dyn Connect<Client = AnyClient>>);
 
 type Answer<'a> = Pin<Box<dyn Future<Output = Reply> + Send + 'a>>;
 
@@ -141,37 +141,9 @@ impl<C: Client> Boxed for C {
     }
 }
 
-/// What a [`Connect`] is as a trait object.
-trait Opens: Send + Sync {
-    fn open_any(&self, worker: usize, process: u32) -> AnyClient;
-    fn trouble(&self) -> Option<&str>;
-    fn reads_locally(&self, f: &str) -> bool;
-    fn reads_many(&self) -> bool;
-}
-
-impl<C: Connect> Opens for C {
-    fn open_any(&self, worker: usize, process: u32) -> AnyClient {
-        AnyClient(Box::new(self.open(worker, process)))
-    }
-
-    fn trouble(&self) -> Option<&str> {
-        Connect::trouble(self)
-    }
-
-    fn reads_locally(&self, f: &str) -> bool {
-        Connect::reads_locally(self, f)
-    }
-
-    fn reads_many(&self) -> bool {
-        Connect::reads_many(self)
-    }
-}
-
-impl AnyConnect {
-    /// Opens what `connect` opens.
-    #[must_use]
-    pub fn new(connect: impl Connect + 'static) -> Self {
-        Self(Arc::new(connect))
+impl AnyClient {
+    pub(super) fn new(client: impl Client + 'static) -> Self {
+        Self(Box::new(client))
     }
 }
 
@@ -179,7 +151,7 @@ impl Connect for AnyConnect {
     type Client = AnyClient;
 
     fn open(&self, worker: usize, process: u32) -> AnyClient {
-        self.0.open_any(worker, process)
+        self.0.open(worker, process)
     }
 
     fn trouble(&self) -> Option<&str> {

@@ -153,7 +153,7 @@ impl SystemFile {
             (tenure, moves_clocks, clientele.seed);
         Ok(System {
             db: Arc::new(operator),
-            clients: AnyConnect::new(clients),
+            clients: AnyConnect(Arc::new(clients)),
         })
     }
 

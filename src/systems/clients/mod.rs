@@ -29,7 +29,7 @@ use workloads::generator::Invocation;
 
 use crate::hosts::Chosen;
 use crate::secrets::scrub;
-use crate::systems::client::{Client, Connect, NoAnswer, Outcome, Reply};
+use crate::systems::client::{AnyClient, Client, Connect, NoAnswer, Outcome, Reply};
 use crate::systems::clients::left::Left;
 use crate::systems::clients::program::{Programs, Seat};
 use crate::systems::clients::request::{Names, Request};
@@ -317,10 +317,10 @@ pub(super) struct Clients {
 }
 
 impl Connect for Clients {
-    type Client = OwnClient;
+    type Client = AnyClient;
 
-    fn open(&self, worker: usize, process: u32) -> OwnClient {
-        OwnClient {
+    fn open(&self, worker: usize, process: u32) -> AnyClient {
+        AnyClient::new(OwnClient {
             router: self.routing.open(worker, process),
             link: self.shared.open(process),
             main: Arc::clone(&self.shared),
@@ -329,7 +329,7 @@ impl Connect for Clients {
             proxy: worker,
             abandoner: Arc::clone(&self.abandoner),
             process,
-        }
+        })
     }
 
     fn trouble(&self) -> Option<&str> {

@@ -10,7 +10,7 @@ use workloads::generator::Invocation;
 use super::session::{Asked, Session, Sessions};
 use super::{CLIENT_PORT, ClusterKind, Directory};
 use crate::hosts::Node;
-use crate::systems::client::{Client, Clientele, Connect, Reply};
+use crate::systems::client::{AnyClient, Client, Clientele, Connect, Reply};
 use crate::systems::http::{http, no_answer};
 use crate::systems::regions::travel;
 
@@ -45,19 +45,19 @@ impl Clients {
 }
 
 impl Connect for Clients {
-    type Client = ReferenceClient;
+    type Client = AnyClient;
 
-    fn open(&self, worker: usize, process: u32) -> ReferenceClient {
-        ReferenceClient {
+    fn open(&self, worker: usize, process: u32) -> AnyClient {
+        AnyClient::new(ReferenceClient {
             http: http().build().expect("no setting of it can fail"),
             urls: Arc::clone(&self.urls),
             session: self.sessions.open(worker, process),
-        }
+        })
     }
 }
 
 /// A client process.
-pub struct ReferenceClient {
+struct ReferenceClient {
     http: reqwest::Client,
     urls: Arc<[String]>,
     session: Session,

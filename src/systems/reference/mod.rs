@@ -30,7 +30,7 @@ use crate::hosts::{DbError, Node};
 use crate::systems::client::{AnyConnect, Clientele};
 
 pub use super::routing::Directory;
-pub use client::{Clients, ReferenceClient};
+pub use client::Clients;
 pub(super) use session::errors;
 pub use simulated::{Ended, NETWORK, Simulated};
 
@@ -62,7 +62,7 @@ pub(crate) fn system(
     };
     Ok(System {
         db: Arc::new(db),
-        clients: AnyConnect::new(clients),
+        clients: AnyConnect(Arc::new(clients)),
     })
 }
 
