@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::{Duration, Instant, SystemTime};
 
 use checkers::history::{Op, Process, Value};
 use serde::{Deserialize, Serialize};
 
+use super::host::held;
 use super::operator::inspector::Inspector;
 
 /// The file of a run with its [`LogTimes`].
@@ -90,10 +91,6 @@ struct Received {
     process: u32,
     key: Option<Value>,
     response: Response,
-}
-
-fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(crate) fn ms(time: Duration) -> u64 {

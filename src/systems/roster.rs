@@ -1,8 +1,9 @@
 //! Which data nodes are members, while a trial changes that.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
+use super::host::held;
 use super::steering::Number;
 
 #[derive(Debug, Default)]
@@ -15,7 +16,7 @@ pub(crate) struct Roster {
 impl Roster {
     /// The nodes of which nothing is expected: spare ones, and those that have not yet joined again.
     pub(crate) fn absent(&self) -> MutexGuard<'_, BTreeSet<usize>> {
-        self.absent.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.absent)
     }
 
     /// Whether a member is leaving or joining.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use rand::rngs::ChaCha8Rng;
@@ -10,6 +10,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::hosts::ClockOrder;
 use crate::systems::client::{Clientele, Route};
+use crate::systems::host::held;
 use crate::systems::regions::Placement;
 use crate::systems::shards::{self, Shards};
 use crate::systems::steering::{Load, Number, Steering, Switch};
@@ -83,18 +84,18 @@ impl Directory {
     /// Cuts off the clients of a region together with its nodes. `is_cut` says whether a partition lies between two nodes.
     pub(crate) fn cut_regions(&self, is_cut: impl Fn(usize, usize) -> bool) {
         if let Some(regions) = self.regions.get() {
-            *self.apart.lock().unwrap_or_else(PoisonError::into_inner) = regions.apart(is_cut);
+            *held(&self.apart) = regions.apart(is_cut);
         }
     }
 
     pub(super) fn set_clock(&self, node: &Arc<str>, order: ClockOrder) {
-        let mut clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clocks = held(&self.clocks);
         clocks.insert(Arc::clone(node), (order, Instant::now()));
     }
 
     /// Returns how many milliseconds a fault has put the clock of a node ahead.
     pub(super) fn clock_ms(&self, node: &str) -> i64 {
-        let clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
+        let clocks = held(&self.clocks);
         let set = clocks.get(node);
         set.map_or(0, |(order, since)| order.ahead_after(since.elapsed()))
     }

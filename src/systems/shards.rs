@@ -4,11 +4,12 @@
 //! else by a name whose shard the operator has asked for beforehand.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use checkers::history::Value;
 
 use super::arguments;
+use super::host::held;
 
 /// The maximum number of shards.
 pub(super) const MOST: usize = 32;
@@ -69,7 +70,7 @@ impl Shards {
     }
 
     pub(super) fn keys(&self) -> MutexGuard<'_, Keys> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.keys)
     }
 
     /// The name of a workload's key, without the prefix of the run.

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use native_tls::{Certificate, Identity, TlsConnector};
 use openssl::pkey::PKey;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::systems::host::held;
 
 /// How a client uses TLS. Files are PEM, relative to the system file.
 #[derive(
@@ -81,7 +83,7 @@ impl Tls {
     pub(crate) fn connector(&self) -> Result<TlsConnector, String> {
         static MADE: Mutex<BTreeMap<Tls, Result<TlsConnector, String>>> =
             Mutex::new(BTreeMap::new());
-        let mut made = MADE.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = held(&MADE);
         made.entry(self.clone())
             .or_insert_with(|| self.build())
             .clone()

@@ -1,8 +1,8 @@
 //! What a server says of itself, and the other steps that its client can take without a shell.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use checkers::history::Value;
@@ -12,6 +12,7 @@ use super::program::{Programs, Seat};
 use super::request::Request;
 use super::{Answer, Link, Shared};
 use crate::systems::description::Step;
+use crate::systems::host::held;
 
 /// The text of a step that the client takes.
 pub(crate) const BY_CLIENT: &str = "@client";
@@ -173,7 +174,7 @@ impl Shared {
             value: variables,
             ..Request::default()
         };
-        let seats = || self.seats.lock().unwrap_or_else(PoisonError::into_inner);
+        let seats = || held(&self.seats);
         let free = seats().pop();
         let mut seat = free.unwrap_or_else(|| Seat::new(Arc::clone(programs), aside()));
         let answer = seat.ask(None, &request, limit).await;

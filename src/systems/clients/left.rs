@@ -5,9 +5,10 @@ use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use super::request::Request;
+use crate::systems::host::held;
 
 /// The file of a run that names the keys that are still there.
 pub(crate) const LEFT: &str = "left.txt";
@@ -62,7 +63,7 @@ impl Left {
     }
 
     pub(crate) fn keys(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.keys)
     }
 
     pub(crate) fn add(&self, key: &str) -> io::Result<()> {

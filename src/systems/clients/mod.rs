@@ -21,7 +21,7 @@ pub(crate) mod template;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use checkers::history::Value;
@@ -38,6 +38,7 @@ use crate::systems::description::SystemFile;
 use crate::systems::description::own::BATCH;
 use crate::systems::description::roles::Role;
 use crate::systems::error::{ErrorKind, OpError};
+use crate::systems::host::held;
 use crate::systems::http::https;
 use crate::systems::notebook::Response;
 use crate::systems::operator::inspector::Inspector;
@@ -130,10 +131,7 @@ impl Shared {
     }
 
     pub(super) fn note_evictions(&self, node: &str, count: u64) {
-        let mut all = self
-            .evictions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut all = held(&self.evictions);
         let (last, risen) = all.entry(node.to_owned()).or_insert((count, 0));
         *risen += count.saturating_sub(std::mem::replace(last, count));
     }

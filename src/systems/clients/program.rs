@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -31,6 +31,7 @@ use crate::secrets::scrub;
 use crate::systems::attach::access::Access;
 use crate::systems::client::NoAnswer;
 use crate::systems::error::{ErrorKind, OpError};
+use crate::systems::host::held;
 use crate::wait::Clock;
 
 /// How long a program gets until it is ready.
@@ -86,10 +87,6 @@ struct Waiting {
     answers: BTreeMap<u64, oneshot::Sender<(Answer, Option<serde_json::Value>)>>,
     /// Why it answers no more.
     ended: Option<String>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Programs {
@@ -186,7 +183,7 @@ impl Programs {
             crate::procfs::stat(process.id?.cast_signed()).map(|stat| stat.utime + stat.stime)
         };
         Some(Duration::from_millis(
-            10 * lock(&self.running).iter().map(ticks).sum::<Option<u64>>()?,
+            10 * held(&self.running).iter().map(ticks).sum::<Option<u64>>()?,
         ))
     }
 
@@ -214,7 +211,7 @@ impl Programs {
             .spawn()
             .map_err(|error| format!("start the client program `{name}`: {error}"))?;
         let log = Arc::<Mutex<Vec<u8>>>::default();
-        lock(&self.logs).push(Arc::clone(&log));
+        held(&self.logs).push(Arc::clone(&log));
         let (Some(mut stdin), Some(stdout), Some(stderr)) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
@@ -267,7 +264,7 @@ impl Programs {
 
     /// A new process takes the place of one whose clients all hang. Until now a late answer could free a seat there.
     fn enlist(&self, process: Arc<Process>) {
-        let mut running = lock(&self.running);
+        let mut running = held(&self.running);
         let stuck = running.extract_if(.., |other| other.is_stuck());
         for (at, other) in stuck.enumerate() {
             other.has_successor.store(at == 0, Ordering::Relaxed);
@@ -313,7 +310,7 @@ impl Programs {
         let how = ended(&mut child).await;
         let last = last_words(&log);
         process.end(format!("the client program {how}{last}"));
-        lock(&self.running).retain(|other| !Arc::ptr_eq(other, &process));
+        held(&self.running).retain(|other| !Arc::ptr_eq(other, &process));
         if self.is_over.load(Ordering::Relaxed) {
             return;
         }
@@ -356,7 +353,7 @@ impl Programs {
 
     /// Whether a process runs. If not, one is started.
     pub(super) fn is_ready(self: &Arc<Self>) -> bool {
-        let runs = !lock(&self.running).is_empty();
+        let runs = !held(&self.running).is_empty();
         if !runs {
             self.start_another();
         }
@@ -365,7 +362,7 @@ impl Programs {
 
     /// Ends the connections of all its processes, or else those processes.
     pub(super) fn hang_up(&self) {
-        let running = lock(&self.running);
+        let running = held(&self.running);
         for id in running
             .iter()
             .filter_map(|process| Pid::from_raw(process.id?.cast_signed()))
@@ -378,7 +375,7 @@ impl Programs {
 
     /// Replaces all its processes.
     pub(crate) fn renew(&self) {
-        for process in std::mem::take(&mut *lock(&self.running)) {
+        for process in std::mem::take(&mut *held(&self.running)) {
             process.must_end.notify_one();
         }
     }
@@ -387,7 +384,7 @@ impl Programs {
     async fn room(self: &Arc<Self>, deadline: Instant) -> Option<Arc<Process>> {
         loop {
             let changed = self.changed.notified();
-            let free = lock(&self.running)
+            let free = held(&self.running)
                 .iter()
                 .find(|process| process.take())
                 .cloned();
@@ -404,13 +401,13 @@ impl Programs {
     /// Ends all processes: their input ends, and who does not end by itself is ended.
     pub(crate) async fn end(&self) {
         self.is_over.store(true, Ordering::Relaxed);
-        let running = std::mem::take(&mut *lock(&self.running));
+        let running = std::mem::take(&mut *held(&self.running));
         for process in &running {
             process.must_end.notify_one();
         }
         let deadline = Instant::now() + 2 * END_LIMIT;
         for process in running {
-            while lock(&process.waiting).ended.is_none() && Instant::now() < deadline {
+            while held(&process.waiting).ended.is_none() && Instant::now() < deadline {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }
@@ -418,10 +415,10 @@ impl Programs {
 
     /// What each process wrote to standard error, by name. Their numbers follow `last`.
     pub(crate) fn logs(&self, last: usize) -> Vec<(String, Vec<u8>)> {
-        let logs = lock(&self.logs);
+        let logs = held(&self.logs);
         let logs = (last + 1..)
             .zip(&*logs)
-            .map(|(number, log)| (number, lock(log).clone()));
+            .map(|(number, log)| (number, held(log).clone()));
         let logs = logs.filter(|(_, log)| !log.is_empty());
         logs.map(|(number, log)| (format!("clients/{number}.log"), log))
             .collect()
@@ -483,7 +480,7 @@ impl Process {
     /// Returns whether that has freed a seat.
     fn answered(&self, mut line: Line) -> bool {
         let raw = line.raw.take();
-        let waiter = lock(&self.waiting).answers.remove(&line.id);
+        let waiter = held(&self.waiting).answers.remove(&line.id);
         // A client that hung has no receiver any more; its seat is free again.
         let is_late = waiter.is_some_and(|waiter| waiter.send((line.answer(), raw)).is_err());
         if is_late {
@@ -494,7 +491,7 @@ impl Process {
     }
 
     fn end(&self, why: String) {
-        let mut waiting = lock(&self.waiting);
+        let mut waiting = held(&self.waiting);
         for waiter in std::mem::take(&mut waiting.answers).into_values() {
             drop(waiter.send((Answer::Unknown(OpError::parse(why.clone())), None)));
         }
@@ -541,7 +538,7 @@ impl Seat {
                 SUCCESSOR.fetch_add(1, Ordering::Relaxed),
             );
         }
-        let has_ended = |process: &Arc<Process>| lock(&process.waiting).ended.is_some();
+        let has_ended = |process: &Arc<Process>| held(&process.waiting).ended.is_some();
         if self.process.as_ref().is_none_or(has_ended) {
             self.process = self.programs.room(deadline).await;
         }
@@ -564,7 +561,7 @@ impl Seat {
         });
         let (answer, mut answered) = oneshot::channel();
         {
-            let mut waiting = lock(&process.waiting);
+            let mut waiting = held(&process.waiting);
             if let Some(why) = &waiting.ended {
                 return Answer::Fail(ErrorKind::NotSent.with(why));
             }

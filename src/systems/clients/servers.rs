@@ -4,7 +4,7 @@
 //! the same connection, since a pooler can change the server at any time.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::MutexGuard;
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
@@ -15,6 +15,7 @@ use super::{Answer, Link, Shared};
 use crate::hosts::durability::SplitBrain;
 use crate::systems::description::Permission;
 use crate::systems::error::ErrorKind;
+use crate::systems::host::held;
 
 /// How often a client asks.
 const EVERY: Duration = Duration::from_millis(400);
@@ -92,7 +93,7 @@ impl Servers {
 
 impl Shared {
     pub(crate) fn servers(&self) -> MutexGuard<'_, Servers> {
-        self.servers.lock().unwrap_or_else(PoisonError::into_inner)
+        held(&self.servers)
     }
 
     /// Whether a final read at this node must come from the primary. A proxy may send a plain read to any replica.

@@ -27,7 +27,7 @@ mod wiping;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
@@ -50,7 +50,7 @@ use crate::systems::clients::request::enough_for;
 use crate::systems::described::Tenure;
 use crate::systems::description::Permission;
 use crate::systems::description::process::Process;
-use crate::systems::host::{retry, until, until_equal, wrong};
+use crate::systems::host::{held, retry, until, until_equal, wrong};
 use crate::systems::routing::Directory;
 use crate::wait::Clock;
 
@@ -113,10 +113,6 @@ impl Drop for Operator {
             watch.abort();
         }
     }
-}
-
-fn held<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Why a command failed, without the command.

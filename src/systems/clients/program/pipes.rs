@@ -9,7 +9,7 @@ use tokio::net::unix::pipe;
 use tokio::process::{Child, ChildStdin};
 use tokio::sync::Notify;
 
-use super::{END_LIMIT, lock};
+use super::{END_LIMIT, held};
 use crate::secrets::scrub;
 
 /// So much of its standard error is kept.
@@ -36,10 +36,10 @@ impl Input {
 
     /// A process that has ended is known by its output, so that errors say nothing new.
     pub(super) fn send(&self, line: &str) {
-        let Some(pipe) = lock(&self.pipe).clone() else {
+        let Some(pipe) = held(&self.pipe).clone() else {
             return;
         };
-        let mut backlog = lock(&self.backlog);
+        let mut backlog = held(&self.backlog);
         let written = match backlog.is_empty() {
             true => pipe.try_write(line.as_bytes()).unwrap_or(0),
             false => 0,
@@ -52,7 +52,7 @@ impl Input {
 
     /// Ends it.
     pub(super) fn close(&self) {
-        lock(&self.pipe).take();
+        held(&self.pipe).take();
         self.has_more.notify_one();
     }
 
@@ -61,16 +61,16 @@ impl Input {
         loop {
             self.has_more.notified().await;
             loop {
-                let Some(pipe) = lock(&self.pipe).clone() else {
+                let Some(pipe) = held(&self.pipe).clone() else {
                     return;
                 };
-                if lock(&self.backlog).is_empty() {
+                if held(&self.backlog).is_empty() {
                     break;
                 }
                 if pipe.writable().await.is_err() {
                     return;
                 }
-                let mut backlog = lock(&self.backlog);
+                let mut backlog = held(&self.backlog);
                 match pipe.try_write(&backlog) {
                     Ok(written) => drop(backlog.drain(..written)),
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -102,7 +102,7 @@ pub(super) async fn keep(stderr: impl AsyncRead + Unpin, log: Arc<Mutex<Vec<u8>>
     let mut stderr = BufReader::new(stderr);
     let mut line = Vec::new();
     while matches!(stderr.read_until(b'\n', &mut line).await, Ok(read) if read > 0) {
-        let mut log = lock(&log);
+        let mut log = held(&log);
         log.append(&mut line);
         let surplus = log.len().saturating_sub(LOG_LIMIT);
         log.drain(..surplus);
@@ -112,7 +112,7 @@ pub(super) async fn keep(stderr: impl AsyncRead + Unpin, log: Arc<Mutex<Vec<u8>>
 /// What a process wrote about its end: the last line that names an error, or the last one. Some
 /// languages write a stack or their version after it.
 pub(super) fn last_words(log: &Mutex<Vec<u8>>) -> String {
-    let log = lock(log);
+    let log = held(log);
     let text = String::from_utf8_lossy(&log);
     let mut lines = text.lines().rev().filter(|line| !line.trim().is_empty());
     let names_an_error = |line: &&str| {

@@ -29,7 +29,7 @@ async fn a_process_whose_clients_hang_serves_until_its_successor_is_ready() {
         Arc::default(),
     ));
     programs.start().await.unwrap();
-    let first = Arc::clone(&lock(&programs.running)[0]);
+    let first = Arc::clone(&held(&programs.running)[0]);
     let request = Request {
         f: "read",
         ..Request::default()
@@ -49,7 +49,7 @@ async fn a_process_whose_clients_hang_serves_until_its_successor_is_ready() {
     std::fs::write(file("may-start"), "").unwrap();
     assert_eq!(ask(20_000).await, from(2));
     let has_ended = async {
-        while lock(&first.waiting).ended.is_none() {
+        while held(&first.waiting).ended.is_none() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
