@@ -6,8 +6,10 @@
 use std::fmt;
 
 use checkers::history::Op;
+use strum::IntoEnumIterator;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Of two kinds whose prefixes begin alike, the longer must come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumIter)]
 pub(crate) enum ErrorKind {
     NotConnected,
     /// All processes of the client program were busy or starting.
@@ -40,27 +42,11 @@ pub(crate) enum ErrorKind {
 }
 
 impl ErrorKind {
-    /// Those with a fixed prefix. Of two that begin alike, the longer comes first.
-    const FIXED: [Self; 18] = [
-        Self::Abandoned,
-        Self::NotConnected,
-        Self::ClientBusy,
-        Self::UndefinedTable,
-        Self::NotSent,
-        Self::NotCommitted,
-        Self::NotLeader,
-        Self::NotHeld,
-        Self::NotServed,
-        Self::Mismatch,
-        Self::Held,
-        Self::LostTable,
-        Self::Refused,
-        Self::TimedOut,
-        Self::ConnectionLost,
-        Self::ClientEnded,
-        Self::Undeclared,
-        Self::Undescribed,
-    ];
+    /// Returns those with a fixed prefix.
+    fn fixed() -> impl Iterator<Item = Self> {
+        Self::iter().filter(|kind| !matches!(kind, Self::Status(_) | Self::Other))
+    }
+
     /// The spellings of the reference client and of client programs.
     const ALIASES: [(Self, &str); 3] = [
         (Self::TimedOut, REFERENCE_TIMEOUT),
@@ -94,8 +80,7 @@ impl ErrorKind {
     }
 
     pub(crate) fn parse(text: &str) -> Self {
-        let mut known = Self::FIXED
-            .into_iter()
+        let mut known = Self::fixed()
             .map(|kind| (kind, kind.prefix()))
             .chain(Self::ALIASES);
         let status = || {
@@ -229,10 +214,7 @@ mod tests {
 
     #[test]
     fn every_kind_is_parsed_as_it_was_printed() {
-        for kind in ErrorKind::FIXED
-            .into_iter()
-            .chain([ErrorKind::Status(503), ErrorKind::Other])
-        {
+        for kind in ErrorKind::fixed().chain([ErrorKind::Status(503), ErrorKind::Other]) {
             for error in [kind.into(), kind.with("why: mismatch")] {
                 assert_eq!(OpError::parse(error.text.clone()), error);
             }

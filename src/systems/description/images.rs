@@ -112,7 +112,7 @@ impl SystemFile {
             entrypoint: process.entrypoint.clone(),
             user: process.user.clone(),
             stop_signal: (process.stop_signal != StopSignal::Term)
-                .then(|| process.stop_signal.name().to_owned()),
+                .then(|| <&str>::from(process.stop_signal).to_owned()),
             files: role
                 .upload
                 .iter()

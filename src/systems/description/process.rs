@@ -53,8 +53,20 @@ pub(crate) struct Process {
 }
 
 /// A signal that asks a server to exit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+    strum::IntoStaticStr,
+)]
 #[serde(rename_all = "UPPERCASE")]
+#[strum(serialize_all = "UPPERCASE")]
 pub(crate) enum StopSignal {
     #[default]
     Term,
@@ -63,19 +75,6 @@ pub(crate) enum StopSignal {
     Hup,
     Usr1,
     Usr2,
-}
-
-impl StopSignal {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Term => "TERM",
-            Self::Int => "INT",
-            Self::Quit => "QUIT",
-            Self::Hup => "HUP",
-            Self::Usr1 => "USR1",
-            Self::Usr2 => "USR2",
-        }
-    }
 }
 
 impl named::Named for Process {

@@ -122,7 +122,7 @@ impl Processes for Control {
         if self.process.is_contained() {
             "TERM"
         } else {
-            self.process.stop_signal.name()
+            self.process.stop_signal.into()
         }
     }
 
