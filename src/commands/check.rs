@@ -1,7 +1,7 @@
 //! `schism check`: judges recorded histories, of schism and of other programs.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use checkers::calls::Assumption;
 use checkers::history::Value;
@@ -13,7 +13,7 @@ use super::reading::{ReadingArgs, literal};
 use super::{
     Console, Format, Found, Refused, campaign_end, find_recorded, json, json_line, verdict_in,
 };
-use crate::judge::{self, CheckRequest, CheckResult, Refusal};
+use crate::judge::{self, CheckResult, Refusal};
 use crate::report::campaign::{WHOLE_RUNS, missing_runs, summarise, worse};
 use crate::report::html;
 use crate::report::recorded::Recorded;
@@ -309,7 +309,8 @@ fn check(
 ) -> Result<CheckResult, Refusal> {
     let trusts_first_reads = args.initial == Some(Value::str("unknown"));
     let command = again(args, what, joined, &console.program);
-    let request = CheckRequest {
+    let begun = Instant::now();
+    let mut result = judge::Check {
         claims: claims(args, what),
         model: model(args),
         initial: args.initial.clone().filter(|_| !trusts_first_reads),
@@ -321,9 +322,6 @@ fn check(
         all: args.all,
         certificate: args.certificate.is_some(),
         calls: args.page.is_some(),
-    };
-    let mut result = judge::Check {
-        request,
         model_program: args.model_program.clone(),
         wanted: args.expect.iter().filter_map(Wanted::held).collect(),
         ignored: args.ignore.clone(),
@@ -338,7 +336,7 @@ fn check(
     tracing::info!(
         "{}: read and checked in {:.3} s, {} MB of memory at the peak",
         what.display(),
-        result.took.as_secs_f64(),
+        begun.elapsed().as_secs_f64(),
         judge::peak_megabytes()
     );
     result.verdict.reproduce = vec![command];

@@ -15,7 +15,7 @@ use walkdir::WalkDir;
 use self::portable::{Portable, SYSTEM};
 use super::{Console, Refused, one_run, shrink, verdict_in};
 use crate::hosts::disks::DISKS;
-use crate::judge::CheckRequest;
+use crate::judge::Check;
 use crate::report::describe;
 use crate::report::html::{self, REPORT};
 use crate::report::ledger::LEDGER;
@@ -135,12 +135,12 @@ pub(crate) fn run(args: &PackArgs, console: &Console) -> Result<String, Refused>
 /// Copies the files of the run, and writes those that must not name the sender's directories.
 fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<(), Refused> {
     let mut recorded = Recorded::read(run);
-    let result = CheckRequest {
+    let check = Check {
         time: Some(Duration::from_secs(60)),
         certificate: true,
-        ..CheckRequest::default()
+        ..Check::default()
     };
-    let certificate = result.run(run)?.certificate.and_then(Result::ok);
+    let certificate = check.run(run)?.certificate.and_then(Result::ok);
     ".".clone_into(&mut recorded.place);
     recorded.verdict.reproduce = vec!["schism check .".into(), format!("schism run {PLAN}")];
     for file in &files(run, with_disks) {

@@ -43,7 +43,7 @@ pub(crate) fn run(args: &VerifyArgs) -> Result<(String, u8), Refused> {
         check = reading.check();
     }
     check.joined = args.history[1..].to_vec();
-    check.request.model = only_model(&text).and_then(|name| name.parse().ok());
+    check.model = only_model(&text).and_then(|name| name.parse().ok());
     let (history, mut reading) = check.history(&args.history[0])?;
     reading.splice(
         ..0,

@@ -106,7 +106,6 @@ impl Check {
                     .iter()
                     .any(|one| *one != verdicts[0] || *one == Verdict::Undecided);
                 let left = self
-                    .request
                     .time
                     .map(|time| time.saturating_sub(subject.begun.elapsed()));
                 let time = left.into_iter().chain(is_open.then_some(TO_NAME)).min();
@@ -134,7 +133,7 @@ impl Check {
         // What no order of delivery explains is the better proof.
         let is_weakest = |one: &Assessment| {
             one.reading == 0
-                && one.check.request.model == Some(Known::UnorderedQueue)
+                && one.check.model == Some(Known::UnorderedQueue)
                 && worst(&one.reports) == Verdict::Violated
         };
         let shown = all.iter().position(is_weakest).unwrap_or(0);
@@ -157,8 +156,7 @@ impl Check {
         outcomes: &mut Vec<Outcome>,
     ) -> bool {
         let is_late = || {
-            self.request
-                .time
+            self.time
                 .is_some_and(|time| subject.begun.elapsed() >= time)
         };
         let own = outcomes[0].verdicts.clone();

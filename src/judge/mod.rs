@@ -52,38 +52,9 @@ use workload::Workload;
 const AS_RECORDED: &str = "a certificate is about the history as it was recorded; leave --nil, \
                            --failed-cas and --assume out";
 
-/// What to judge, how, and what it may cost.
-#[derive(Clone, Debug, Default)]
-pub struct CheckRequest {
-    /// Only these claims; if there are none, all that the history has evidence for.
-    pub claims: Vec<Claim>,
-    /// The model of all objects; none to infer it from the operations.
-    pub model: Option<Known>,
-    /// What registers held before the first call; nil for absent. None: absent if schism recorded
-    /// the history, and else what their first reads show.
-    pub initial: Option<Value>,
-    /// Whether a read of nil did not record what it found, instead of finding nothing.
-    pub nil_is_unknown: bool,
-    /// Whether every compare-and-set that failed found another value, also if its error does not
-    /// say so.
-    pub failed_cas_is_mismatch: bool,
-    /// What is assumed of the order in which registers were written in transactions.
-    pub assume: Vec<Assumption>,
-    /// When a search gives up.
-    pub time: Option<Duration>,
-    /// How much memory a search may use, in bytes.
-    pub memory: Option<usize>,
-    /// Whether a search goes on after the first contradiction.
-    pub all: bool,
-    /// Whether a certificate is wanted.
-    pub certificate: bool,
-    /// Whether the calls are wanted, to draw them.
-    pub calls: bool,
-}
-
 /// The verdict on a recording.
 #[derive(Debug)]
-pub struct CheckResult {
+pub(crate) struct CheckResult {
     /// The name of the recording.
     pub name: String,
     /// The format; none for a run of schism or an empty file.
@@ -97,8 +68,6 @@ pub struct CheckResult {
     pub certificate: Option<Result<String, String>>,
     /// The calls as they were judged, if they were wanted.
     pub calls: Option<Calls>,
-    /// How long reading and judging took.
-    pub took: Duration,
 }
 
 /// Why a recording cannot be judged at all: exit code and sentence.
@@ -127,10 +96,33 @@ fn not_valid(sentence: String) -> Refusal {
     Refusal::not_valid(sentence)
 }
 
-/// A request, with the options that only the command line has.
+/// What to judge, how, and what it may cost.
 #[derive(Clone, Default)]
 pub(crate) struct Check {
-    pub(crate) request: CheckRequest,
+    /// Only these claims; if there are none, all that the history has evidence for.
+    pub(crate) claims: Vec<Claim>,
+    /// The model of all objects; none to infer it from the operations.
+    pub(crate) model: Option<Known>,
+    /// What registers held before the first call; nil for absent. None: absent if schism recorded
+    /// the history, and else what their first reads show.
+    pub(crate) initial: Option<Value>,
+    /// Whether a read of nil did not record what it found, instead of finding nothing.
+    pub(crate) nil_is_unknown: bool,
+    /// Whether every compare-and-set that failed found another value, also if its error does not
+    /// say so.
+    pub(crate) failed_cas_is_mismatch: bool,
+    /// What is assumed of the order in which registers were written in transactions.
+    pub(crate) assume: Vec<Assumption>,
+    /// When a search gives up.
+    pub(crate) time: Option<Duration>,
+    /// How much memory a search may use, in bytes.
+    pub(crate) memory: Option<usize>,
+    /// Whether a search goes on after the first contradiction.
+    pub(crate) all: bool,
+    /// Whether a certificate is wanted.
+    pub(crate) certificate: bool,
+    /// Whether the calls are wanted, to draw them.
+    pub(crate) calls: bool,
     /// The shell command of a model.
     pub(crate) model_program: Option<String>,
     /// Claims to check beside those of a run.
@@ -171,35 +163,19 @@ struct Assessment {
     guesses: Guesses,
 }
 
-impl CheckRequest {
-    /// Checks a run's directory or a history file.
-    pub(crate) fn run(self, what: &Path) -> Result<CheckResult, Refusal> {
-        Check {
-            request: self,
-            ..Check::default()
-        }
-        .run(what)
-    }
-}
-
 impl Check {
     /// Whether the user has said what to check.
     fn is_asked(&self) -> bool {
-        !self.request.claims.is_empty()
-            || self.request.model.is_some()
-            || self.model_program.is_some()
+        !self.claims.is_empty() || self.model.is_some() || self.model_program.is_some()
     }
 
     /// Judges the recording of that name: a run's directory, a history file, or `-`.
     pub(crate) fn run(&self, what: &Path) -> Result<CheckResult, Refusal> {
-        let begun = Instant::now();
-        let mut result = if what.is_dir() && self.joined.is_empty() {
-            self.judge_run(what)?
+        if what.is_dir() && self.joined.is_empty() {
+            self.judge_run(what)
         } else {
-            self.judge_file(what)?
-        };
-        result.took = begun.elapsed();
-        Ok(result)
+            self.judge_file(what)
+        }
     }
 
     fn judge_run(&self, what: &Path) -> Result<CheckResult, Refusal> {
@@ -312,14 +288,14 @@ impl Check {
             if !is_asked && calls.has_phases() {
                 return (plan.check(calls, budget), budget.has_run_out());
             }
-            if self.has_plan && is_asked && is_built_in && self.request.model.is_none() {
+            if self.has_plan && is_asked && is_built_in && self.model.is_none() {
                 return (
-                    plan.check_only(&self.request.claims, calls, budget),
+                    plan.check_only(&self.claims, calls, budget),
                     budget.has_run_out(),
                 );
             }
             let mut reports = judged(&checkers, calls, budget);
-            if is_built_in && self.request.initial.is_none() && !calls.has_phases() {
+            if is_built_in && self.initial.is_none() && !calls.has_phases() {
                 let again = |calls: &Calls| judged(&checkers, calls, budget);
                 notes.extend(self.find_initial(calls, &mut reports, alternatives, again));
             }
@@ -385,7 +361,7 @@ impl Check {
         let report = reports
             .iter()
             .find(|report| report.verdict == Verdict::Undecided)?;
-        let mut why = match (self.request.time.filter(|_| is_late), self.request.memory) {
+        let mut why = match (self.time.filter(|_| is_late), self.memory) {
             (Some(time), _) => format!(
                 "the time ran out: raise --time {}",
                 humantime_serde::re::humantime::format_duration(time)
@@ -464,8 +440,8 @@ impl Check {
         let certificate = match linearizable {
             Some(report) => check.certify(&calls, report),
             None => (reports.iter().find(of_level))
-                .filter(|_| check.request.certificate)
-                .map(|report| match check.request.assume.is_empty() {
+                .filter(|_| check.certificate)
+                .map(|report| match check.assume.is_empty() {
                     true => certificate::of_cycle(&calls, report),
                     false => Err(AS_RECORDED.to_owned()),
                 }),
@@ -512,31 +488,30 @@ impl Check {
             bars: bars.collect(),
             certificate,
             verdict,
-            calls: check.request.calls.then_some(calls),
-            took: Duration::ZERO,
+            calls: check.calls.then_some(calls),
         }
     }
 
     /// Applies the flags for what a format leaves open; returns the assumptions, in sentences.
     fn settle(&self, calls: &mut Calls) -> Vec<String> {
         let mut notes = Vec::new();
-        if let Some(value) = &self.request.initial {
+        if let Some(value) = &self.initial {
             calls.begin_with(value);
         }
-        if self.request.failed_cas_is_mismatch
+        if self.failed_cas_is_mismatch
             && let count @ 1.. = calls.trust_failed_cas()
         {
             let count = many(count, "failed compare-and-set");
             notes.push(format!("{count}: taken as finding another value"));
         }
-        if self.request.nil_is_unknown
+        if self.nil_is_unknown
             && let count @ 1.. = calls.forget_nil_reads()
         {
             let count = many(count, "read");
             notes.push(format!("{count} of nil: taken as not recorded"));
         }
-        calls.assume(&self.request.assume);
-        notes.extend(self.request.assume.iter().map(|assumption| {
+        calls.assume(&self.assume);
+        notes.extend(self.assume.iter().map(|assumption| {
             let needs_order = *assumption != Assumption::SequentialKeys && !calls.has_order();
             let but = match needs_order {
                 true => ", which says nothing, as the history has no order of what different sessions did",
@@ -550,7 +525,7 @@ impl Check {
 
     /// How reads of nil were understood, if that can change the verdict and no flag says it.
     fn nil_reads(&self, calls: &Calls) -> Option<String> {
-        if self.request.nil_is_unknown || self.model_program.is_some() || calls.has_phases() {
+        if self.nil_is_unknown || self.model_program.is_some() || calls.has_phases() {
             return None;
         }
         let count = Some(calls.nil_reads()).filter(|count| *count > 0)?;
@@ -566,14 +541,14 @@ impl Check {
         let workload = (!asked).then(|| Workload::of(calls)).flatten();
         // Only linearizability has a certificate when it holds.
         workload.filter(|workload| {
-            !(self.request.certificate
+            !(self.certificate
                 && *workload == Workload::Transactions
                 && calls.has_order()
                 && !calls.has_appends())
         })
     }
 
-    /// The checkers: those of the claims in the request, or the claim that fits the history, or
+    /// The checkers: those of the claims that were asked for, or the claim that fits the history, or
     /// linearizability.
     fn checkers(&self, workload: Option<&Workload>, calls: &Calls) -> Vec<Box<dyn Checker>> {
         if let Some(command) = &self.model_program {
@@ -585,10 +560,10 @@ impl Check {
             Some(Workload::Nothing(_)) => return Vec::new(),
             None => {}
         }
-        if self.request.claims.is_empty() {
+        if self.claims.is_empty() {
             return vec![Box::new(self.linearizable(calls))];
         }
-        let mut claims = self.request.claims.clone();
+        let mut claims = self.claims.clone();
         claims.sort_unstable();
         claims.dedup();
         let linearizable = claims.contains(&Claim::LINEARIZABLE);
@@ -616,10 +591,7 @@ impl Check {
     }
 
     fn linearizable(&self, calls: &Calls) -> Linearizable {
-        let checker = self
-            .request
-            .model
-            .map_or(Linearizable::default(), Linearizable::of);
+        let checker = self.model.map_or(Linearizable::default(), Linearizable::of);
         if calls.has_phases() {
             checker
         } else {
@@ -630,7 +602,7 @@ impl Check {
     /// A weaker promise that a refuted object may have made, unless a flag says what to judge.
     fn weaker(&self, calls: &Calls, reports: &[Report]) -> Option<String> {
         let refuted = reports.iter().find(|report| is_refuted(report))?;
-        if !self.request.claims.is_empty() || self.model_program.is_some() || calls.has_phases() {
+        if !self.claims.is_empty() || self.model_program.is_some() || calls.has_phases() {
             return None;
         }
         let key = refuted.anomalies.first()?.key.clone().unwrap_or_default();
@@ -642,14 +614,12 @@ impl Check {
     }
 
     fn certify(&self, calls: &Calls, report: &Report) -> Option<Result<String, String>> {
-        if self.request.certificate
-            && (self.request.nil_is_unknown || self.request.failed_cas_is_mismatch)
-        {
+        if self.certificate && (self.nil_is_unknown || self.failed_cas_is_mismatch) {
             return Some(Err(AS_RECORDED.to_owned()));
         }
-        self.request.certificate.then(|| {
+        self.certificate.then(|| {
             let judge = self.linearizable(calls);
-            self.within_budget(self.request.time, |budget| {
+            self.within_budget(self.time, |budget| {
                 certificate::certificate(&judge, calls, report, budget)
             })
         })
@@ -658,14 +628,14 @@ impl Check {
     /// Calls `judge` with a budget that ends when the time is over.
     fn within_budget<T>(&self, time: Option<Duration>, judge: impl FnOnce(&Budget) -> T) -> T {
         let mut budget = Budget::unlimited();
-        if let Some(memory) = self.request.memory {
+        if let Some(memory) = self.memory {
             budget = budget.with_max_bytes(memory);
         }
-        if self.request.all {
+        if self.all {
             budget = budget.with_all_contradictions();
         }
         let judge = |budget: &Budget| watch::memory(budget, || judge(budget));
-        watch::progress("checking", self.request.time, || match time {
+        watch::progress("checking", self.time, || match time {
             Some(time) => budget.run_for(time, judge),
             None => judge(&budget),
         })

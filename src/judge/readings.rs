@@ -22,7 +22,7 @@ impl Check {
     ) -> Result<(Vec<Reading>, Option<Format>), Refusal> {
         watch::progress("reading", None, || {
             let (mut all, format, inferred) = self.read(files, &self.hints)?;
-            let claims = &self.request.claims;
+            let claims = &self.claims;
             let is_timed = claims
                 .iter()
                 .any(|claim| claim.bound().is_some() || TIMED.contains(&claim.checker()))
@@ -54,10 +54,10 @@ impl Check {
                 }
                 Choice::As(word, meaning) => check.meanings.push((word, meaning)),
                 Choice::Initial(true) => check.trusts_first_reads = true,
-                Choice::Initial(false) => check.request.initial = Some(Value::Nil),
+                Choice::Initial(false) => check.initial = Some(Value::Nil),
                 Choice::Field(name, field) => check.hints.fields.push((name, field)),
                 Choice::Key(names) => check.hints.key = Some(names),
-                Choice::Model(model) => check.request.model = Some(model),
+                Choice::Model(model) => check.model = Some(model),
                 _ => unreachable!("there are no other flags"),
             }
         }
@@ -94,15 +94,10 @@ impl Check {
             return self.read(files, &hints);
         }
         given.refusals.clone_from(&self.refusals);
-        given.model = self.request.model;
-        given.checkers = self
-            .request
-            .claims
-            .iter()
-            .map(|claim| claim.checker())
-            .collect();
-        given.initial.clone_from(&self.request.initial);
-        given.nil_is_unknown = self.request.nil_is_unknown;
+        given.model = self.model;
+        given.checkers = self.claims.iter().map(|claim| claim.checker()).collect();
+        given.initial.clone_from(&self.initial);
+        given.nil_is_unknown = self.nil_is_unknown;
         given.keys_are_databases =
             loaded.format != Some(Format::CallLines) && loaded.format != Some(Format::JsonLines);
         // A model program gets the operations as they were recorded.
@@ -133,9 +128,8 @@ impl Check {
 
     /// The models that fit equally, if no flag names one.
     pub(super) fn models(&self, calls: &Calls) -> Vec<Known> {
-        let claims = &self.request.claims;
-        let is_open =
-            self.request.model.is_none() && self.model_program.is_none() && !calls.has_phases();
+        let claims = &self.claims;
+        let is_open = self.model.is_none() && self.model_program.is_none() && !calls.has_phases();
         if !is_open || !claims.iter().all(|claim| claim.checker() == "linearizable") {
             return Vec::new();
         }
