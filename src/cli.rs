@@ -16,7 +16,8 @@ use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::commands::run::against;
-use crate::commands::{self, Console, Refused, doctor};
+use crate::commands::{self, Console, doctor};
+use crate::exit::Refused;
 use crate::hosts::lab;
 use crate::report::escape::output;
 use crate::report::table::Charset;

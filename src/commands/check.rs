@@ -13,7 +13,7 @@ use super::reading::{ReadingArgs, literal};
 use super::{
     Console, Format, Found, Refused, campaign_end, find_recorded, json, json_line, verdict_in,
 };
-use crate::judge::{self, CheckResult, Refusal};
+use crate::judge::{self, CheckResult};
 use crate::report::campaign::{WHOLE_RUNS, missing_runs, summarise, worse};
 use crate::report::html;
 use crate::report::recorded::Recorded;
@@ -284,7 +284,7 @@ fn several<'w>(args: &CheckArgs, each: impl Iterator<Item = &'w PathBuf>, consol
         }
         let (own, unmet) = match &result {
             Ok(result) => result.verdict.expecting(&args.expect),
-            Err(refusal) => (refusal.status.exit_code(), Vec::new()),
+            Err(_) => (Status::NotValid.exit_code(), Vec::new()),
         };
         warn_of(&unmet, what, console);
         code = worse(code, own);
@@ -306,7 +306,7 @@ fn check(
     what: &Path,
     joined: &[PathBuf],
     console: &Console,
-) -> Result<CheckResult, Refusal> {
+) -> Result<CheckResult, Refused> {
     let trusts_first_reads = args.initial == Some(Value::str("unknown"));
     let command = again(args, what, joined, &console.program);
     let begun = Instant::now();

@@ -45,7 +45,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 
-use crate::judge::Refusal;
+use crate::exit::Refused;
 use crate::report::account::Account;
 use crate::report::campaign::{self, AnyVerdict, CampaignVerdict};
 use crate::report::catalogue;
@@ -55,54 +55,10 @@ use crate::report::recorded::Recorded;
 use crate::report::set::Set;
 use crate::report::table::{Charset, plain, render_within};
 use crate::report::terminal;
+use crate::report::verdict::RunVerdict;
 use crate::report::verdict::word::Word;
-use crate::report::verdict::{RunVerdict, Status};
 use crate::run::live::HeldLog;
 use crate::store::{HISTORY, PLAN, VERDICT};
-
-/// A sentence for standard error, and the exit code.
-#[derive(Debug)]
-pub struct Refused {
-    /// The exit code.
-    pub code: u8,
-    /// What is wrong, where, and what to do.
-    pub sentence: String,
-}
-
-impl Refused {
-    /// The arguments are wrong.
-    #[must_use]
-    pub fn usage(sentence: impl Into<String>) -> Self {
-        Self {
-            code: crate::exit::USAGE,
-            sentence: sentence.into(),
-        }
-    }
-
-    /// Nothing can be judged, and why.
-    #[must_use]
-    pub fn not_valid(sentence: impl Into<String>) -> Self {
-        Self {
-            code: Status::NotValid.exit_code(),
-            sentence: sentence.into(),
-        }
-    }
-
-    /// A file could not be read or written.
-    #[must_use]
-    pub fn failed(error: impl std::fmt::Display) -> Self {
-        Self::not_valid(format!("failed to {error}"))
-    }
-}
-
-impl From<Refusal> for Refused {
-    fn from(refusal: Refusal) -> Self {
-        Self {
-            code: refusal.code,
-            sentence: refusal.sentence,
-        }
-    }
-}
 
 impl From<crate::trial::PlanError> for Refused {
     fn from(error: crate::trial::PlanError) -> Self {

@@ -8,7 +8,8 @@ use checkers::calls::Calls;
 use checkers::calls::reading::names_a_read;
 use checkers::history::{Hints, Inferred, NO_ORDER, Op, Process, Read, Value};
 
-use super::{Check, Refusal, failed, not_valid};
+use super::Check;
+use crate::exit::Refused;
 use crate::report::verdict::Status;
 use crate::store::{Loaded, Recording};
 
@@ -94,20 +95,20 @@ impl Check {
 }
 
 /// Merges the events by their times. The processes of different files are different ones.
-pub(super) fn load(files: &[Recording], hints: &Hints) -> Result<(Loaded, Inferred), Refusal> {
+pub(super) fn load(files: &[Recording], hints: &Hints) -> Result<(Loaded, Inferred), Refused> {
     let mut hints = hints.clone();
     hints.is_part = true;
     let (mut events, mut taken) = (Vec::new(), BTreeSet::new());
     let (mut joined, mut all) = (Read::default(), Inferred::default());
     for file in files {
         let name = file.path().display();
-        let (read, inferred) = file.history(&hints).map_err(|error| failed(&error))?;
+        let (read, inferred) = file.history(&hints).map_err(Refused::failed)?;
         joined.format = joined.format.or(read.format);
         let (history, warnings) = read
             .history()
-            .map_err(|error| not_valid(format!("{name}: {error}")))?;
+            .map_err(|error| Refused::not_valid(format!("{name}: {error}")))?;
         if history.is_untimed() || history.nemesis().any(|op| op.f == *NO_ORDER) {
-            return Err(not_valid(format!(
+            return Err(Refused::not_valid(format!(
                 "{name} does not say when its operations began and ended, which --join needs"
             )));
         }
@@ -139,7 +140,7 @@ pub(super) fn load(files: &[Recording], hints: &Hints) -> Result<(Loaded, Inferr
         let time = u64::try_from(time - first).ok().filter(|time| *time < YEAR);
         let far =
             "the times of the files are over a year apart; --join needs one clock and one unit";
-        let time = time.ok_or_else(|| not_valid(far.to_owned()))?;
+        let time = time.ok_or_else(|| Refused::not_valid(far.to_owned()))?;
         joined.ops.push(Op { index, time, ..op });
     }
     all.said.push((
@@ -149,7 +150,7 @@ pub(super) fn load(files: &[Recording], hints: &Hints) -> Result<(Loaded, Inferr
     let format = joined.format;
     let (history, warnings) = joined
         .history()
-        .map_err(|error| not_valid(format!("the joined history: {error}")))?;
+        .map_err(|error| Refused::not_valid(format!("the joined history: {error}")))?;
     Ok((
         Loaded {
             calls: Calls::of(&history),

@@ -28,6 +28,7 @@ use checkers::history::{Format, Hints, History, Kind, Value, Warning};
 use checkers::model::Known;
 use checkers::{Budget, Checker, Isolation, Level, Linearizable, Report, Verdict};
 
+use crate::exit::Refused;
 use crate::report::campaign::{self, AnyVerdict};
 use crate::report::describe::decided_by;
 use crate::report::guesses::Guesses;
@@ -36,6 +37,7 @@ use crate::report::recorded::Recorded;
 use crate::report::table::{Charset, render_within, thousands};
 use crate::report::terminal::Summary;
 use crate::report::timeline::{self, Bar};
+use crate::report::verdict::word::Word;
 use crate::report::verdict::{Environment, Recovery, RunVerdict, Status};
 use crate::report::words::many;
 use crate::store::{self, Recording};
@@ -68,32 +70,6 @@ pub(crate) struct CheckResult {
     pub certificate: Option<Result<String, String>>,
     /// The calls as they were judged, if they were wanted.
     pub calls: Option<Calls>,
-}
-
-/// Why a recording cannot be judged at all: exit code and sentence.
-#[derive(Debug)]
-pub struct Refusal {
-    /// Its status in a table.
-    pub status: Status,
-    /// The exit code: not valid, or a wrong argument.
-    pub code: u8,
-    /// What is wrong, where, and what to do.
-    pub sentence: String,
-}
-
-impl Refusal {
-    /// Nothing can be judged, and why.
-    pub(crate) fn not_valid(sentence: String) -> Self {
-        Self {
-            status: Status::NotValid,
-            code: Status::NotValid.exit_code(),
-            sentence,
-        }
-    }
-}
-
-fn not_valid(sentence: String) -> Refusal {
-    Refusal::not_valid(sentence)
 }
 
 /// What to judge, how, and what it may cost.
@@ -170,7 +146,7 @@ impl Check {
     }
 
     /// Judges the recording of that name: a run's directory, a history file, or `-`.
-    pub(crate) fn run(&self, what: &Path) -> Result<CheckResult, Refusal> {
+    pub(crate) fn run(&self, what: &Path) -> Result<CheckResult, Refused> {
         if what.is_dir() && self.joined.is_empty() {
             self.judge_run(what)
         } else {
@@ -178,8 +154,8 @@ impl Check {
         }
     }
 
-    fn judge_run(&self, what: &Path) -> Result<CheckResult, Refusal> {
-        campaign::refuse_newer(what).map_err(not_valid)?;
+    fn judge_run(&self, what: &Path) -> Result<CheckResult, Refused> {
+        campaign::refuse_newer(what).map_err(Refused::not_valid)?;
         let plan = what.join(store::PLAN);
         if !plan.is_file() {
             if let Some(history) = store::jepsen_history(what) {
@@ -188,12 +164,10 @@ impl Check {
             if store::is_of_cobra(what) {
                 return self.judge_file(what);
             }
-            return Err(Refusal {
-                code: crate::exit::USAGE,
-                ..not_valid(not_a_run(what))
-            });
+            return Err(Refused::usage(not_a_run(what)));
         }
-        let mut plan = Scenario::load(&plan).map_err(|error| not_valid(error.to_string()))?;
+        let mut plan =
+            Scenario::load(&plan).map_err(|error| Refused::not_valid(error.to_string()))?;
         let files = [Recording::File(what.join(store::HISTORY))];
         let (readings, _) = self.readings(&files)?;
         // Only the run itself could see its hosts, whether the nodes became equal, and a disk that
@@ -243,7 +217,7 @@ impl Check {
         Ok(result)
     }
 
-    fn judge_file(&self, what: &Path) -> Result<CheckResult, Refusal> {
+    fn judge_file(&self, what: &Path) -> Result<CheckResult, Refused> {
         let mut plan = Scenario::parse("name = \"history\"\n", what).expect("this plan is right");
         plan.name = what.display().to_string();
         let files = self.files(what)?;
@@ -266,9 +240,9 @@ impl Check {
         Ok(result)
     }
 
-    fn files(&self, first: &Path) -> Result<Vec<Recording>, Refusal> {
+    fn files(&self, first: &Path) -> Result<Vec<Recording>, Refused> {
         let all = std::iter::once(first).chain(self.joined.iter().map(PathBuf::as_path));
-        all.map(|file| Recording::named(file).map_err(|error| failed(&error)))
+        all.map(|file| Recording::named(file).map_err(Refused::failed))
             .collect()
     }
 
@@ -704,7 +678,7 @@ fn judged(checkers: &[Box<dyn Checker>], calls: &Calls, budget: &Budget) -> Vec<
 
 impl Check {
     /// A history in its first reading, and what was inferred for that.
-    pub(crate) fn history(&self, what: &Path) -> Result<(History, Vec<String>), Refusal> {
+    pub(crate) fn history(&self, what: &Path) -> Result<(History, Vec<String>), Refused> {
         let reading = self.readings(&self.files(what)?)?.0.swap_remove(0);
         // Only the events show that an operation was answered for another key.
         let history = match reading.calls.has_crossed() {
@@ -713,10 +687,6 @@ impl Check {
         };
         Ok((history, readings::phrases(&reading)))
     }
-}
-
-fn failed(error: &store::StoreError) -> Refusal {
-    not_valid(format!("failed to {error}"))
 }
 
 fn not_a_run(what: &Path) -> String {
@@ -754,28 +724,21 @@ pub(crate) fn summary(result: &CheckResult, width: usize, charset: Charset) -> S
 
 /// The verdicts on several recordings: one line each, and how many there are of each kind.
 pub(crate) fn table(
-    results: &[(PathBuf, Result<CheckResult, Refusal>)],
+    results: &[(PathBuf, Result<CheckResult, Refused>)],
     width: usize,
     charset: Charset,
 ) -> String {
-    let mut counts: BTreeMap<(u8, &str), usize> = BTreeMap::new();
+    let mut counts: BTreeMap<Word, usize> = BTreeMap::new();
     let rows = results.iter().map(|(what, result)| {
-        let (status, row) = match result {
-            Ok(result) => (result.verdict.status, row(&result.verdict)),
+        let (word, row) = match result {
+            Ok(result) => (result.verdict.word(), row(&result.verdict)),
             Err(refusal) => {
                 let sentence = refusal.sentence.clone();
-                (refusal.status, [String::new(), String::new(), sentence])
+                (Word::NotValid, [String::new(), String::new(), sentence])
             }
         };
-        let word = result
-            .as_ref()
-            .map_or(status.words(), |result| result.verdict.word().as_str());
-        let place = counts
-            .keys()
-            .find(|(_, other)| *other == word)
-            .map_or(rank(status), |(place, _)| *place);
-        *counts.entry((place, word)).or_default() += 1;
-        let about = [word.to_owned(), what.display().to_string()];
+        *counts.entry(word).or_default() += 1;
+        let about = [word.as_str().to_owned(), what.display().to_string()];
         about.into_iter().chain(row).collect()
     });
     let rows: Vec<Vec<String>> = rows.collect();
@@ -788,9 +751,9 @@ pub(crate) fn table(
     ];
     let counts = counts
         .iter()
-        .map(|((place, word), count)| match word.split_once(' ') {
-            Some((_, word)) if *place != rank(Status::NothingToCheck) => {
-                format!("{count} {}", word.to_lowercase().replace(',', ""))
+        .map(|(word, count)| match word.as_str().split_once(' ') {
+            Some((_, name)) if *word != Word::NothingToCheck => {
+                format!("{count} {}", name.to_lowercase().replace(',', ""))
             }
             _ => format!("{count} with nothing to check"),
         });
@@ -821,16 +784,6 @@ fn row(verdict: &RunVerdict) -> [String; 3] {
     ]
 }
 
-fn rank(status: Status) -> u8 {
-    match status {
-        Status::Violated => 0,
-        Status::NotValid | Status::Unknown => 1,
-        Status::Undecided => 2,
-        Status::NothingToCheck => 3,
-        Status::Held => 4,
-    }
-}
-
 /// The most memory that this process ever had, in megabytes; 0 where the system does not report it.
 #[must_use]
 pub fn peak_megabytes() -> u64 {
@@ -838,17 +791,15 @@ pub fn peak_megabytes() -> u64 {
 }
 
 /// The calls of a recording, repaired where necessary.
-pub(crate) fn read_calls(what: &Path) -> Result<Calls, Refusal> {
+pub(crate) fn read_calls(what: &Path) -> Result<Calls, Refused> {
     let loaded = Recording::named(what).and_then(|recording| recording.load());
-    loaded
-        .map(|loaded| loaded.calls)
-        .map_err(|error| failed(&error))
+    loaded.map(|loaded| loaded.calls).map_err(Refused::failed)
 }
 
 /// A history that follows the rules, and what was repaired.
-pub(crate) fn read_lawful(what: &Path, hints: &Hints) -> Result<(History, Vec<Warning>), Refusal> {
-    let recording = Recording::named(what).map_err(|error| failed(&error))?;
-    let (read, _) = recording.history(hints).map_err(|error| failed(&error))?;
+pub(crate) fn read_lawful(what: &Path, hints: &Hints) -> Result<(History, Vec<Warning>), Refused> {
+    let recording = Recording::named(what).map_err(Refused::failed)?;
+    let (read, _) = recording.history(hints).map_err(Refused::failed)?;
     read.history()
-        .map_err(|error| not_valid(format!("{}: {error}", what.display())))
+        .map_err(|error| Refused::not_valid(format!("{}: {error}", what.display())))
 }

@@ -8,7 +8,8 @@ use checkers::history::dictionary::NIL;
 use checkers::history::{Format, Hints, Inferred, Kind, Value};
 use checkers::model::Known;
 
-use super::{Check, Refusal, failed, join, not_valid, watch};
+use super::{Check, join, watch};
+use crate::exit::Refused;
 use crate::store::Recording;
 
 /// The checkers whose verdicts depend on durations, besides those with a bound.
@@ -19,7 +20,7 @@ impl Check {
     pub(super) fn readings(
         &self,
         files: &[Recording],
-    ) -> Result<(Vec<Reading>, Option<Format>), Refusal> {
+    ) -> Result<(Vec<Reading>, Option<Format>), Refused> {
         watch::progress("reading", None, || {
             let (mut all, format, inferred) = self.read(files, &self.hints)?;
             let claims = &self.claims;
@@ -64,9 +65,9 @@ impl Check {
         check
     }
 
-    fn read(&self, files: &[Recording], hints: &Hints) -> Result<Loaded, Refusal> {
+    fn read(&self, files: &[Recording], hints: &Hints) -> Result<Loaded, Refused> {
         let (loaded, inferred) = match files {
-            [file] => file.load_with(hints).map_err(|error| failed(&error))?,
+            [file] => file.load_with(hints).map_err(Refused::failed)?,
             files => join::load(files, hints)?,
         };
         let mut calls = loaded.calls;
@@ -109,7 +110,7 @@ impl Check {
             .key
             .filter(|key| key != NO_KEY && all[0].key.is_empty())
         {
-            return Err(not_valid(format!(
+            return Err(Refused::not_valid(format!(
                 "no operation has {key} as a field or in its value; correct the name after --key"
             )));
         }

@@ -16,7 +16,7 @@ use crate::systems::clients::statements::Statements;
 
 /// One operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bar {
+pub(crate) struct Bar {
     /// The process, and the node that answered.
     pub who: String,
     /// The operation and its result.
@@ -29,7 +29,7 @@ pub struct Bar {
 
 impl Bar {
     /// A call in few words.
-    pub fn of(call: &Call<'_>) -> Self {
+    pub(crate) fn of(call: &Call<'_>) -> Self {
         let node = call.node().map_or(String::new(), |node| format!(" {node}"));
         let ok = call.complete.filter(|op| op.kind == Kind::Ok);
         let failed = if call.outcome() == Kind::Fail {

@@ -141,7 +141,7 @@ impl Status {
             Self::Held => 0,
             Self::Violated => 1,
             Self::Undecided => 2,
-            Self::NotValid | Self::Unknown => 3,
+            Self::NotValid | Self::Unknown => crate::exit::NOT_VALID,
             Self::NothingToCheck => 4,
         }
     }
@@ -155,18 +155,6 @@ impl Status {
             Self::NotValid => "not-valid",
             Self::NothingToCheck => "nothing-to-check",
             Self::Unknown => "unknown",
-        }
-    }
-
-    /// Sign and word for a reader.
-    pub(crate) fn words(self) -> &'static str {
-        match self {
-            Self::Held => "✓ HELD",
-            Self::Violated => "✗ VIOLATED",
-            Self::Undecided => "? UNDECIDED",
-            Self::NotValid => "! NOT VALID",
-            Self::NothingToCheck => "! NOTHING TO CHECK",
-            Self::Unknown => "! NO VERDICT",
         }
     }
 }

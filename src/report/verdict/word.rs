@@ -69,17 +69,17 @@ impl Word {
     /// With its sign.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
-            Self::Violated => Status::Violated.words(),
+            Self::Violated => "✗ VIOLATED",
             Self::Unexpected => "✗ NOT AS EXPECTED",
-            Self::NotValid => Status::NotValid.words(),
-            Self::NoVerdict => Status::Unknown.words(),
-            Self::Undecided => Status::Undecided.words(),
-            Self::NothingToCheck => Status::NothingToCheck.words(),
+            Self::NotValid => "! NOT VALID",
+            Self::NoVerdict => "! NO VERDICT",
+            Self::Undecided => "? UNDECIDED",
+            Self::NothingToCheck => "! NOTHING TO CHECK",
             Self::Observed => "! OBSERVED",
             Self::AsExpected => "! OBSERVED, as expected",
             Self::NotTested => "? NOT TESTED",
             Self::Skipped => "- SKIPPED",
-            Self::Held => Status::Held.words(),
+            Self::Held => "✓ HELD",
         }
     }
 }
