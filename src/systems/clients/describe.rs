@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use checkers::history::Value;
@@ -10,7 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::program::{Programs, Seat};
 use super::request::Request;
-use super::{Answer, Link, Shared};
+use super::scratch::new_client;
+use super::{Answer, Shared};
 use crate::systems::description::Step;
 use crate::systems::host::held;
 
@@ -123,17 +123,7 @@ impl Step {
     }
 }
 
-/// A number that no other client has.
-fn aside() -> u32 {
-    static CLIENT: AtomicU32 = AtomicU32::new(u32::MAX - 1);
-    CLIENT.fetch_sub(1, Ordering::Relaxed)
-}
-
 impl Shared {
-    pub(super) fn open_aside(self: &Arc<Self>) -> Link {
-        self.open(aside())
-    }
-
     /// Takes a step on a new connection, since a proxy or a name may lead elsewhere by now.
     pub(crate) async fn by_client(
         self: &Arc<Self>,
@@ -151,12 +141,8 @@ impl Shared {
             is_final: true,
             ..Request::default()
         };
-        match self.open_aside().ask(node, &request, limit).await {
-            Answer::Ok(value) => Ok(value),
-            Answer::NotLeader(_) => Err("it is read-only".to_owned()),
-            Answer::Fail(error) | Answer::Unknown(error) => Err(error.text),
-            Answer::Nonsense(why) => Err(why),
-        }
+        let answer = self.fresh_link(None).ask(node, &request, limit).await;
+        answer.into_result()
     }
 
     /// Has a client program take the step of this name.
@@ -176,7 +162,7 @@ impl Shared {
         };
         let seats = || held(&self.seats);
         let free = seats().pop();
-        let mut seat = free.unwrap_or_else(|| Seat::new(Arc::clone(programs), aside()));
+        let mut seat = free.unwrap_or_else(|| Seat::new(Arc::clone(programs), new_client()));
         let answer = seat.ask(None, &request, limit).await;
         seats().push(seat);
         answer

@@ -26,6 +26,7 @@ use self::pipes::{Input, Lines, ended, keep, last_words};
 use self::protocol::{Hello, Invoke, Line, LineKind, PROTOCOL, line, parse, ready};
 use super::Answer;
 use super::request::{Names, Request};
+use super::scratch::new_client;
 use super::template::Target;
 use crate::secrets::scrub;
 use crate::systems::attach::access::Access;
@@ -532,11 +533,7 @@ impl Seat {
         self.raw = None;
         if self.hangs {
             // After a read that timed out the process goes on, but it must not queue behind that read.
-            static SUCCESSOR: AtomicU32 = AtomicU32::new(1 << 30);
-            *self = Self::new(
-                Arc::clone(&self.programs),
-                SUCCESSOR.fetch_add(1, Ordering::Relaxed),
-            );
+            *self = Self::new(Arc::clone(&self.programs), new_client());
         }
         let has_ended = |process: &Arc<Process>| held(&process.waiting).ended.is_some();
         if self.process.as_ref().is_none_or(has_ended) {

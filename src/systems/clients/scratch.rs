@@ -11,6 +11,12 @@ use super::{Answer, Link, Shared, Way};
 use crate::systems::description::own::BATCH;
 use crate::systems::shards::pinned;
 
+/// Returns a number that no other client has, not even one of the load.
+pub(super) fn new_client() -> u32 {
+    static NEXT: AtomicU32 = AtomicU32::new(1 << 30);
+    NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
 impl Shared {
     /// A write of the workload, to a key that the load does not use.
     pub(in crate::systems) fn scratch_write(&self, shard: usize) -> Option<Request> {
@@ -53,8 +59,7 @@ impl Shared {
         self: &Arc<Self>,
         programs: Option<&Arc<Programs>>,
     ) -> Link {
-        static CLIENT: AtomicU32 = AtomicU32::new(3 << 29);
-        let client = CLIENT.fetch_add(1, Ordering::Relaxed);
+        let client = new_client();
         let mut link = self.open(client);
         if let Some(programs) = programs {
             link.way = Way::Program(Seat::new(Arc::clone(programs), client));
@@ -64,6 +69,15 @@ impl Shared {
 }
 
 impl Answer {
+    /// Returns the result, or why there is none.
+    pub(in crate::systems) fn into_result(self) -> Result<Value, String> {
+        match self {
+            Self::Ok(value) => Ok(value),
+            Self::NotLeader(_) => Err("it is read-only".to_owned()),
+            other => Err(other.error().unwrap_or_default().to_owned()),
+        }
+    }
+
     /// Why it is not ok.
     pub(in crate::systems) fn error(&self) -> Option<&str> {
         match self {

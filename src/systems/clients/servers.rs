@@ -221,7 +221,7 @@ impl Link {
         }
         drop(servers);
         if moves {
-            self.way = self.shared.open_aside().way;
+            self.way = self.shared.fresh_link(None).way;
         }
         (!moves).then_some(session)
     }

@@ -10,7 +10,6 @@ use crate::hosts::attached::WarmedUp;
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::{DbError, Node};
 use crate::systems::attach::is_proxy;
-use crate::systems::clients::Answer;
 use crate::systems::clients::request::Request;
 use crate::systems::host::{until, wrong};
 use crate::systems::workload::Objects;
@@ -29,17 +28,9 @@ impl Operator {
             is_final: true,
             ..Request::default()
         };
-        match self
-            .shared
-            .open(u32::MAX)
-            .ask(node, &request, LIMIT / 2)
-            .await
-        {
-            Answer::Ok(set) => Ok(set.as_list().unwrap_or_default().iter().cloned().collect()),
-            Answer::NotLeader(_) => Err("it is read-only".to_owned()),
-            Answer::Fail(error) | Answer::Unknown(error) => Err(error.text),
-            Answer::Nonsense(why) => Err(why),
-        }
+        let mut link = self.shared.open(u32::MAX);
+        let set = link.ask(node, &request, LIMIT / 2).await.into_result()?;
+        Ok(set.as_list().unwrap_or_default().iter().cloned().collect())
     }
 
     /// Reads the load's writes back on each shard. `first` is the leader that is to fail.
