@@ -14,8 +14,7 @@ use super::follow::follow;
 use super::{PlanError, Scenario};
 use crate::hosts::docker::compose;
 use crate::settings::{self, Wrong};
-use crate::systems::description::SystemFile;
-use crate::systems::description::shipped::shipped;
+use crate::systems::description::{SystemFile, shipped};
 use crate::{store, suggest};
 
 impl Scenario {
@@ -132,9 +131,7 @@ pub(super) fn system(path: &Path) -> Result<SystemFile, PlanError> {
 }
 
 pub(super) fn shipped_system(name: &str) -> Result<SystemFile, PlanError> {
-    let text = shipped()
-        .find(|(other, _)| *other == name)
-        .map_or("", |(_, text)| text);
+    let text = shipped::text(name, shipped::SYSTEM).unwrap_or_default();
     ordered(
         text,
         &PathBuf::from(format!("fixtures/databases/{name}/system.toml")),

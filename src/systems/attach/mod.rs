@@ -55,12 +55,8 @@ pub(crate) struct Members {
 
 impl SystemFile {
     pub(crate) fn of_url(url: &Url) -> Result<Self, String> {
-        let files = shipped::files(url.system.name).unwrap_or_default();
-        let read = |name| {
-            let text = files
-                .iter()
-                .find(|(file, _)| *file == name)
-                .map_or("", |(_, text)| text);
+        let read = |file: &str| {
+            let text = shipped::text(url.system.name, file).unwrap_or_default();
             toml::from_str::<Data>(text).map_err(|error| error.to_string())
         };
         let mut data = read("system.toml")?;

@@ -35,8 +35,7 @@ impl SystemFile {
 
     /// The client of the shipped database that it extends.
     pub(crate) fn base_client(&self) -> Option<super::Client> {
-        let mut shipped = super::shipped::shipped();
-        let (_, text) = shipped.find(|(name, _)| Some(*name) == self.extends.as_deref())?;
+        let text = super::shipped::text(self.extends.as_deref()?, super::shipped::SYSTEM)?;
         Some(crate::settings::read::<Self>(text).ok()?.client)
     }
 

@@ -21,22 +21,16 @@ impl SystemFile {
             )
         })?;
         // Only its base has a schema that a client can create.
-        let base = databases::find(&name).and_then(|database| shipped::files(database.base().name));
+        let base = databases::find(&name).map(|database| database.base().name);
         let is_program = files.iter().any(|(file, _)| file.ends_with(".py"));
         let has_own_schema = self
             .steps
             .prepare
             .as_ref()
             .is_some_and(|step| !step.is_by_client());
-        let files = base
-            .filter(|_| !is_program && !has_own_schema)
-            .unwrap_or(files);
-        let text = |name: &str| {
-            files
-                .iter()
-                .find(|(file, _)| *file == name)
-                .map_or("", |(_, text)| text)
-        };
+        let source = base.filter(|_| !is_program && !has_own_schema);
+        let text =
+            |file: &str| shipped::text(source.unwrap_or(name.as_str()), file).unwrap_or_default();
         let mut other: Self =
             settings::read(text(shipped::SYSTEM)).map_err(|wrong| wrong.to_string())?;
         other.imply()?;
@@ -106,8 +100,7 @@ impl SystemFile {
 
     /// The statements by which that database describes itself, if it speaks SQL.
     pub(crate) fn shipped_description(&self) -> Option<String> {
-        let files = shipped::files(self.known_database()?.base().name)?;
-        let (_, text) = files.iter().find(|(file, _)| *file == ATTACH)?;
+        let text = shipped::text(self.known_database()?.base().name, ATTACH)?;
         let attached: Data = toml::from_str(text).ok()?;
         Some(
             attached

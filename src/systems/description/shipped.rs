@@ -9,7 +9,7 @@ use crate::bundle::DATABASES;
 use crate::hosts::image::{ImageError, Images};
 
 /// The file of a directory that describes the system.
-pub(super) const SYSTEM: &str = "system.toml";
+pub(crate) const SYSTEM: &str = "system.toml";
 
 /// For steps on the control node: the directory of the shipped database that a file extends.
 pub(crate) const BASE: &str = "SCHISM_BASE";
@@ -19,12 +19,17 @@ pub(crate) fn files(name: &str) -> Option<&'static [(&'static str, &'static str)
     Some(&DATABASES.get(name)?.files)
 }
 
+/// Returns the text of a database's file, if it has that.
+pub(crate) fn text(name: &str, file: &str) -> Option<&'static str> {
+    let (_, text) = files(name)?.iter().find(|(other, _)| *other == file)?;
+    Some(*text)
+}
+
 /// The name and the system file of each.
 pub(crate) fn shipped() -> impl Iterator<Item = (&'static str, &'static str)> {
-    DATABASES.iter().filter_map(|(name, database)| {
-        let system = database.files.iter().find(|(file, _)| *file == SYSTEM);
-        system.map(|(_, text)| (*name, *text))
-    })
+    DATABASES
+        .keys()
+        .filter_map(|name| Some((*name, text(name, SYSTEM)?)))
 }
 
 /// Whether [`unpack`] named this directory.

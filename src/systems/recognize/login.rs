@@ -65,9 +65,7 @@ pub(in crate::systems) fn system(url: &Url) -> Result<SystemFile, String> {
     system
         .options
         .insert(URL.into(), Choice::Free(Word::Text(url.with_markers())));
-    let text = shipped::shipped()
-        .find(|(other, _)| *other == name)
-        .map_or("", |(_, text)| text);
+    let text = shipped::text(name, shipped::SYSTEM).unwrap_or_default();
     let deployed: SystemFile = settings::read(text).map_err(|wrong| wrong.to_string())?;
     (system.explore, system.quotes) = (deployed.explore, deployed.quotes);
     (system.promises, system.operations, system.timing) =
