@@ -70,6 +70,7 @@ impl Elsewhere {
     }
 }
 
+#[derive(Default)]
 pub(crate) struct Reduction {
     /// The trials that may show the bug, the smallest first.
     starts: Vec<Scenario>,
@@ -165,14 +166,10 @@ impl Reduction {
                 .into_iter()
                 .chain(starts(plan, verdict, claim))
                 .collect(),
-            best: None,
-            smaller: Vec::new(),
-            variants: Vec::new(),
-            tallies: Vec::new(),
             tries: usize::MAX,
-            elsewhere: Elsewhere::default(),
             is_thorough,
             load: Duration::from_millis(verdict.total(Metric::LoadMs).unsigned_abs()),
+            ..Self::default()
         }
     }
 

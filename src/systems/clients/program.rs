@@ -17,12 +17,12 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::{AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-use self::pipes::{Input, Lines, ended, keep, last_words};
+use self::pipes::{Input, Output, ended, keep, last_words, next_line};
 use self::protocol::{Hello, Invoke, Line, LineKind, PROTOCOL, line, parse, ready};
 use super::Answer;
 use super::request::{Names, Request};
@@ -45,6 +45,7 @@ const GRACE: Duration = Duration::from_millis(100);
 const MOST_CRASHES: u32 = 5;
 
 /// The processes of a client program.
+#[derive(Default)]
 pub(crate) struct Programs {
     program: Vec<String>,
     surroundings: Surroundings,
@@ -139,17 +140,9 @@ impl Programs {
             surroundings,
             hello,
             slots,
-            running: Mutex::default(),
-            starting: AtomicBool::new(false),
-            changed: Notify::new(),
-            started: AtomicUsize::new(0),
             ids: AtomicU64::new(1),
-            crashes: AtomicU32::new(0),
-            is_over: AtomicBool::new(false),
-            local: OnceLock::new(),
-            speaks: OnceLock::new(),
             trouble,
-            logs: Mutex::default(),
+            ..Self::default()
         }
     }
 
@@ -221,11 +214,11 @@ impl Programs {
             ));
         };
         let logging = tokio::spawn(keep(stderr, Arc::clone(&log)));
-        let mut lines = Lines(BufReader::with_capacity(1 << 16, stdout));
+        let mut lines = BufReader::with_capacity(1 << 16, stdout).lines();
         let first = async {
             // A program that has ended is known by its output.
             let _sent = stdin.write_all(self.hello.as_bytes()).await;
-            lines.next().await
+            next_line(&mut lines).await
         };
         let ready = match Clock::Shared.within(READY_LIMIT, first).await {
             Some(Ok(Some(line))) => ready(&line),
@@ -279,7 +272,7 @@ impl Programs {
     async fn listen(
         self: Arc<Self>,
         process: Arc<Process>,
-        mut lines: Lines<tokio::process::ChildStdout>,
+        mut lines: Output,
         mut child: Child,
         log: Arc<Mutex<Vec<u8>>>,
         number: usize,
@@ -288,7 +281,7 @@ impl Programs {
         let mut is_replaced = false;
         let nonsense = loop {
             let line = tokio::select! {
-                line = lines.next() => line,
+                line = next_line(&mut lines) => line,
                 () = process.must_end.notified() => {
                     is_replaced = true;
                     break None;
@@ -437,7 +430,7 @@ pub(crate) struct About<'a> {
 }
 
 /// Where programs of this machine start, and what they find there.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Surroundings {
     /// The directory of the system file.
     pub(crate) directory: PathBuf,

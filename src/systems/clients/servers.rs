@@ -44,6 +44,7 @@ pub(crate) struct Servers {
 }
 
 /// A connection whose last write succeeded.
+#[derive(Default)]
 pub(super) struct Session {
     node: usize,
     asked: Option<Instant>,
@@ -148,10 +149,7 @@ impl Link {
             Answer::Ok(_) => {
                 let mut session = session.unwrap_or(Session {
                     node,
-                    asked: None,
-                    epoch: None,
-                    writes: None,
-                    stint: None,
+                    ..Session::default()
                 });
                 session.writes.get_or_insert((Instant::now(), sent)).1 = sent;
                 self.session = Some(session);

@@ -70,6 +70,7 @@ struct Seen<'a> {
 }
 
 /// The best reading so far.
+#[derive(Default)]
 struct Reading {
     parts: Vec<Part>,
     /// Why it is ruled out permanently.
@@ -363,13 +364,7 @@ impl<'a> Survey<'a> {
                 .is_some_and(|part| part.role == self.wanted.data)
         });
         let holders = Vec::from_iter(holders.map(|(_, seen)| seen));
-        let mut reading = Reading {
-            parts: Vec::new(),
-            obstacle: None,
-            patience: Duration::ZERO,
-            unsettled: Vec::new(),
-            database: None,
-        };
+        let mut reading = Reading::default();
         for ((seen, found), given) in self.seen.iter().zip(found).zip(&self.wanted.given) {
             let called = holders
                 .iter()

@@ -4,9 +4,9 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader, Lines};
 use tokio::net::unix::pipe;
-use tokio::process::{Child, ChildStdin};
+use tokio::process::{Child, ChildStdin, ChildStdout};
 use tokio::sync::Notify;
 
 use super::{END_LIMIT, held};
@@ -81,20 +81,12 @@ impl Input {
     }
 }
 
-/// Reads lines of a limited length.
-pub(super) struct Lines<R>(pub BufReader<R>);
+pub(super) type Output = Lines<BufReader<ChildStdout>>;
 
-impl<R: AsyncRead + Unpin> Lines<R> {
-    pub(super) async fn next(&mut self) -> Result<Option<String>, String> {
-        let mut line = String::new();
-        match self.0.read_line(&mut line).await {
-            Ok(0) => Ok(None),
-            Ok(_) => Ok(Some(line.trim_end().to_owned())),
-            Err(error) => Err(format!(
-                "the output of the client program cannot be read: {error}"
-            )),
-        }
-    }
+/// Returns the next line that a process has printed, or none at the end.
+pub(super) async fn next_line(output: &mut Output) -> Result<Option<String>, String> {
+    let line = output.next_line().await;
+    line.map_err(|error| format!("the output of the client program cannot be read: {error}"))
 }
 
 /// Keeps the end of what a process writes to standard error.
