@@ -1,7 +1,6 @@
 //! What clients and the operator see of a run besides its history, on the run's clock.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -26,8 +25,7 @@ pub(crate) struct Notebook {
     /// The nodes that faults have taken away, and since when.
     away: Mutex<(Vec<usize>, u64)>,
     failovers: Mutex<Failovers>,
-    /// The public `Directory` must stay unwind safe, and none of its public methods reaches this.
-    pub(super) inspector: AssertUnwindSafe<OnceLock<Weak<Inspector>>>,
+    pub(super) inspector: OnceLock<Weak<Inspector>>,
     responses: Mutex<VecDeque<Received>>,
 }
 

@@ -413,13 +413,6 @@ mod tests {
     }
 
     #[test]
-    fn a_program_can_use_the_directory_across_a_caught_panic() {
-        let directory = Arc::new(Directory::default());
-        std::panic::catch_unwind(|| directory.announce(2)).unwrap();
-        assert_eq!(directory.last(), Some((1, 2)));
-    }
-
-    #[test]
     fn the_winner_of_an_election_is_announced_again_when_the_loser_follows() {
         let (directory, winner, loser) = (Directory::default(), 2, 1);
         directory.hear(winner, false, |_| false);

@@ -58,7 +58,7 @@ impl Inspector {
             is_over: AtomicBool::new(false),
             busy: RwLock::new(()),
         });
-        for place in [&new.stage.shared.inspector, &directory.notebook.inspector.0] {
+        for place in [&new.stage.shared.inspector, &directory.notebook.inspector] {
             place.get_or_init(|| Arc::downgrade(&new));
         }
         new
