@@ -401,6 +401,18 @@ impl Router {
 mod tests {
     use super::*;
 
+    /// Returns the routing of clients among the nodes `n1`, `n2` and so on.
+    fn among(nodes: u8, route: Route, slots: u32, directory: &Arc<Directory>) -> Routing {
+        let clientele = Clientele {
+            workload: "register",
+            route,
+            slots,
+            seed: 1,
+        };
+        let names = (1..=nodes).map(|number| Arc::<str>::from(format!("n{number}")));
+        Routing::new(names, clientele, Arc::clone(directory))
+    }
+
     #[test]
     fn an_old_leader_gets_its_clients_back_when_the_new_one_is_cut_off() {
         let directory = Directory::default();
@@ -427,18 +439,8 @@ mod tests {
 
     #[test]
     fn a_third_of_the_clients_stay_with_a_leader_that_is_cut_off() {
-        let clientele = Clientele {
-            workload: "register",
-            route: Route::Leader,
-            slots: 6,
-            seed: 1,
-        };
         let directory = Arc::<Directory>::default();
-        let routing = Routing::new(
-            ["n1", "n2", "n3"].map(Arc::from),
-            clientele,
-            Arc::clone(&directory),
-        );
+        let routing = among(3, Route::Leader, 6, &directory);
         let mut routers = Vec::from_iter((0..6).map(|slot| routing.open(slot, 0)));
         let mut refused_by_n1 = || {
             Vec::from_iter(routers.iter_mut().map(|router| {
@@ -456,19 +458,8 @@ mod tests {
 
     #[test]
     fn spread_clients_ask_each_member_even_if_it_is_cut_off() {
-        let clientele = Clientele {
-            workload: "register",
-            route: Route::Leader,
-            slots: 3,
-            seed: 1,
-        };
         let directory = Arc::<Directory>::default();
-        let routing = Routing::new(
-            ["n1", "n2", "n3"].map(Arc::from),
-            clientele,
-            Arc::clone(&directory),
-        )
-        .among_equals(true);
+        let routing = among(3, Route::Leader, 3, &directory).among_equals(true);
         let asked = || [0, 1, 2].map(|slot| routing.open(slot, 0).choose(None, false));
         directory.cut_off(&[1]);
         assert_eq!(asked(), [0, 0, 0]);
@@ -484,14 +475,7 @@ mod tests {
         let regions = "{ name = 'eu', round-trip-ms.us = 80 }, { name = 'us', nodes = ['n1'] }";
         let placement = crate::systems::regions::tests::placed(regions).unwrap();
         directory.regions.set(placement).unwrap();
-        let clientele = Clientele {
-            workload: "register",
-            route: Route::Pinned,
-            slots: 4,
-            seed: 1,
-        };
-        let names = ["n1", "n2", "n3", "n4"].map(Arc::from);
-        let routing = Routing::new(names, clientele, Arc::clone(&directory));
+        let routing = among(4, Route::Pinned, 4, &directory);
         let asked = |reads| [0, 1, 2, 3].map(|slot| routing.open(slot, 0).choose(None, reads));
         assert_eq!((asked(true), asked(false)), ([1, 0, 2, 0], [0; 4]));
         assert_eq!(routing.open(0, 0).way(None, 0), Duration::from_millis(40));
@@ -514,15 +498,7 @@ mod tests {
     #[test]
     fn a_node_must_lead_where_the_leader_is_to_be_asked() {
         let node = Arc::<str>::from("n1");
-        let routing = |route| {
-            let clientele = Clientele {
-                workload: "register",
-                route,
-                slots: 1,
-                seed: 1,
-            };
-            Routing::new([Arc::clone(&node)], clientele, Arc::default())
-        };
+        let routing = |route| among(1, route, 1, &Arc::default());
         let leader = routing(Route::Leader).open(0, 0);
         assert!(leader.must_lead(None) && !leader.must_lead(Some(&node)));
         assert!(!routing(Route::Random).open(0, 0).must_lead(None));
@@ -532,18 +508,11 @@ mod tests {
 
     #[test]
     fn a_client_asks_whom_it_believes_and_learns_from_refusals() {
-        let names = ["n1", "n2", "n3"].map(Arc::<str>::from);
-        let clientele = Clientele {
-            workload: "register",
-            route: Route::Pinned,
-            slots: 2,
-            seed: 1,
-        };
         let directory = Arc::<Directory>::default();
-        let routing = Routing::new(names.clone(), clientele, Arc::clone(&directory));
+        let routing = among(3, Route::Pinned, 2, &directory);
         let (mut even, mut odd) = (routing.open(0, 0), routing.open(1, 1));
         assert_eq!((odd.choose(None, false), odd.choose(None, true)), (0, 1));
-        assert_eq!(odd.choose(Some(&names[2]), true), 2);
+        assert_eq!(odd.choose(Some(&Arc::from("n3")), true), 2);
         odd.feedback(0, RouteFeedback::NotLeader(Some("n3")));
         assert_eq!(odd.choose(None, false), 2);
         odd.feedback(2, RouteFeedback::NotLeader(None));

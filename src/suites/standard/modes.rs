@@ -164,14 +164,13 @@ fn trials(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::suites::standard::tests::base_of;
     use crate::systems::description::shipped::shipped;
 
     #[test]
     fn each_mode_of_a_shipped_database_is_recognized_by_its_options() {
         for (name, _) in shipped() {
-            let Ok(Some(base)) = crate::suites::standard::system(name.as_ref(), None) else {
-                panic!("{name} is no system");
-            };
+            let base = base_of(name);
             let modes = chosen(&base, &[ALL.to_owned()]).unwrap();
             for (label, one) in modes.iter().filter(|_| base.uses_lab()) {
                 assert_eq!(
@@ -193,9 +192,7 @@ mod tests {
             ("lww", "async,lww,quorum", "register", 0),
             ("lww", "async,lww,merge,quorum", "counter", 0),
         ] {
-            let base = super::super::system(system.as_ref(), None)
-                .unwrap()
-                .unwrap();
+            let base = base_of(system);
             let names = Vec::from_iter(names.split(',').map(String::from));
             let all = comparison(&base, &names, &base.system.operations()).unwrap();
             assert!(all.iter().all(|one| one.nodes == all[0].nodes));
@@ -211,9 +208,7 @@ mod tests {
 
     #[test]
     fn options_that_fit_no_mode_are_named_and_a_wrong_mode_gets_the_right_ones() {
-        let mut base = crate::suites::standard::system("postgresql".as_ref(), None)
-            .unwrap()
-            .unwrap();
+        let mut base = base_of("postgresql");
         assert!(
             chosen(&base, &["synch".to_owned()])
                 .unwrap_err()

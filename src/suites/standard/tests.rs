@@ -9,6 +9,11 @@ use crate::run::simulate::{in_memory, verdict};
 use crate::suites::promises::Promises;
 use crate::suites::selftest;
 
+/// Returns a shipped database or a reference mode.
+pub(super) fn base_of(name: &str) -> Scenario {
+    system(Path::new(name), None).unwrap().unwrap()
+}
+
 fn set_of(base: &Scenario) -> Vec<Scenario> {
     let set = Standard::of(base, &base.system.operations(), &[]);
     set.unwrap().trials
@@ -21,7 +26,7 @@ fn judged(trial: &Scenario) -> RunVerdict {
 #[test]
 fn correct_modes_hold_and_each_trial_reaches_its_situations() {
     for name in ["raft", "semi-sync", "leaderless", "multi-leader", "merge"] {
-        let trials = set_of(&system(Path::new(name), None).unwrap().unwrap());
+        let trials = set_of(&base_of(name));
         assert!(trials.len() >= 7, "{name}");
         for trial in trials {
             let run = judged(&trial);
@@ -34,7 +39,7 @@ fn correct_modes_hold_and_each_trial_reaches_its_situations() {
 
 #[test]
 fn each_workload_with_a_promise_meets_rounds() {
-    let base = system(Path::new("etcd"), None).unwrap().unwrap();
+    let base = base_of("etcd");
     let speaks = ["read", "write", "add", "remove", "read-set", "txn", "scan"];
     let trials = Standard::of(&base, &speaks, &[]).unwrap().trials;
     let clusters = Vec::from_iter(
@@ -69,7 +74,7 @@ fn each_workload_with_a_promise_meets_rounds() {
 fn a_cluster_begins_with_a_failover_and_every_drawn_round_is_valid() {
     use crate::nemesis::rounds::{Fault, Length, Load, Moment, NodeRole};
     for (name, elects) in [("etcd", true), ("postgresql", false)] {
-        let base = system(Path::new(name), None).unwrap().unwrap();
+        let base = base_of(name);
         let set = Standard::of(&base, &["read", "write"], &["rounds".to_owned()]).unwrap();
         let clusters = Vec::from_iter(set.trials.iter().map(|trial| {
             let drawn = crate::run::with_rounds(trial);
@@ -101,7 +106,7 @@ fn a_cluster_begins_with_a_failover_and_every_drawn_round_is_valid() {
 #[test]
 fn one_node_needs_no_procedure_that_takes_several() {
     for name in ["postgresql", "etcd", "zookeeper"] {
-        let mut base = system(Path::new(name), None).unwrap().unwrap();
+        let mut base = base_of(name);
         base.resize(1);
         let list = Standard::of(&base, &["read", "write"], &[])
             .unwrap()
@@ -116,7 +121,7 @@ fn one_node_needs_no_procedure_that_takes_several() {
 #[test]
 fn only_serializability_rules_out_write_skew() {
     for (isolation, is_tested) in [("serializable", true), ("repeatable read", false)] {
-        let mut base = system(Path::new("postgresql"), None).unwrap().unwrap();
+        let mut base = base_of("postgresql");
         base.choose(crate::settings::of_data(serde_json::json!({"isolation": isolation})).unwrap())
             .unwrap();
         let trials = Standard::of(&base, &["txn", "insert"], &[]).unwrap().trials;
@@ -132,7 +137,7 @@ fn only_serializability_rules_out_write_skew() {
 #[test]
 fn clock_jumps_await_a_slow_failover_and_spare_a_deposed_primary() {
     let clock_jumps = |name: &str| {
-        let base = system(Path::new(name), None).unwrap().unwrap();
+        let base = base_of(name);
         let set = Standard::of(&base, &["read", "write"], &["clock-jumps".to_owned()]);
         set.unwrap().trials.pop()
     };
@@ -146,7 +151,7 @@ fn clock_jumps_await_a_slow_failover_and_spare_a_deposed_primary() {
 
 #[test]
 fn on_one_node_each_further_workload_meets_a_kill() {
-    let mut base = system(Path::new("etcd"), None).unwrap().unwrap();
+    let mut base = base_of("etcd");
     base.resize(1);
     let set = Standard::of(&base, &["read", "write", "add", "read-set"], &[]).unwrap();
     assert!(
@@ -170,7 +175,7 @@ fn on_one_node_each_further_workload_meets_a_kill() {
 
 #[test]
 fn each_stated_promise_gets_a_trial_or_stays_open() {
-    let mut base = system(Path::new("etcd"), None).unwrap().unwrap();
+    let mut base = base_of("etcd");
     let facts = &mut base.system.described_mut().unwrap().promises;
     facts.claims = ["no-lost-writes", "read-after-write", "watch"]
         .map(String::from)
@@ -199,7 +204,7 @@ fn each_stated_promise_gets_a_trial_or_stays_open() {
 
 #[test]
 fn a_mistyped_promise_is_an_error_whatever_the_options() {
-    let mut base = system(Path::new("etcd"), None).unwrap().unwrap();
+    let mut base = base_of("etcd");
     let promises = &mut base.system.described_mut().unwrap().quotes;
     promises.last_mut().unwrap().survives = vec!["kill".into(), "powerloss".into()];
     let error = Standard::of(&base, &["read", "write"], &[]).err().unwrap();
@@ -208,7 +213,7 @@ fn a_mistyped_promise_is_an_error_whatever_the_options() {
 
 #[test]
 fn only_runs_that_decide_close_the_checklist() {
-    let base = system(Path::new("raft"), None).unwrap().unwrap();
+    let base = base_of("raft");
     let Standard {
         trials,
         mut checklist,
@@ -240,7 +245,7 @@ fn only_runs_that_decide_close_the_checklist() {
 
 #[test]
 fn a_trial_that_misses_its_situation_is_undecided() {
-    let mut trial = set_of(&system(Path::new("raft"), None).unwrap().unwrap()).remove(0);
+    let mut trial = set_of(&base_of("raft")).remove(0);
     trial.load.stay_percent = Some(0);
     trial.faults[0].target = Some(Target::Follower);
     let run = judged(&trial);
@@ -312,7 +317,7 @@ fn their_table_is_not_that_of_levels_and_keeps_names_whole() {
         "deposed-leader-convergence",
     ]
     .map(String::from);
-    let base = system(Path::new("raft"), None).unwrap().unwrap();
+    let base = base_of("raft");
     let set = Standard::of(&base, &base.system.operations(), &only).unwrap();
     let runs = Vec::from_iter(set.trials.iter().map(judged));
     assert!(!levels::is_campaign(&runs));
@@ -326,7 +331,7 @@ fn their_table_is_not_that_of_levels_and_keeps_names_whole() {
 
 #[test]
 fn a_name_selects_one_trial_and_a_typing_mistake_gets_the_right_one() {
-    let base = system(Path::new("raft"), None).unwrap().unwrap();
+    let base = base_of("raft");
     let of = |name: &str| Standard::of(&base, &["read", "write"], &[name.to_owned()]);
     let trials = of("paused-leader").unwrap().trials;
     assert_eq!(trials.len(), 1);
@@ -337,9 +342,7 @@ fn a_name_selects_one_trial_and_a_typing_mistake_gets_the_right_one() {
 #[test]
 fn shipped_databases_are_held_to_what_their_options_promise() {
     for (name, _) in crate::systems::description::shipped::shipped() {
-        let Ok(Some(base)) = system(Path::new(name), None) else {
-            panic!("{name} is a system")
-        };
+        let base = base_of(name);
         assert!(base.system.is(|file| !file.claims().is_empty()), "{name}");
         let all = base.system.described().unwrap().quotes.iter();
         all.flat_map(|promise| &promise.claims)
@@ -354,7 +357,7 @@ fn shipped_databases_are_held_to_what_their_options_promise() {
         ("kafka", "", false),
         ("pglogical", "", false),
     ] {
-        let mut base = system(Path::new(name), None).unwrap().unwrap();
+        let mut base = base_of(name);
         base.choose(toml::from_str(options).unwrap()).unwrap();
         let Promises(claims) = Promises::of(&base).unwrap();
         assert_eq!(
@@ -368,11 +371,11 @@ fn shipped_databases_are_held_to_what_their_options_promise() {
 
 #[test]
 fn only_a_file_without_claims_is_told_that_they_were_assumed() {
-    let reference = set_of(&system(Path::new("raft"), None).unwrap().unwrap()).remove(0);
+    let reference = set_of(&base_of("raft")).remove(0);
     let notice = |base: &Scenario| {
         crate::report::assumed::notice(&[verdict(&set_of(base)[0], in_memory(&reference)).row()])
     };
-    let mut base = system(Path::new("redis"), None).unwrap().unwrap();
+    let mut base = base_of("redis");
     assert_eq!(notice(&base), None);
     base.system.described_mut().unwrap().quotes.clear();
     assert_eq!(
@@ -383,7 +386,7 @@ fn only_a_file_without_claims_is_told_that_they_were_assumed() {
 
 #[test]
 fn an_interrupted_set_is_headed_by_its_violation() {
-    let mut trial = set_of(&system(Path::new("async"), None).unwrap().unwrap()).remove(0);
+    let mut trial = set_of(&base_of("async")).remove(0);
     trial.expect.insert(Claim::NO_LOST_WRITES, Expected::Held);
     let (directory, runs) = (tempfile::tempdir().unwrap(), [judged(&trial)]);
     let place = directory.path().join(crate::report::campaign::directory_of(
@@ -424,7 +427,7 @@ fn versions_that_cannot_mix_are_upgraded_only_at_once() {
         let names = set_of(base).into_iter().map(|trial| trial.name);
         Vec::from_iter(names.filter(|name| name.ends_with("-upgrade")))
     };
-    let mut base = system(Path::new("postgresql"), None).unwrap().unwrap();
+    let mut base = base_of("postgresql");
     assert_eq!(
         upgrades(&base),
         ["postgresql-full-upgrade", "postgresql-single-upgrade"]
@@ -437,7 +440,7 @@ fn versions_that_cannot_mix_are_upgraded_only_at_once() {
 
 #[test]
 fn no_trial_expects_one_node_to_converge() {
-    let base = system(Path::new("etcd"), None).unwrap().unwrap();
+    let base = base_of("etcd");
     let trials = Standard::of(&base, &["read", "write", "add", "read-set"], &[])
         .unwrap()
         .trials;
@@ -555,7 +558,7 @@ fn each_shipped_database_says_whether_it_survives_a_power_loss() {
 
 #[test]
 fn an_old_version_that_cannot_be_had_leaves_its_upgrades_untested() {
-    let mut base = system(Path::new("etcd"), None).unwrap().unwrap();
+    let mut base = base_of("etcd");
     base.system
         .described_mut()
         .unwrap()
@@ -610,7 +613,7 @@ fn no_correct_mode_is_accused_under_any_workload_that_it_accepts() {
 
 #[test]
 fn a_single_node_is_not_asked_for_actions_that_may_need_peers() {
-    let trials = set_of(&system(Path::new("etcd"), None).unwrap().unwrap());
+    let trials = set_of(&base_of("etcd"));
     let has_actions = |name: &str| {
         let trial = trials
             .iter()
