@@ -5,7 +5,7 @@
 //! Text that comes from outside, such as errors and logs, is scrubbed.
 
 pub(crate) mod files;
-mod forms;
+pub(crate) mod forms;
 pub(crate) mod literals;
 
 use std::collections::{BTreeMap, BTreeSet};

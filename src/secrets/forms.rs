@@ -8,7 +8,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 
 use super::DISTINCTIVE;
 
-const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+/// The characters that are encoded in a URL.
+pub(crate) const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
     .remove(b'_')

@@ -219,15 +219,9 @@ fn fault_shorter(plan: &Scenario, place: usize) -> Option<Scenario> {
     let least = fault.promote_after.unwrap_or_default().max(SHORTEST);
     if lasts <= least {
         // At least what comes after is looked at.
-        return fault_shorter_after(plan, place + 1);
+        return fault_shorter(plan, place + 1);
     }
     Some(changed(plan, |smaller| smaller.faults[place].lasts = lasts))
-}
-
-fn fault_shorter_after(plan: &Scenario, place: usize) -> Option<Scenario> {
-    (place < plan.faults.len())
-        .then(|| fault_shorter(plan, place))
-        .flatten()
 }
 
 fn without_cas(plan: &Scenario, place: usize) -> Option<Scenario> {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::utf8_percent_encode;
 use reqwest::Method;
 use reqwest::header::HeaderMap;
 use schemars::JsonSchema;
@@ -20,6 +20,7 @@ use super::request::{Request, refused};
 use super::template::{
     Places, RECEIPT, STEPS, TXN, Target, VERSION, check_data, described, find, pieces, plain,
 };
+use crate::secrets::forms::RESERVED;
 use crate::systems::error::{ErrorKind, OpError};
 use crate::systems::http::no_answer;
 
@@ -640,11 +641,6 @@ fn address(text: &str) -> String {
 
 /// Encodes what is not a letter, a digit or one of `-._~`.
 fn percent(text: &str) -> String {
-    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
-        .remove(b'-')
-        .remove(b'.')
-        .remove(b'_')
-        .remove(b'~');
     utf8_percent_encode(text, RESERVED).to_string()
 }
 

@@ -138,6 +138,12 @@ impl Operator {
         }
     }
 
+    /// Returns the nodes that said that they lead when they were last asked.
+    fn leader_names(&self) -> BTreeSet<String> {
+        let roles = held(&self.roles).clone().into_iter();
+        roles.filter_map(|(name, led)| led.map(|_| name)).collect()
+    }
+
     async fn describe_all(
         &self,
         nodes: &[Node],
@@ -171,11 +177,7 @@ impl Attached for Operator {
         Box::pin(async move {
             let nodes = self.with_data(nodes);
             if !self.shared.options.describes_itself() {
-                let (roles, mut known) = (held(&self.roles).clone(), held(&self.known));
-                let leaders: BTreeSet<String> = roles
-                    .into_iter()
-                    .filter_map(|(name, led)| led.map(|_| name))
-                    .collect();
+                let (leaders, mut known) = (self.leader_names(), held(&self.known));
                 let new = leaders
                     .difference(&known.epochs)
                     .next()
@@ -184,12 +186,7 @@ impl Attached for Operator {
             }
             self.shared.servers().only_primary_counts = true;
             if held(&self.known).epochs.is_empty() {
-                let (roles, mut known) = (held(&self.roles).clone(), held(&self.known));
-                let leaders = BTreeSet::from_iter(
-                    roles
-                        .into_iter()
-                        .filter_map(|(name, led)| led.map(|_| name)),
-                );
+                let (leaders, mut known) = (self.leader_names(), held(&self.known));
                 let new = leaders
                     .first()
                     .filter(|_| leaders.is_disjoint(&known.nameless));

@@ -157,10 +157,6 @@ impl Operator {
     }
 
     /// Starts the roles in order, each when those before it are ready and have their leaders.
-    pub(super) async fn form(&self, nodes: &[Node], limit: Duration) -> Result<(), DbError> {
-        self.start_roles(nodes, limit, true).await
-    }
-
     /// Data nodes that are not `empty` have formed their cluster before.
     pub(super) async fn start_roles(
         &self,

@@ -15,7 +15,7 @@ impl Operator {
         nodes: &[Node],
         limit: Duration,
     ) -> Result<(), DbError> {
-        let error = match self.form(nodes, limit).await {
+        let error = match self.start_roles(nodes, limit, true).await {
             Err(error) if self.starts_cluster() => error,
             done => return done,
         };
@@ -67,7 +67,7 @@ impl Operator {
         on_all(nodes, |node| self.wipe(node)).await?;
         on_all(nodes, files::allow_uring).await?;
         on_all(nodes, |node| self.setup(node, nodes)).await?;
-        Box::pin(self.form(nodes, limit)).await
+        Box::pin(self.start_roles(nodes, limit, true)).await
     }
 
     /// Whether a server has exited. One that runs and does not answer has another trouble.
