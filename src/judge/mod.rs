@@ -425,7 +425,7 @@ impl Check {
         for flags in &mut guesses.commands {
             *flags = format!("{} {flags}", check.command);
         }
-        verdict.set_guesses(&guesses);
+        verdict.set_guesses(guesses);
         let nothing = match workload {
             Some(Workload::Nothing(why)) => Some(why),
             _ if calls.is_empty() && calls.nemesis().is_empty() => Some("the history is empty"),

@@ -4,9 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::verdict::RunVerdict;
 
-/// Their name among the figures.
-const GUESSES: &str = "guesses";
-
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Guesses {
@@ -25,16 +22,10 @@ impl Guesses {
 
 impl RunVerdict {
     pub(crate) fn guesses(&self) -> Guesses {
-        let figures = self.figures.get(GUESSES);
-        figures
-            .and_then(|figures| Guesses::deserialize(figures).ok())
-            .unwrap_or_default()
+        self.section().unwrap_or_default()
     }
 
-    pub(crate) fn set_guesses(&mut self, guesses: &Guesses) {
-        if *guesses != Guesses::default() {
-            self.figures
-                .insert(GUESSES.to_owned(), crate::settings::to_data(guesses));
-        }
+    pub(crate) fn set_guesses(&mut self, guesses: Guesses) {
+        self.add_section(Some(guesses).filter(|one| *one != Guesses::default()));
     }
 }

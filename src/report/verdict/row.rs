@@ -3,12 +3,10 @@
 use serde_json::Value;
 
 use super::outcome::Outcome;
-use super::sections::Summary;
-use super::{Environment, Finding, Recovery, RunVerdict, decision};
+use super::sections::{COPIED, Summary};
+use super::{Environment, Finding, Recovery, RunVerdict};
 use crate::report::metric::{Metric, UNRECOVERED};
-use crate::report::{
-    assertions, assumed, bugs, causes, checklist, crashes, losses, luck, remedy, sides, unsynced,
-};
+use crate::report::{bugs, losses};
 
 /// The metrics of a run that a campaign keeps.
 const ROW_METRICS: [Metric; 11] = [
@@ -31,10 +29,7 @@ impl RunVerdict {
     pub(crate) fn row(mut self) -> Self {
         let has_outcome =
             self.section::<Outcome>().is_some() || self.exposure().unpromised.is_some();
-        let (outcome, terms) = (
-            has_outcome.then(|| self.outcome()),
-            self.section::<decision::Terms>(),
-        );
+        let outcome = has_outcome.then(|| self.outcome());
         if self.is_unreadable::<Outcome>() {
             self.unclear
                 .push("its outcome is not understood".to_owned());
@@ -70,40 +65,21 @@ impl RunVerdict {
         for ids in lists.chain(of_bugs.map(|bug| &mut bug.findings)) {
             ids.retain(|id| findings.iter().any(|kept| kept.id == *id));
         }
-        let (summary, situations) = (self.section::<Summary>(), self.situations());
-        let exposure = self.section::<crashes::Exposure>();
-        let losses = losses::Losses::of(&self);
-        let assumed = self.section::<assumed::Assumed>();
-        let remedy = self.section::<remedy::Remedy>();
-        let luck = self.section::<luck::Luck>();
-        let unsynced = self.section::<unsynced::Unsynced>();
-        let causes = self.section::<causes::Causes>();
+        let (summary, losses) = (self.section::<Summary>(), losses::Losses::of(&self));
         let mut kept = ROW_METRICS.map(Metric::path).to_vec();
         kept.extend((self.figure(UNRECOVERED.0, UNRECOVERED.1)).map(|_| UNRECOVERED));
-        let (uncaught, sides) = (self.uncaught(), self.section::<sides::Sides>());
-        let aims = self.section::<checklist::Aims>();
-        let reached = self.section::<assertions::Reached>();
         self.figures.retain(|checker, figures| {
+            if COPIED.contains(&checker.as_str()) {
+                return true;
+            }
             if let Value::Object(figures) = figures {
                 figures.retain(|name, _| kept.contains(&(checker, name)));
             }
             kept.iter().any(|(other, _)| other == checker)
         });
         self.add_section(outcome);
-        self.add_section(terms);
         self.add_section(bugs);
-        self.add_section(uncaught);
-        self.add_section(sides);
-        self.add_section(aims);
-        self.add_section(causes);
-        self.add_section(reached);
-        self.add_section(situations);
-        self.add_section(exposure);
         self.add_section(losses);
-        self.add_section(assumed);
-        self.add_section(remedy);
-        self.add_section(luck);
-        self.add_section(unsynced);
         self.add_section(summary.map(|summary| Summary {
             without_faults: None,
             ..summary

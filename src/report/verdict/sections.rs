@@ -17,80 +17,41 @@ pub(in crate::report) trait Section: Serialize + DeserializeOwned {
     const NAME: &str;
 }
 
-impl Section for Summary {
-    const NAME: &str = "evidence";
+macro_rules! sections {
+    (copied { $($name:literal => $copied:ty,)* } others { $($key:literal => $other:ty,)* }) => {
+        $(impl Section for $copied { const NAME: &str = $name; })*
+        $(impl Section for $other { const NAME: &str = $key; })*
+
+        /// The sections that the row of a campaign has as they are.
+        pub(super) const COPIED: &[&str] = &[$($name),*];
+    };
 }
 
-impl Section for crate::report::crashes::Exposure {
-    const NAME: &str = "exposure";
-}
-
-impl Section for crate::report::bugs::Bugs {
-    const NAME: &str = "bugs";
-}
-
-impl Section for crate::report::losses::Losses {
-    const NAME: &str = "losses";
-}
-
-impl Section for crate::report::assumed::Assumed {
-    const NAME: &str = "assumed";
-}
-
-impl Section for crate::report::remedy::Remedy {
-    const NAME: &str = "remedy";
-}
-
-impl Section for super::outcome::Outcome {
-    const NAME: &str = "outcome";
-}
-
-impl Section for super::decision::Terms {
-    const NAME: &str = "terms";
-}
-
-impl Section for crate::report::assertions::Reached {
-    const NAME: &str = "reached";
-}
-
-impl Section for crate::report::causes::Causes {
-    const NAME: &str = "causes";
-}
-
-impl Section for crate::report::checklist::Aims {
-    const NAME: &str = "aims";
-}
-
-impl Section for crate::trial::checklist::Checklist {
-    const NAME: &str = "checklist";
-}
-
-impl Section for crate::report::sides::Sides {
-    const NAME: &str = "sides";
-}
-
-impl Section for Layout {
-    const NAME: &str = "layout";
-}
-
-impl Section for Situations {
-    const NAME: &str = "situations";
-}
-
-impl Section for crate::report::uncaught::Uncaught {
-    const NAME: &str = "uncaught";
-}
-
-impl Section for crate::report::unsynced::Unsynced {
-    const NAME: &str = "unsynced";
-}
-
-impl Section for crate::report::luck::Luck {
-    const NAME: &str = "lucky-failover";
-}
-
-impl Section for drill::Figures {
-    const NAME: &str = "drill";
+sections! {
+    copied {
+        "exposure" => crate::report::crashes::Exposure,
+        "assumed" => crate::report::assumed::Assumed,
+        "remedy" => crate::report::remedy::Remedy,
+        "terms" => super::decision::Terms,
+        "reached" => crate::report::assertions::Reached,
+        "causes" => crate::report::causes::Causes,
+        "aims" => crate::report::checklist::Aims,
+        "sides" => crate::report::sides::Sides,
+        "situations" => Situations,
+        "uncaught" => crate::report::uncaught::Uncaught,
+        "unsynced" => crate::report::unsynced::Unsynced,
+        "lucky-failover" => crate::report::luck::Luck,
+    }
+    others {
+        "evidence" => Summary,
+        "bugs" => crate::report::bugs::Bugs,
+        "losses" => crate::report::losses::Losses,
+        "outcome" => super::outcome::Outcome,
+        "checklist" => crate::trial::checklist::Checklist,
+        "layout" => Layout,
+        "drill" => drill::Figures,
+        "guesses" => crate::report::guesses::Guesses,
+    }
 }
 
 /// What later decisions need of a run's [`Evidence`].
