@@ -8,8 +8,6 @@ mod decode;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Read as _, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::Mutex;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
@@ -237,9 +235,8 @@ pub(crate) fn renew(directory: &Path) -> Result<(), StoreError> {
 /// Writes the history to disk while it grows, on a thread of its own.
 #[derive(Debug)]
 pub struct Journal {
-    sender: Option<mpsc::Sender<Vec<Op>>>,
-    thread: Option<JoinHandle<()>>,
-    failure: Arc<Mutex<Option<io::Error>>>,
+    sender: mpsc::Sender<Vec<Op>>,
+    thread: JoinHandle<io::Result<()>>,
     path: PathBuf,
 }
 
@@ -256,20 +253,13 @@ impl Journal {
     pub fn create(path: &Path) -> Result<Self, StoreError> {
         let file = File::create_new(path).map_err(io_error("make", path))?;
         let (sender, receiver) = mpsc::channel();
-        let failure = Arc::new(Mutex::new(None));
-        let shared = Arc::clone(&failure);
         let thread = std::thread::Builder::new()
             .name("journal".into())
-            .spawn(move || {
-                if let Err(error) = write_frames(file, &receiver) {
-                    *shared.lock().expect("no thread panics with this lock") = Some(error);
-                }
-            })
+            .spawn(move || write_frames(file, &receiver))
             .expect("the system starts a thread");
         Ok(Self {
-            sender: Some(sender),
-            thread: Some(thread),
-            failure,
+            sender,
+            thread,
             path: path.to_owned(),
         })
     }
@@ -277,26 +267,17 @@ impl Journal {
     /// Hands over entries; they are on disk a fraction of a second later. Returns false once
     /// the disk has refused: [`Journal::finish`] then returns the reason.
     pub(crate) fn append(&self, ops: Vec<Op>) -> bool {
-        self.sender
-            .as_ref()
-            .is_some_and(|sender| sender.send(ops).is_ok())
+        self.sender.send(ops).is_ok()
     }
 
     /// Waits until all is on disk.
-    pub(crate) fn finish(mut self) -> Result<(), StoreError> {
-        self.sender = None;
-        if let Some(thread) = self.thread.take() {
-            thread.join().expect("the journal's thread does not panic");
-        }
-        match self
-            .failure
-            .lock()
-            .expect("no thread panics with this lock")
-            .take()
-        {
-            None => Ok(()),
-            Some(source) => Err(io_error("write", &self.path)(source)),
-        }
+    pub(crate) fn finish(self) -> Result<(), StoreError> {
+        drop(self.sender);
+        let written = self
+            .thread
+            .join()
+            .expect("the journal's thread does not panic");
+        written.map_err(io_error("write", &self.path))
     }
 }
 
