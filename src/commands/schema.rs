@@ -1,10 +1,12 @@
 //! `schism schema`: the form of what is written and read, as JSON Schema.
 
 use clap::Args;
-use schemars::schema_for;
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, schema_for};
 use serde_json::{Value, json};
 
-use crate::report::{campaign, verdict};
+use crate::report::campaign::CampaignVerdict;
+use crate::report::verdict::RunVerdict;
 use crate::systems::description::SystemFile;
 use crate::trial::file::TrialFile;
 
@@ -31,16 +33,18 @@ pub(crate) enum Schema {
 /// The schema.
 pub(crate) fn run(args: &SchemaArgs) -> String {
     match args.what {
-        Schema::Verdict => verdict::schema(),
-        Schema::Campaign => campaign::schema(),
+        Schema::Verdict => written::<RunVerdict>(),
+        Schema::Campaign => written::<CampaignVerdict>(),
         Schema::Trial => format!("{:#}", trial()),
-        Schema::System => format!("{:#}", system()),
+        Schema::System => format!("{:#}", schema_for!(SystemFile).to_value()),
     }
 }
 
-/// The schema of a system file.
-fn system() -> Value {
-    schema_for!(SystemFile).to_value()
+/// The schema of a file that schism writes.
+fn written<T: JsonSchema>() -> String {
+    let settings = SchemaSettings::default().for_serialize();
+    let schema = settings.into_generator().into_root_schema_for::<T>();
+    serde_json::to_string_pretty(&schema).expect("the schema has a form in JSON")
 }
 
 /// The schema of a trial file, with its modes and cases.

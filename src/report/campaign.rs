@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use std::path::Path;
 
 use schemars::JsonSchema;
-use schemars::generate::SchemaSettings;
 use serde::{Deserialize, Serialize};
 
 use super::verdict::word::Word;
@@ -480,13 +479,4 @@ pub(crate) fn summarise(
 /// The worse of two exit codes: violated, not valid, undecided, nothing to check, held.
 pub(crate) fn worse(one: u8, other: u8) -> u8 {
     std::cmp::min_by_key(one, other, |code| Word::of_code(*code))
-}
-
-/// The schema of [`CampaignVerdict`], in JSON.
-pub(crate) fn schema() -> String {
-    let settings = SchemaSettings::default().for_serialize();
-    let schema = settings
-        .into_generator()
-        .into_root_schema_for::<CampaignVerdict>();
-    serde_json::to_string_pretty(&schema).expect("the schema has a form in JSON")
 }

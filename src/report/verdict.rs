@@ -16,7 +16,6 @@ use std::collections::BTreeMap;
 use checkers::lattice::Standing;
 use checkers::{Dependency, Verdict};
 use schemars::JsonSchema;
-use schemars::generate::SchemaSettings;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -486,15 +485,6 @@ impl RunVerdict {
     pub fn figure(&self, checker: &str, name: &str) -> Option<i64> {
         self.figures.get(checker)?.get(name)?.as_i64()
     }
-}
-
-/// The schema of [`RunVerdict`], in JSON.
-pub(crate) fn schema() -> String {
-    let settings = SchemaSettings::default().for_serialize();
-    let schema = settings
-        .into_generator()
-        .into_root_schema_for::<RunVerdict>();
-    serde_json::to_string_pretty(&schema).expect("the schema has a form in JSON")
 }
 
 #[cfg(test)]
