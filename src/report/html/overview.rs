@@ -8,15 +8,15 @@ use super::Story;
 use super::markup::{Cell, Long, Markup, Prose, table, text};
 use crate::report::causes::REPEATS;
 use crate::report::describe::{self, checked, counts};
-use crate::report::isolation;
 use crate::report::metric::Metric;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{ClaimVerdict, Outcomes, RunVerdict, Status};
 use crate::report::windows::is_fault;
 use crate::report::words::{capital, many, seconds, share, spaced};
+use crate::report::{isolation, results};
 use crate::store::PLAN;
-use crate::trial::claim::{Claim, Expected};
+use crate::trial::claim::Claim;
 
 pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
     let verdict = &story.recorded.verdict;
@@ -90,7 +90,8 @@ pub(crate) fn banner(page: &mut Markup, story: &Story<'_>) {
     if !refuted.is_empty() {
         page.add(r#"<ul class="finds">"#, &[]);
         for claim in refuted {
-            let total = total(verdict, claim);
+            let what = format!("finding against {}", spaced(&claim.claim));
+            let total = many(claim.findings.len(), &what);
             let (count, what) = total.split_once(' ').unwrap_or_default();
             let first = claim.findings.first().map_or("findings", String::as_str);
             page.add(
@@ -109,27 +110,6 @@ pub(super) fn class(word: Word) -> &'static str {
         Word::Violated | Word::Unexpected => "verdict bad",
         Word::Held => "verdict ok",
         _ => "verdict unk",
-    }
-}
-
-/// How often a claim was violated in the whole run, and what was counted.
-fn total(verdict: &RunVerdict, claim: &ClaimVerdict) -> String {
-    let (checker, figure, what) = match claim.claim.as_str() {
-        "no-lost-writes" => ("loss", "lost", "acknowledged write lost"),
-        "no-stale-reads" => ("stale", "stale_reads", "stale read"),
-        "linearizable" => (
-            "linearizable",
-            "contradictions",
-            "contradiction to linearizability",
-        ),
-        _ => ("", "", ""),
-    };
-    match verdict.figure(checker, figure).filter(|count| *count > 0) {
-        Some(count) => many(count, what),
-        None => {
-            let what = format!("finding against {}", spaced(&claim.claim));
-            many(claim.findings.len(), &what)
-        }
     }
 }
 
@@ -196,12 +176,7 @@ pub(crate) fn claims(story: &Story<'_>) -> Markup {
         if evidence.is_empty() {
             evidence = Markup::of("no counterexample in this run");
         }
-        let expected = match claim.expected {
-            None => "–",
-            Some(Expected::Held) => "held",
-            Some(Expected::Violated) => "violated",
-            Some(Expected::Any) => "any",
-        };
+        let expected = claim.expected.map_or("–", results::word);
         let unmet = if claim.as_expected { "" } else { ": not met" };
         vec![
             Cell::Markup(name),
