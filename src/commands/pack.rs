@@ -141,7 +141,6 @@ fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<
         ..Check::default()
     };
     let certificate = check.run(run)?.certificate.and_then(Result::ok);
-    ".".clone_into(&mut recorded.place);
     recorded.verdict.reproduce = vec!["schism check .".into(), format!("schism run {PLAN}")];
     for file in &files(run, with_disks) {
         let target = to.join(file);

@@ -15,8 +15,6 @@ pub(super) const LOG_BYTES: u64 = 33 << 20;
 pub struct Recorded {
     /// The directory, as it was named.
     pub directory: PathBuf,
-    /// How commands name it.
-    pub place: String,
     /// The plan as text.
     pub plan_text: Option<String>,
     /// The plan, if it is TOML.
@@ -90,7 +88,6 @@ impl Recorded {
 
         Self {
             directory: directory.to_owned(),
-            place: directory.display().to_string(),
             plan_text,
             plan,
             verdict,
@@ -105,7 +102,6 @@ impl Recorded {
         verdict.faults = faults(calls.nemesis());
         Self {
             directory: PathBuf::new(),
-            place: String::new(),
             plan_text: None,
             plan: None,
             verdict,
@@ -116,7 +112,7 @@ impl Recorded {
 
     /// Whether schism recorded it; otherwise there is a history and nothing else.
     pub(crate) fn is_run(&self) -> bool {
-        !self.place.is_empty()
+        !self.directory.as_os_str().is_empty()
     }
 
     /// A file of hints, which older runs lack.
