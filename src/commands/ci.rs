@@ -23,7 +23,7 @@ use crate::report::table::{Charset, plain};
 use crate::report::verdict::decision::{Decision, Terms};
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{Finding, RunVerdict, Status};
-use crate::report::{ci, conditions, describe, terminal, timeline};
+use crate::report::{ci, conditions, describe, terminal};
 use crate::store;
 use crate::trial::checklist::{Checklist, State};
 use crate::trial::expect::Wanted;
@@ -322,8 +322,7 @@ fn add_whole(
 }
 
 fn describe(run: &Recorded, finding: &Finding) -> String {
-    let bars = timeline::recorded_bars(run, finding);
-    terminal::describe(&run.verdict, finding, &bars, 120, Charset::Unicode)
+    terminal::proof(run, finding, 120, Charset::Unicode)
 }
 
 fn append(file: &PathBuf, text: &str) -> Result<(), Refused> {

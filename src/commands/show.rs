@@ -58,8 +58,7 @@ pub(crate) fn run(args: &ShowArgs, console: &Console) -> Result<String, Refused>
             )),
         }
     })?;
-    let bars = timeline::recorded_bars(&recorded, finding);
-    let text = terminal::describe(verdict, finding, &bars, width, charset);
+    let text = terminal::proof(&recorded, finding, width, charset);
     let mut text = terminal::fold(&text, width);
     if !crate::report::isolation::is_level(&finding.claim) {
         text += &plain(

@@ -9,7 +9,7 @@ use crate::report::causes::REPEATS;
 use crate::report::escape::one_line;
 use crate::report::recorded::Recorded;
 use crate::report::table::Charset;
-use crate::report::{conditions, describe, terminal, timeline};
+use crate::report::{conditions, describe, terminal};
 use crate::store::{DIAGNOSIS, PLAN};
 use crate::trial::Scenario;
 use crate::trial::evidence::Observed;
@@ -75,13 +75,7 @@ pub(super) fn text(run: &Recorded, plan: &Scenario, archive: &Path) -> Option<St
 fn counterexample(run: &Recorded) -> String {
     let mut text = match (Account::lead(run), run.verdict.findings.first()) {
         (Some(account), _) => block(&account.text(run, 12, WIDTH)),
-        (_, Some(first)) => block(&terminal::describe(
-            &run.verdict,
-            first,
-            &timeline::recorded_bars(run, first),
-            120,
-            Charset::Unicode,
-        )),
+        (_, Some(first)) => block(&terminal::proof(run, first, 120, Charset::Unicode)),
         _ => block(run.verdict.why.as_deref().unwrap_or_default()),
     };
     let seen = Observed::of(&run.calls).unwrap_or_default().seen;

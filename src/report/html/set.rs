@@ -19,17 +19,12 @@ fn standing(found: &Found) -> &'static str {
 
 /// Adds the section of one bug, with its story, its proof and its trial.
 fn bug(page: &mut Markup, number: usize, found: &Found) {
-    let (run, verdict) = (&found.run, &found.run.verdict);
+    let run = &found.run;
     let story = found
         .account
         .as_ref()
         .map(|one| account::whole(one, run, false));
-    let finding = found
-        .bug
-        .findings
-        .first()
-        .and_then(|id| verdict.finding(id));
-    let proof = finding.map(|finding| findings::proof(run, finding));
+    let proof = found.finding().map(|finding| findings::proof(run, finding));
     let measured = found
         .measured
         .clone()

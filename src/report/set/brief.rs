@@ -17,7 +17,7 @@ use crate::report::verdict::word::Word;
 use crate::report::verdict::{FaultRecord, RunVerdict};
 use crate::report::windows::is_fault;
 use crate::report::words::{capital, many, some_of};
-use crate::report::{conditions, describe, isolation, terminal, timeline};
+use crate::report::{conditions, describe, isolation, terminal};
 use crate::systems::clients::left;
 use crate::trial::checklist::{State, Topic};
 use crate::trial::situation::Situations;
@@ -94,7 +94,7 @@ impl Found {
     }
 
     fn block(&self, number: usize, style: &Style<'_>) -> Vec<String> {
-        let (width, verdict) = (style.width.min(WIDEST), &self.run.verdict);
+        let width = style.width.min(WIDEST);
         let sentence = |text: &str, most| clip("   ", text, width, most);
         let gist = self.account.as_ref().map_or_else(
             || self.result(),
@@ -126,14 +126,10 @@ impl Found {
         }));
         tail.extend(self.reproduction(style.program));
         let room = (BUG - 1).saturating_sub(head.len() + tail.len()).max(3);
-        let events = match (
-            &self.account,
-            self.bug.findings.first().and_then(|id| verdict.finding(id)),
-        ) {
+        let events = match (&self.account, self.finding()) {
             (Some(account), _) => account.events(&self.run, width, room),
             (None, Some(finding)) => {
-                let bars = timeline::recorded_bars(&self.run, finding);
-                let proof = terminal::describe(verdict, finding, &bars, width - 3, style.charset);
+                let proof = terminal::proof(&self.run, finding, width - 3, style.charset);
                 let lines = proof
                     .lines()
                     .filter(|line| !line.trim().is_empty())

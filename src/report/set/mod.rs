@@ -15,8 +15,8 @@ use super::luck::Luck;
 use super::metric::Metric;
 use super::recorded::Recorded;
 use super::rounds::Played;
-use super::verdict::RunVerdict;
 use super::verdict::word::Word;
+use super::verdict::{Finding, RunVerdict};
 use super::words::{capital, many, some_of};
 use super::{assumed, conditions, crashes, isolation, remedy, situations};
 use crate::nemesis::rounds::Round;
@@ -85,6 +85,11 @@ fn account_of(run: &Recorded, bug: &Bug) -> Option<Account> {
 }
 
 impl Found {
+    /// Returns the finding that its story tells.
+    pub(crate) fn finding(&self) -> Option<&Finding> {
+        self.run.verdict.finding(self.bug.findings.first()?)
+    }
+
     /// Returns its consequence in a sentence. The result of its run may be that of another bug.
     pub(crate) fn result(&self) -> String {
         match self.run.verdict.bugs().first() {
@@ -589,7 +594,7 @@ impl<'a> Set<'a> {
 
     /// That the claims were assumed, and the line that changes them.
     pub(crate) fn assumption(&self) -> Option<(String, String)> {
-        assumed::notice(self.runs).map(|(sentence, line)| (sentence.to_string(), line.to_string()))
+        assumed::notice(self.runs)
     }
 
     /// Returns what to do about a pass that only luck has given. Each bug has its own advice.

@@ -3,25 +3,19 @@
 use super::{Found, MOST_LISTED, Set, WIDEST};
 use crate::report::escape::one_line;
 use crate::report::rounds::Played;
+use crate::report::situations;
 use crate::report::table::Charset;
 use crate::report::terminal::{self, fold, line};
 use crate::report::verdict::word::Word;
-use crate::report::{situations, timeline};
 
 impl Found {
     /// Returns its story, its advice, and the command that repeats it.
     fn text(&self, program: &str, log_lines: usize, width: usize, charset: Charset) -> String {
         let (verdict, example) = (&self.run.verdict, one_line(&self.example()));
         let mut text = format!("\n  {example}: {}\n", one_line(&self.result()));
-        match (
-            &self.account,
-            self.bug.findings.first().and_then(|id| verdict.finding(id)),
-        ) {
+        match (&self.account, self.finding()) {
             (Some(account), _) => text += &account.text(&self.run, log_lines, width),
-            (None, Some(finding)) => {
-                let bars = timeline::recorded_bars(&self.run, finding);
-                text += &(terminal::describe(verdict, finding, &bars, width, charset) + "\n");
-            }
+            (None, Some(one)) => text += &(terminal::proof(&self.run, one, width, charset) + "\n"),
             (None, None) => {}
         }
         text += "\n";
