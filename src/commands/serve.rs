@@ -41,9 +41,7 @@ const LARGEST: u64 = 256 << 20;
 pub(crate) fn run(args: &ServeArgs, print: impl FnOnce(&str)) -> Result<(), Refused> {
     let runs = std::fs::canonicalize(&args.runs)
         .map_err(|error| Refused::usage(format!("cannot open {}: {error}", args.runs.display())))?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build();
+    let runtime = tokio::runtime::Runtime::new();
     let runtime = runtime.map_err(|error| Refused::failed(format!("start: {error}")))?;
     runtime.block_on(async {
         let failed =
@@ -87,16 +85,8 @@ async fn answer(State(shared): State<Arc<Shared>>, request: Request) -> Response
     // Reading files and drawing pages would hold up the other requests.
     let found = tokio::task::spawn_blocking(move || find(&shared.runs, &uri)).await;
     match found {
-        Ok(Found::Page(page)) => reply(StatusCode::OK, "text/html; charset=utf-8", page),
-        Ok(Found::File(kind, bytes)) => reply(StatusCode::OK, kind, bytes),
-        Ok(Found::Elsewhere(to)) => {
-            let mut response = plain(StatusCode::FOUND, "");
-            if let Ok(to) = to.parse() {
-                response.headers_mut().insert(header::LOCATION, to);
-            }
-            response
-        }
-        Ok(Found::Nothing) => plain(StatusCode::NOT_FOUND, "there is nothing of that name"),
+        Ok(Some(response)) => response,
+        Ok(None) => plain(StatusCode::NOT_FOUND, "there is nothing of that name"),
         Err(_) => plain(StatusCode::INTERNAL_SERVER_ERROR, "a fault of schism"),
     }
 }
@@ -114,50 +104,37 @@ fn is_own(host: &str, address: SocketAddr) -> bool {
     name == "localhost" || name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
-enum Found {
-    Page(Vec<u8>),
-    File(&'static str, Vec<u8>),
-    Elsewhere(String),
-    Nothing,
-}
-
-fn find(runs: &Path, uri: &Uri) -> Found {
+/// Returns none if there is nothing of that name.
+fn find(runs: &Path, uri: &Uri) -> Option<Response> {
+    let page = |bytes: Vec<u8>| reply(StatusCode::OK, "text/html; charset=utf-8", bytes);
+    let drawn = |run: &Path| {
+        let is_run = run.join(store::PLAN).exists();
+        is_run.then(|| page(html::page(&Recorded::read(run)).into_bytes()))
+    };
     let path = decoded(uri.path());
     if path == "/" {
-        let Ok(entries) = catalogue::list(runs) else {
-            return Found::Nothing;
-        };
+        let entries = catalogue::list(runs).ok()?;
         let query = uri.query().unwrap_or_default().split('&');
         let wanted = query.filter_map(|pair| pair.strip_prefix("q=")).next();
         let wanted = decoded(&wanted.unwrap_or_default().replace('+', " "));
-        return Found::Page(pages::index(&entries, &wanted).into_bytes());
+        return Some(page(pages::index(&entries, &wanted).into_bytes()));
     }
-    let Some(rest) = path.strip_prefix("/run/") else {
-        return Found::Nothing;
-    };
-    let Some(place) = below(runs, rest) else {
-        return Found::Nothing;
-    };
+    let place = below(runs, path.strip_prefix("/run/")?)?;
     if place.is_dir() {
         if !path.ends_with('/') {
             // Links on the page are relative to the directory.
-            return Found::Elsewhere(format!("{}/", uri.path()));
+            let mut response = plain(StatusCode::FOUND, "");
+            if let Ok(to) = format!("{}/", uri.path()).parse() {
+                response.headers_mut().insert(header::LOCATION, to);
+            }
+            return Some(response);
         }
-        let report = place.join(html::REPORT);
-        if place.join(store::PLAN).exists() {
-            return Found::Page(html::page(&Recorded::read(&place)).into_bytes());
-        }
-        return read(&report, runs).map_or(Found::Nothing, Found::Page);
+        return drawn(&place).or_else(|| read(&place.join(html::REPORT), runs).map(page));
     }
     match read(&place, runs) {
-        Some(bytes) => Found::File(kind(&place), bytes),
-        None if place.ends_with(html::REPORT) => match place.parent() {
-            Some(run) if run.join(store::PLAN).exists() => {
-                Found::Page(html::page(&Recorded::read(run)).into_bytes())
-            }
-            _ => Found::Nothing,
-        },
-        None => Found::Nothing,
+        Some(bytes) => Some(reply(StatusCode::OK, kind(&place), bytes)),
+        None if place.ends_with(html::REPORT) => drawn(place.parent()?),
+        None => None,
     }
 }
 
