@@ -13,7 +13,7 @@ use super::{Console, Refused, run_directory, runs_in};
 use crate::report::campaign::{missing_runs, worse};
 use crate::report::escape::{lines, output};
 use crate::report::html::verdict_of_ci;
-use crate::report::junit::{self, Suite, Undecided};
+use crate::report::junit::{self, Suite};
 use crate::report::known::KnownFile;
 use crate::report::markdown::{self, Context};
 use crate::report::recorded::Recorded;
@@ -103,10 +103,7 @@ pub(crate) fn run(
     let (mut worst, mut fine, mut findings) = (0, 0, 0);
     // The status of the run that decides the exit code.
     let mut decisive = None;
-    let mut suites = junit::Suites::new(match args.undecided {
-        OnUndecided::Fail => Undecided::Error,
-        OnUndecided::Skip | OnUndecided::Pass => Undecided::Skipped,
-    });
+    let mut suites = junit::Suites::new(args.undecided == OnUndecided::Fail);
     if let Some(why) = &missing {
         decisive = Some(Status::NotValid);
         worst = Status::NotValid.exit_code();

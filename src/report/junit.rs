@@ -9,15 +9,6 @@ use super::verdict::decision::{Decision, Found, Test};
 use super::verdict::word::Word;
 use super::verdict::{Finding, RunVerdict};
 
-/// How an undecided claim is reported.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Undecided {
-    /// As a skipped test.
-    Skipped,
-    /// As an error.
-    Error,
-}
-
 /// A run as a suite of tests, one for each claim.
 #[derive(Clone, Debug)]
 pub(crate) struct Suite<'t> {
@@ -38,7 +29,8 @@ pub(crate) struct Suite<'t> {
 /// All runs as one file, to which they are added one by one.
 #[derive(Debug)]
 pub(crate) struct Suites {
-    undecided: Undecided,
+    /// Whether an undecided claim is an error, and not a skipped test.
+    is_strict: bool,
     /// How many suites of each name there are.
     names: HashMap<String, u32>,
     report: Report,
@@ -46,9 +38,9 @@ pub(crate) struct Suites {
 
 impl Suites {
     /// A file without suites.
-    pub(crate) fn new(undecided: Undecided) -> Self {
+    pub(crate) fn new(is_strict: bool) -> Self {
         Self {
-            undecided,
+            is_strict,
             names: HashMap::new(),
             report: Report::new("schism"),
         }
@@ -71,7 +63,7 @@ impl Suites {
             ("run", &*legal(&suite.directory)),
         ]);
         for test in &suite.decision.tests {
-            let status = status(verdict, test, self.undecided, &describe);
+            let status = status(verdict, test, self.is_strict, &describe);
             let mut case = TestCase::new(legal(&format!("{}{suffix}", test.name)), status);
             case.set_classname(legal(&parts.join(".")));
             if test.found != Found::Nothing {
@@ -95,7 +87,7 @@ impl Suites {
 fn status(
     verdict: &RunVerdict,
     test: &Test<'_>,
-    undecided: Undecided,
+    is_strict: bool,
     describe: &impl Fn(&Finding) -> String,
 ) -> TestCaseStatus {
     let claim = verdict.claims.iter().find(|claim| claim.claim == test.name);
@@ -110,8 +102,8 @@ fn status(
         _ if test.found == Found::Nothing => TestCaseStatus::success(),
         Word::NotValid | Word::NoVerdict => of_type(NonSuccessKind::Error, "not-valid"),
         Word::NothingToCheck => of_type(NonSuccessKind::Error, "nothing-to-check"),
-        Word::Undecided | Word::NotTested => match (undecided, claim, test.found) {
-            (Undecided::Skipped, Some(_), Found::Gap) => TestCaseStatus::skipped(),
+        Word::Undecided | Word::NotTested => match (is_strict, claim, test.found) {
+            (false, Some(_), Found::Gap) => TestCaseStatus::skipped(),
             _ => of_type(NonSuccessKind::Error, "undecided"),
         },
         Word::Observed | Word::AsExpected | Word::Skipped | Word::Held => TestCaseStatus::skipped(),
@@ -183,8 +175,8 @@ mod tests {
         }
     }
 
-    fn render(verdicts: &[&RunVerdict], undecided: Undecided) -> String {
-        let mut suites = Suites::new(undecided);
+    fn render(verdicts: &[&RunVerdict], is_strict: bool) -> String {
+        let mut suites = Suites::new(is_strict);
         for verdict in verdicts {
             let suite = Suite {
                 verdict,
@@ -202,10 +194,10 @@ mod tests {
     #[test]
     fn a_violation_fails_and_what_a_mode_permits_does_not() {
         let verdict = verdict();
-        let text = render(&[&verdict], Undecided::Skipped);
+        let text = render(&[&verdict], false);
         insta::assert_snapshot!(text);
         assert!(!text.contains('\0'));
-        let strict = render(&[&verdict], Undecided::Error);
+        let strict = render(&[&verdict], true);
         assert!(
             strict.contains("errors=\"1\"") && !strict.contains("<skipped"),
             "{strict}"
@@ -220,7 +212,7 @@ mod tests {
             status: Status::NotValid,
             ..RunVerdict::default()
         };
-        let text = render(&[&verdict, &verdict, &invalid], Undecided::Skipped);
+        let text = render(&[&verdict, &verdict, &invalid], false);
         let tests = text.split("<testcase ").skip(1);
         let names = tests.filter_map(|test| test.split(['/', '>']).next());
         let mut names: Vec<&str> = names.collect();
