@@ -6,7 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use socket2::{SockRef, TcpKeepalive};
@@ -17,42 +17,6 @@ use super::host_key::{self, Answer};
 use super::login::{self, Refusal, Refused};
 use super::ssh::{Auth, Endpoint, Limits};
 use super::{RemoteError, jump};
-
-/// Lets a few handshakes run at a time: sshd refuses more than about ten.
-#[derive(Debug)]
-pub(super) struct Gate {
-    free: Mutex<usize>,
-    freed: Condvar,
-}
-
-/// A place in a [`Gate`], given back when dropped.
-struct Pass<'a>(&'a Gate);
-
-impl Gate {
-    pub(super) fn new(places: usize) -> Self {
-        Self {
-            free: Mutex::new(places),
-            freed: Condvar::new(),
-        }
-    }
-
-    fn enter(&self) -> Pass<'_> {
-        let free = self.free.lock().expect("no one panics with this lock");
-        let mut free = self
-            .freed
-            .wait_while(free, |free| *free == 0)
-            .expect("no one panics with this lock");
-        *free -= 1;
-        Pass(self)
-    }
-}
-
-impl Drop for Pass<'_> {
-    fn drop(&mut self) {
-        *self.0.free.lock().expect("no one panics with this lock") += 1;
-        self.0.freed.notify_one();
-    }
-}
 
 /// Why an attempt failed, and whether another may not.
 #[derive(Default)]
@@ -90,11 +54,7 @@ const KEY_TYPES: [&str; 4] = [
 ];
 
 /// Opens a session, several times if need be.
-pub(super) fn connect(
-    endpoint: &Endpoint,
-    limits: &Limits,
-    gate: &Gate,
-) -> Result<Connection, RemoteError> {
+pub(super) fn connect(endpoint: &Endpoint, limits: &Limits) -> Result<Connection, RemoteError> {
     let deadline = Instant::now() + limits.connect;
     let failed = |cause, remedy| RemoteError::Connect {
         node: endpoint.node.clone(),
@@ -108,7 +68,7 @@ pub(super) fn connect(
     let mut attempt = 0;
     loop {
         attempt += 1;
-        let result = attempt_once(endpoint, limits, gate, deadline);
+        let result = attempt_once(endpoint, limits, deadline);
         match result {
             Ok(connection) => {
                 if let Some(mut turn) = turn {
@@ -156,12 +116,11 @@ fn pause(attempt: u32) -> Duration {
 fn attempt_once(
     endpoint: &Endpoint,
     limits: &Limits,
-    gate: &Gate,
     deadline: Instant,
 ) -> Result<Connection, Failure> {
     let mut refusal: Option<Failure> = None;
     for key_type in std::iter::once(endpoint.pinned_type()).chain(KEY_TYPES.map(Some)) {
-        let (socket, session) = match shake_hands(endpoint, limits, gate, deadline, key_type) {
+        let (socket, session) = match shake_hands(endpoint, limits, deadline, key_type) {
             Ok(both) => both,
             // It has no key of that type.
             Err(_) if refusal.is_some() => continue,
@@ -192,14 +151,13 @@ fn attempt_once(
 fn shake_hands(
     endpoint: &Endpoint,
     limits: &Limits,
-    gate: &Gate,
     deadline: Instant,
     key_type: Option<&str>,
 ) -> Result<(socket2::Socket, Session), Failure> {
     let socket = match &endpoint.jump {
         None => dial(endpoint, deadline)?,
         Some(gateway) => {
-            let connection = connect(gateway, limits, gate).map_err(|error| match error {
+            let connection = connect(gateway, limits).map_err(|error| match error {
                 RemoteError::Connect {
                     node,
                     cause,
@@ -232,11 +190,9 @@ fn shake_hands(
         .saturating_duration_since(Instant::now())
         .max(Duration::from_millis(1));
     session.set_timeout(u32::try_from(left.as_millis()).unwrap_or(u32::MAX));
-    let pass = gate.enter();
     session
         .handshake()
         .map_err(|error| handshake_failure(&error))?;
-    drop(pass);
     Ok((ours, session))
 }
 

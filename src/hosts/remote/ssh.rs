@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::exchange::{self, Broken, Connection, Done, Exchange, Input, Sink};
 use super::login::Login;
-use super::session::{self, Gate};
+use super::session;
 use super::{Command, Output, Pending, Remote, RemoteError, quote};
 
 /// How to reach a host.
@@ -118,7 +118,6 @@ impl Endpoint {
 pub struct Ssh {
     endpoint: Arc<Endpoint>,
     limits: Arc<Limits>,
-    gate: Arc<Gate>,
     idle: Arc<Idle>,
     places: Arc<Semaphore>,
     /// What its agent can do, while the run has one there.
@@ -148,14 +147,12 @@ impl Ssh {
 
     /// A host with limits of its own.
     pub fn with_limits(endpoint: Endpoint, limits: Limits) -> Self {
-        let gate = Arc::new(Gate::new(limits.sessions));
         Self {
             endpoint: Arc::new(endpoint),
             idle: Arc::default(),
             agent: Mutex::default(),
             places: Arc::new(Semaphore::new(limits.sessions)),
             limits: Arc::new(limits),
-            gate,
         }
     }
 
@@ -202,7 +199,6 @@ impl Ssh {
         let owner = Owner {
             endpoint: Arc::clone(&self.endpoint),
             limits: Arc::clone(&self.limits),
-            gate: Arc::clone(&self.gate),
             idle: Arc::downgrade(&self.idle),
             connection: None,
             resident: None,
@@ -394,7 +390,6 @@ const COPY_TIMEOUT: Duration = Duration::from_secs(600);
 struct Owner {
     endpoint: Arc<Endpoint>,
     limits: Arc<Limits>,
-    gate: Arc<Gate>,
     idle: Weak<Idle>,
     connection: Option<Connection>,
     resident: Option<ssh2::Channel>,
@@ -443,8 +438,7 @@ impl Owner {
             self.resident.take_if(|_| is_fresh);
             let connection = match self.connection.take() {
                 Some(connection) => connection,
-                None => session::connect(&self.endpoint, &self.limits, &self.gate)
-                    .map_err(Trouble::Connect)?,
+                None => session::connect(&self.endpoint, &self.limits).map_err(Trouble::Connect)?,
             };
             match exchange::run(&mut self.resident, &connection, exchange, is_abandoned) {
                 Ok(done) => {
