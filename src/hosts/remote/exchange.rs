@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec};
 use ssh2::{BlockDirections, Channel, ErrorCode, Session};
 
-use super::Exit;
+use super::{Exit, RemoteError};
 
 /// libssh2's word for "would block".
 const EAGAIN: i32 = -37;
@@ -66,15 +66,15 @@ pub(super) struct Done {
 
 /// Why it is not known how a command ended.
 pub(super) enum Broken {
+    /// No session could be opened.
+    Connect(RemoteError),
     /// The command was not even sent: it may be tried again.
     NotStarted(String),
     /// The connection broke while it ran.
     Lost(String),
     /// It took too long.
     Timeout,
-    /// The caller no longer waits for it.
-    Abandoned,
-    /// A file on this side failed.
+    /// A file on this side failed, or the caller no longer waits.
     Local(String),
 }
 
@@ -336,7 +336,7 @@ impl Waiter<'_> {
             return Err(Broken::Timeout);
         }
         if (self.is_abandoned)() {
-            return Err(Broken::Abandoned);
+            return Err(Broken::Local("the caller no longer waits".to_owned()));
         }
         let wanted = match self.connection.session.block_directions() {
             BlockDirections::None | BlockDirections::Inbound => PollFlags::IN,

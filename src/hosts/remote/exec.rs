@@ -8,7 +8,6 @@ use std::process::Stdio;
 
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command as Process;
-use tokio::sync::OnceCell;
 
 use super::{Command, Exit, Output, Pending, Remote, RemoteError, quote};
 
@@ -21,9 +20,6 @@ pub struct Exec {
     node: String,
     /// The program and its arguments, before those of the shell; none for this machine itself.
     words: Vec<String>,
-    /// What must be done once before the first command.
-    before: Option<String>,
-    is_prepared: OnceCell<()>,
     /// The user, if the program is `ssh`.
     login: Option<String>,
 }
@@ -35,18 +31,7 @@ impl Exec {
         Self {
             node: node.to_owned(),
             words,
-            before: None,
             login: None,
-            is_prepared: OnceCell::new(),
-        }
-    }
-
-    /// With a text for the shell of this machine that runs once, before the first command.
-    #[must_use]
-    pub fn after(self, before: String) -> Self {
-        Self {
-            before: Some(before),
-            ..self
         }
     }
 
@@ -57,23 +42,8 @@ impl Exec {
         }
     }
 
-    async fn call(&self, command: &Command) -> Result<(Vec<u8>, String), RemoteError> {
-        if let Some(before) = &self.before {
-            let prepare = Command::shell(before.clone()).timeout(command.timeout);
-            let prepared = self
-                .is_prepared
-                .get_or_try_init(|| async { self.exchange(&[], &prepare).await.map(drop) });
-            prepared.await?;
-        }
-        self.exchange(&self.words, command).await
-    }
-
     /// Runs a command behind the words; what it printed.
-    async fn exchange(
-        &self,
-        words: &[String],
-        command: &Command,
-    ) -> Result<(Vec<u8>, String), RemoteError> {
+    async fn call(&self, command: &Command) -> Result<(Vec<u8>, String), RemoteError> {
         // In a container the user is root, or the image's own, who is as good.
         let line = command.to_shell(self.login.as_deref().unwrap_or("root"));
         let text = format!("( {line}\n)\ncode=$?\necho {END}$code >&2\nexit $code");
@@ -84,7 +54,7 @@ impl Exec {
             text
         };
         let shell = ["sh".to_owned(), "-c".to_owned(), text];
-        let words: Vec<&String> = words.iter().chain(&shell).collect();
+        let words: Vec<&String> = self.words.iter().chain(&shell).collect();
         let (node, shortened) = (self.node.clone(), command.shortened());
         let lost = |cause: String| RemoteError::Lost {
             node: node.clone(),
@@ -235,8 +205,8 @@ mod tests {
 
     #[tokio::test]
     async fn files_go_there_and_come_back() {
-        let place = std::env::temp_dir().join(format!("schism-exec-{}", std::process::id()));
-        std::fs::create_dir_all(&place).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let place = directory.path();
         let (from, to, back) = (place.join("a"), place.join("new/b c"), place.join("d"));
         std::fs::write(&from, [0, 159, 146, 150]).unwrap();
         let here = Exec::new("n1", Vec::new());
@@ -245,6 +215,5 @@ mod tests {
             .unwrap();
         here.download(to.to_str().unwrap(), &back).await.unwrap();
         assert_eq!(std::fs::read(&back).unwrap(), [0, 159, 146, 150]);
-        std::fs::remove_dir_all(&place).unwrap();
     }
 }

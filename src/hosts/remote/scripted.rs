@@ -1,20 +1,8 @@
-//! A fake host for tests: it records commands and answers from a script.
+//! A fake host for tests: it answers commands from a script.
 
-use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::path::Path;
 
 use super::{Command, Exit, Output, Pending, Remote, RemoteError};
-
-/// What a scripted host was asked to do.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Asked {
-    /// To run this.
-    Run(Command),
-    /// To take this file, under that name.
-    Upload(PathBuf, String),
-    /// To give that file, into this one.
-    Download(String, PathBuf),
-}
 
 /// What it answers to a command, given the line that its shell would see.
 pub type Answer = dyn Fn(&str) -> Result<String, Exit> + Send + Sync;
@@ -23,7 +11,6 @@ pub type Answer = dyn Fn(&str) -> Result<String, Exit> + Send + Sync;
 pub struct Scripted {
     node: String,
     answer: Box<Answer>,
-    asked: Mutex<Vec<Asked>>,
 }
 
 impl Scripted {
@@ -40,32 +27,7 @@ impl Scripted {
         Self {
             node: node.into(),
             answer: Box::new(answer),
-            asked: Mutex::default(),
         }
-    }
-
-    /// All that was asked so far, in order.
-    pub fn asked(&self) -> Vec<Asked> {
-        self.asked
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
-    }
-
-    /// The lines that its shell saw.
-    pub fn lines(&self) -> Vec<String> {
-        let line = |asked| match asked {
-            Asked::Run(command) => Some(Command::to_shell(&command, "root")),
-            Asked::Upload(..) | Asked::Download(..) => None,
-        };
-        self.asked().into_iter().filter_map(line).collect()
-    }
-
-    fn note(&self, asked: Asked) {
-        self.asked
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(asked);
     }
 }
 
@@ -75,7 +37,6 @@ impl Remote for Scripted {
     }
 
     fn run<'a>(&'a self, command: &'a Command) -> Pending<'a, Output> {
-        self.note(Asked::Run(command.clone()));
         let result = (self.answer)(&command.to_shell("root"));
         Box::pin(async move {
             match result {
@@ -93,13 +54,11 @@ impl Remote for Scripted {
         })
     }
 
-    fn upload<'a>(&'a self, from: &'a Path, to: &'a str, _mode: u32) -> Pending<'a, ()> {
-        self.note(Asked::Upload(from.to_owned(), to.to_owned()));
+    fn upload<'a>(&'a self, _from: &'a Path, _to: &'a str, _mode: u32) -> Pending<'a, ()> {
         Box::pin(async { Ok(()) })
     }
 
-    fn download<'a>(&'a self, from: &'a str, to: &'a Path) -> Pending<'a, ()> {
-        self.note(Asked::Download(from.to_owned(), to.to_owned()));
+    fn download<'a>(&'a self, _from: &'a str, _to: &'a Path) -> Pending<'a, ()> {
         Box::pin(async { Ok(()) })
     }
 }
@@ -110,7 +69,7 @@ mod tests {
     use crate::hosts::remote::on_all;
 
     #[tokio::test]
-    async fn it_answers_from_its_script_and_remembers() {
+    async fn it_answers_from_its_script() {
         let answer = |line: &str| {
             if line == "false" {
                 Err(Exit::Status(1))
@@ -128,6 +87,5 @@ mod tests {
             .unwrap_err()
             .to_string();
         assert_eq!(error, "run `false` on n1: exit status 1: scripted");
-        assert_eq!(nodes[0].lines(), ["hostname", "false"]);
     }
 }

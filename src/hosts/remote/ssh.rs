@@ -129,14 +129,9 @@ type Idle = Mutex<Vec<mpsc::Sender<Job>>>;
 
 struct Job {
     exchange: Exchange,
-    reply: oneshot::Sender<Result<Done, Trouble>>,
+    reply: oneshot::Sender<Result<Done, Broken>>,
     /// Held until the owner is idle again.
     place: OwnedSemaphorePermit,
-}
-
-enum Trouble {
-    Connect(RemoteError),
-    Broken(Broken),
 }
 
 impl Ssh {
@@ -161,8 +156,8 @@ impl Ssh {
         &self.endpoint
     }
 
-    async fn exchange(&self, exchange: Exchange) -> Result<Done, Trouble> {
-        let lost = || Trouble::Broken(Broken::Lost("its session's thread ended".to_owned()));
+    async fn exchange(&self, exchange: Exchange) -> Result<Done, Broken> {
+        let lost = || Broken::Lost("its session's thread ended".to_owned());
         let place = Arc::clone(&self.places)
             .acquire_owned()
             .await
@@ -181,9 +176,9 @@ impl Ssh {
                 .pop();
             let owner = match owner {
                 Some(owner) => owner,
-                None => self.hire().map_err(|error| {
-                    Trouble::Broken(Broken::Local(format!("no thread for a session: {error}")))
-                })?,
+                None => self
+                    .hire()
+                    .map_err(|error| Broken::Local(format!("no thread for a session: {error}")))?,
             };
             match owner.send(job) {
                 Ok(()) => break,
@@ -210,43 +205,44 @@ impl Ssh {
         Ok(jobs)
     }
 
-    /// Files are copied as root, to whom the directories belong.
-    async fn shell(&self, script: &str, input: Input, output: Sink) -> Result<Done, RemoteError> {
-        let timeout = COPY_TIMEOUT;
-        let name = Command::shell(script).timeout(timeout).as_root();
-        let line = name.to_shell(&self.endpoint.user);
-        let done = self
-            .exchange(Exchange {
-                line,
-                input,
-                output,
-                timeout,
-            })
-            .await
-            .map_err(|trouble| self.error(&name, trouble))?;
-        Ok(done)
+    /// Runs a command to its end, whatever its exit status.
+    async fn call(
+        &self,
+        command: &Command,
+        input: Input,
+        output: Sink,
+    ) -> Result<Done, RemoteError> {
+        let exchange = Exchange {
+            line: command.to_shell(&self.endpoint.user),
+            input,
+            output,
+            timeout: command.timeout,
+        };
+        let done = self.exchange(exchange).await;
+        done.map_err(|broken| self.error(command, broken))
     }
 
-    fn error(&self, command: &Command, trouble: Trouble) -> RemoteError {
+    /// Files are copied as root, to whom the directories belong.
+    async fn shell(&self, script: &str, input: Input, output: Sink) -> Result<Done, RemoteError> {
+        let command = Command::shell(script).timeout(COPY_TIMEOUT).as_root();
+        self.call(&command, input, output).await
+    }
+
+    fn error(&self, command: &Command, broken: Broken) -> RemoteError {
         let (node, shortened) = (self.endpoint.node.clone(), command.shortened());
-        match trouble {
-            Trouble::Connect(error) => error,
-            Trouble::Broken(Broken::Timeout) => RemoteError::Timeout {
+        match broken {
+            Broken::Connect(error) => error,
+            Broken::Timeout => RemoteError::Timeout {
                 node,
                 command: shortened,
                 seconds: command.timeout.as_secs_f64(),
             },
-            Trouble::Broken(Broken::Abandoned) => RemoteError::Lost {
-                node,
-                command: shortened,
-                cause: "the caller no longer waits".to_owned(),
-            },
-            Trouble::Broken(Broken::Lost(cause) | Broken::Local(cause)) => RemoteError::Lost {
+            Broken::Lost(cause) | Broken::Local(cause) => RemoteError::Lost {
                 node,
                 command: shortened,
                 cause,
             },
-            Trouble::Broken(Broken::NotStarted(cause)) => RemoteError::Connect {
+            Broken::NotStarted(cause) => RemoteError::Connect {
                 node,
                 address: self.endpoint.to_string(),
                 cause: format!("it opens no channel: {cause}"),
@@ -285,16 +281,8 @@ impl Ssh {
         command: &Command,
         input: fn(Vec<u8>) -> Input,
     ) -> Result<Output, RemoteError> {
-        let exchange = Exchange {
-            line: command.to_shell(&self.endpoint.user),
-            input: input(command.stdin.clone()),
-            output: Sink::Memory,
-            timeout: command.timeout,
-        };
-        let done = self
-            .exchange(exchange)
-            .await
-            .map_err(|trouble| self.error(command, trouble))?;
+        let input = input(command.stdin.clone());
+        let done = self.call(command, input, Sink::Memory).await?;
         self.finish(command, done)
     }
 
@@ -432,13 +420,13 @@ impl Owner {
         &mut self,
         exchange: &mut Exchange,
         is_abandoned: &dyn Fn() -> bool,
-    ) -> Result<Done, Trouble> {
+    ) -> Result<Done, Broken> {
         loop {
             let is_fresh = self.connection.is_none();
             self.resident.take_if(|_| is_fresh);
             let connection = match self.connection.take() {
                 Some(connection) => connection,
-                None => session::connect(&self.endpoint, &self.limits).map_err(Trouble::Connect)?,
+                None => session::connect(&self.endpoint, &self.limits).map_err(Broken::Connect)?,
             };
             match exchange::run(&mut self.resident, &connection, exchange, is_abandoned) {
                 Ok(done) => {
@@ -450,7 +438,7 @@ impl Owner {
                 Err(Broken::NotStarted(cause)) if !is_fresh => {
                     tracing::debug!("{}: connecting anew: {cause}", self.endpoint.node);
                 }
-                Err(broken) => return Err(Trouble::Broken(broken)),
+                Err(broken) => return Err(broken),
             }
         }
     }
