@@ -5,36 +5,36 @@
 //! socket also says who the lab is: its peer is the lab's outer process.
 
 use std::fs;
-use std::io::{self, PipeReader, PipeWriter, Read, Write};
+use std::io::{self, BufRead, BufReader, PipeReader, PipeWriter, Read, Write};
 use std::os::fd::AsFd;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rustix::event::{PollFd, PollFlags, Timespec};
 use rustix::process::{Pid, PidfdFlags, Signal};
 use rustix::thread::ThreadNameSpaceType;
 
+use super::outside::{accompany, is_readable};
 use super::sys::{self, Fork};
-use super::{Entered, Lab, LabError, LabSpec, enter, outside};
+use super::{Entered, Lab, LabError, LabSpec, enter};
 use crate::hosts::remote::quote;
 
 /// The name of a lab that is given none.
 pub(super) const DEFAULT: &str = "default";
 
-/// What a running lab answers to other commands.
+/// What a running lab answers to other commands. Its paths are those that processes inside see.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-struct Card {
-    inventory: PathBuf,
-    ssh_config: PathBuf,
-    nodes: usize,
+pub(super) struct Card {
+    pub inventory: PathBuf,
+    pub ssh_config: PathBuf,
+    pub nodes: usize,
 }
 
 /// A running lab, seen from the machine.
 #[derive(Debug)]
 pub(super) struct Running {
-    card: Card,
+    pub card: Card,
     /// The outer process; the first process of the lab's namespaces is its child.
     outer: Pid,
     outer_fd: rustix::fd::OwnedFd,
@@ -79,24 +79,16 @@ pub(super) fn start(
 /// not mean that they are complete.
 fn read_news(news: &mut PipeReader) -> Result<String, LabError> {
     let mut text = Vec::new();
-    let mut byte = [0];
-    while news
-        .read(&mut byte)
-        .map_err(|e| LabError::step("hear from the lab", e))?
-        == 1
-    {
-        match byte[0] {
-            0 => {
-                let text = String::from_utf8_lossy(&text).into_owned();
-                return match text.strip_prefix('!') {
-                    Some(error) => Err(LabError::Inside(error.to_owned())),
-                    None => Ok(text),
-                };
-            }
-            byte => text.push(byte),
-        }
+    let read = BufReader::new(news).read_until(0, &mut text);
+    read.map_err(|error| LabError::step("hear from the lab", error))?;
+    if text.pop() != Some(0) {
+        return Err(LabError::step("start the lab", "it died without a word"));
     }
-    Err(LabError::step("start the lab", "it died without a word"))
+    let text = String::from_utf8_lossy(&text).into_owned();
+    match text.strip_prefix('!') {
+        Some(error) => Err(LabError::Inside(error.to_owned())),
+        None => Ok(text),
+    }
 }
 
 fn stay(name: &str, spec: &LabSpec, greet: fn(&Lab, &str) -> String, mut news: PipeWriter) -> u8 {
@@ -206,21 +198,6 @@ pub(super) fn find(name: &str) -> Result<Running, LabError> {
 }
 
 impl Running {
-    /// The inventory's file, as processes inside see it.
-    pub(super) fn inventory(&self) -> &PathBuf {
-        &self.card.inventory
-    }
-
-    /// The configuration for `ssh`, as processes inside see it.
-    pub(super) fn ssh_config(&self) -> &PathBuf {
-        &self.card.ssh_config
-    }
-
-    /// How many nodes it has.
-    pub(super) fn nodes(&self) -> usize {
-        self.card.nodes
-    }
-
     /// Ends it; returns when nothing is left.
     pub(super) fn end(&self) -> Result<(), LabError> {
         let failed = |error: rustix::io::Errno| LabError::step("end the lab", error);
@@ -230,7 +207,8 @@ impl Running {
                 Ok(()) | Err(rustix::io::Errno::SRCH) => {}
                 Err(error) => return Err(failed(error)),
             }
-            if has_ended(&keeper_fd, 10)? && has_ended(&self.outer_fd, 10)? {
+            // The handle of a process can be read once that has ended.
+            if is_readable(&keeper_fd, 10)? && is_readable(&self.outer_fd, 10)? {
                 return Ok(());
             }
         }
@@ -261,7 +239,7 @@ impl Running {
         match sys::fork().map_err(failed)? {
             Fork::Parent(child) => {
                 let signals = sys::signal_fd().map_err(failed)?;
-                let code = outside::accompany(child, &signals);
+                let code = accompany(child, &signals);
                 mask.restore();
                 code
             }
@@ -317,15 +295,4 @@ fn join(keeper: &rustix::fd::OwnedFd, which: ThreadNameSpaceType) -> Result<(), 
     rustix::thread::move_into_thread_name_spaces(keeper.as_fd(), which)
         .map_err(|error| failed(error.into()))?;
     std::env::set_current_dir(directory).map_err(failed)
-}
-
-fn has_ended(process: &impl AsFd, seconds: i64) -> Result<bool, LabError> {
-    let mut fds = [PollFd::from_borrowed_fd(process.as_fd(), PollFlags::IN)];
-    let timeout = Timespec {
-        tv_sec: seconds,
-        tv_nsec: 0,
-    };
-    rustix::event::poll(&mut fds, Some(&timeout))
-        .map(|ready| ready > 0)
-        .map_err(|error| LabError::step("wait for the lab's end", error))
 }

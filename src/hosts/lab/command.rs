@@ -105,16 +105,16 @@ pub fn run(args: &LabArgs, out: &mut impl Write) -> Result<u8, LabError> {
             running.end()?;
             say(
                 out,
-                &format!("The lab and its {} nodes are gone.\n", running.nodes()),
+                &format!("The lab and its {} nodes are gone.\n", running.card.nodes),
             )
         }
         Action::Shell { node, name } => {
             let running = background::find(&name.name)?;
             let mut command = match node {
-                Some(node) => ssh(running.ssh_config(), node)?,
+                Some(node) => ssh(&running.card.ssh_config, node)?,
                 None => Command::new(super::find_tool("bash").unwrap_or("/bin/sh".into())),
             };
-            command.env(INVENTORY_VARIABLE, running.inventory());
+            command.env(INVENTORY_VARIABLE, &running.card.inventory);
             running.within(|| become_program(command))
         }
         Action::Exec {
@@ -127,7 +127,7 @@ pub fn run(args: &LabArgs, out: &mut impl Write) -> Result<u8, LabError> {
             program.args(&command[1..]);
             if *running {
                 let lab = background::find(&name.name)?;
-                program.env(INVENTORY_VARIABLE, lab.inventory());
+                program.env(INVENTORY_VARIABLE, &lab.card.inventory);
                 return lab.within(|| become_program(program));
             }
             match enter(&lab.spec())? {
@@ -150,7 +150,7 @@ pub fn run(args: &LabArgs, out: &mut impl Write) -> Result<u8, LabError> {
 pub fn running_hosts(consent: Consent) -> Result<Vec<Host>, LabError> {
     let running = background::find(background::DEFAULT)?;
     running.visit()?;
-    inventory::load(running.inventory(), consent)
+    inventory::load(&running.card.inventory, consent)
         .map_err(|error| LabError::step("ask the running lab for its hosts", error))
 }
 

@@ -137,7 +137,11 @@ pub(super) fn map_subordinate(child: Pid) -> Result<(), LabError> {
         let helper_path = tool(helper, "uidmap")?;
         let text = fs::read_to_string(ranges).unwrap_or_default();
         let Some((start, count)) = subordinate_range(&text, &user, uid) else {
-            return Err(LabError::NoSubordinateIds { user, file: ranges });
+            let cause = format!(
+                "{ranges} has no range of 65536 for {user}; as root run: \
+                 usermod --add-subuids 100000-165535 --add-subgids 100000-165535 {user}"
+            );
+            return Err(LabError::step("find ids for the nodes' users", cause));
         };
         let output = Command::new(helper_path)
             .arg(child.as_raw_nonzero().to_string())

@@ -13,7 +13,7 @@ use rustix::process::{Pid, Signal, WaitOptions, WaitStatus};
 use rustix::thread::UnshareFlags;
 
 use super::node::{self, Blueprint};
-use super::outside::{code_of, pass_on, wait_for};
+use super::outside::{code_of, is_readable, pass_on, wait_for};
 use super::sshd::{self, Sshd};
 use super::sys::{self, Fork, SignalMask};
 use super::tools::Borrowed;
@@ -68,13 +68,7 @@ fn wait_for_ids(go: &mut PipeReader) -> Result<(), LabError> {
     rustix::process::set_parent_process_death_signal(Some(Signal::KILL))
         .map_err(|error| failed(error.into()))?;
     // The outer process may have died before the wish was made; then its end is closed.
-    let mut fds = [rustix::event::PollFd::new(go, rustix::event::PollFlags::IN)];
-    let now = rustix::event::Timespec {
-        tv_sec: 0,
-        tv_nsec: 0,
-    };
-    let closed = rustix::event::poll(&mut fds, Some(&now)).map_err(|e| failed(e.into()))?;
-    if closed > 0 {
+    if is_readable(go, 0)? {
         Err(failed(io::ErrorKind::BrokenPipe.into()))
     } else {
         Ok(())
@@ -300,10 +294,7 @@ fn node_error(node: usize, report: &mut PipeReader) -> LabError {
     if let Err(error) = report.read_to_string(&mut cause) {
         cause = error.to_string();
     }
-    LabError::Node {
-        node: format!("n{node}"),
-        cause,
-    }
+    LabError::step(format!("boot n{node}"), cause)
 }
 
 fn fork_node(blueprint: &Blueprint, node: usize) -> Result<Starting, LabError> {
@@ -346,10 +337,7 @@ fn wait_until_listening(blueprint: &Blueprint, nodes: &[(usize, Pid)]) -> Result
                     "its sshd does not listen"
                 };
                 let cause = format!("{what}: {tail}; {}", blueprint.sshd.remedy());
-                return Err(LabError::Node {
-                    node: format!("n{node}"),
-                    cause,
-                });
+                return Err(LabError::step(format!("boot n{node}"), cause));
             }
             std::thread::sleep(Duration::from_millis(2));
         }
@@ -443,7 +431,7 @@ impl Keeper {
             if let Some(code) = self.reap() {
                 return Ok(code);
             }
-            if super::outside::is_readable(&self.requests)?
+            if is_readable(&self.requests, 0)?
                 && let Err(error) = self.answer()
             {
                 tracing::debug!("a request to the lab's keeper was not heard: {error}");
@@ -482,46 +470,34 @@ impl Keeper {
         let mut line = String::new();
         asked.read_line(&mut line)?;
         let reply: Reply = match serde_json::from_str(&line) {
-            Ok(Request::Pid(node)) => Ok(self.pid(node)),
-            Ok(Request::Kill(node)) => self.kill(node).map(|()| None).map_err(|e| e.to_string()),
-            Ok(Request::Cut(node)) => self.cut(node).map(|()| None).map_err(|e| e.to_string()),
-            Ok(Request::BreakDisk(node)) => {
-                let broken = self.break_disk(node).map(|()| None);
-                broken.map_err(|error| error.to_string())
-            }
-            Ok(Request::RefuseWrites(node)) => {
-                let refused = self
-                    .disk_of(node)
-                    .and_then(|place| disk::refuse_writes(&place, self.running(node)?));
-                refused.map(|()| None).map_err(|error| error.to_string())
-            }
-            Ok(Request::CopyDisk(node)) => {
-                let copied = self
-                    .disk_of(node)
-                    .and_then(|place| disk::copy(&place, self.running(node)?));
-                copied.map(|()| None).map_err(|error| error.to_string())
-            }
-            Ok(Request::Start(node)) => self.start(node).map_err(|e| e.to_string()),
+            Ok(request) => self.carry_out(&request).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
         let text = serde_json::to_string(&reply).expect("a reply is plain data") + "\n";
         asked.get_mut().write_all(text.as_bytes())
     }
 
-    /// The host loses its power, and with it what was not yet on its disk.
-    fn cut(&mut self, node: usize) -> Result<(), LabError> {
-        let disk = self.disk_of(node)?;
-        self.kill(node)?;
-        disk::forget(&disk)?;
-        self.broken.push(node);
-        Ok(())
-    }
-
-    /// From now on nothing reaches the disk.
-    fn break_disk(&mut self, node: usize) -> Result<(), LabError> {
-        disk::fail(&self.disk_of(node)?)?;
-        self.broken.push(node);
-        Ok(())
+    fn carry_out(&mut self, request: &Request) -> Result<Option<i32>, LabError> {
+        match *request {
+            Request::Pid(node) => return Ok(self.pid(node)),
+            Request::Start(node) => return self.start(node),
+            Request::Kill(node) => self.kill(node)?,
+            Request::Cut(node) => {
+                let place = self.disk_of(node)?;
+                self.kill(node)?;
+                disk::forget(&place)?;
+                self.broken.push(node);
+            }
+            Request::BreakDisk(node) => {
+                disk::fail(&self.disk_of(node)?)?;
+                self.broken.push(node);
+            }
+            Request::RefuseWrites(node) => {
+                disk::refuse_writes(&self.disk_of(node)?, self.running(node)?)?
+            }
+            Request::CopyDisk(node) => disk::copy(&self.disk_of(node)?, self.running(node)?)?,
+        }
+        Ok(None)
     }
 
     /// The first process of a node that runs.

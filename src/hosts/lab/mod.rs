@@ -151,23 +151,6 @@ pub enum LabError {
         /// The Debian package that has it.
         package: &'static str,
     },
-    /// The kernel refuses user namespaces.
-    #[error("make a user namespace: {cause}; {}", place::namespaces())]
-    NoUserNamespace {
-        /// What the kernel said.
-        cause: std::io::Error,
-    },
-    /// An ordinary user has too few ids to give to nodes.
-    #[error(
-        "find ids for the nodes' users: {file} has no range of 65536 for {user}; as root run: \
-         usermod --add-subuids 100000-165535 --add-subgids 100000-165535 {user}"
-    )]
-    NoSubordinateIds {
-        /// The user.
-        user: String,
-        /// The file looked at.
-        file: &'static str,
-    },
     /// One step failed.
     #[error("{what}: {cause}")]
     Step {
@@ -175,22 +158,6 @@ pub enum LabError {
         what: String,
         /// Why it did not work.
         cause: String,
-    },
-    /// A node did not come up.
-    #[error("boot {node}: {cause}")]
-    Node {
-        /// Its name.
-        node: String,
-        /// Why not.
-        cause: String,
-    },
-    /// Such a node does not exist.
-    #[error("find {node}: the lab's nodes are n1 to n{count}")]
-    UnknownNode {
-        /// What was asked for.
-        node: String,
-        /// How many there are.
-        count: usize,
     },
     /// Said by the lab's own side; already complete.
     #[error("{0}")]
@@ -377,9 +344,9 @@ impl Lab {
         node.strip_prefix('n')
             .and_then(|digits| digits.parse().ok())
             .filter(|number| (1..=count).contains(number))
-            .ok_or_else(|| LabError::UnknownNode {
-                node: node.to_owned(),
-                count,
+            .ok_or_else(|| {
+                let cause = format!("the lab's nodes are n1 to n{count}");
+                LabError::step(format!("find {node}"), cause)
             })
     }
 

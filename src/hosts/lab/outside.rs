@@ -63,7 +63,9 @@ fn fork_keeper(user_namespace: UserNamespace) -> Result<(Fork, bool), LabError> 
     if user_namespace == UserNamespace::IfPossible || !is_root {
         match sys::fork_into(NAMESPACES | UnshareFlags::NEWUSER) {
             Ok(fork) => return Ok((fork, true)),
-            Err(cause) if !is_root => return Err(LabError::NoUserNamespace { cause }),
+            Err(cause) if !is_root => {
+                return Err(LabError::refused("make a user namespace", cause));
+            }
             Err(cause) => refusal = Some(cause),
         }
     }
@@ -134,7 +136,7 @@ fn wait_until_up(
                 return Ok(Some(signal.number));
             }
         }
-        if !is_readable(report)? {
+        if !is_readable(report, 0)? {
             continue;
         }
         let mut word = [0];
@@ -157,14 +159,14 @@ fn wait_until_up(
     }
 }
 
-/// Whether it can be read now.
-pub(super) fn is_readable(fd: &impl AsFd) -> Result<bool, LabError> {
+/// Whether it can be read within so many seconds.
+pub(super) fn is_readable(fd: &impl AsFd, seconds: i64) -> Result<bool, LabError> {
     let mut fds = [PollFd::from_borrowed_fd(fd.as_fd(), PollFlags::IN)];
-    let now = rustix::event::Timespec {
-        tv_sec: 0,
+    let limit = rustix::event::Timespec {
+        tv_sec: seconds,
         tv_nsec: 0,
     };
-    let ready = rustix::event::poll(&mut fds, Some(&now));
+    let ready = rustix::event::poll(&mut fds, Some(&limit));
     ready
         .map(|count| count > 0)
         .map_err(|e| LabError::step("watch the lab", e))

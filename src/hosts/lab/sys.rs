@@ -191,10 +191,7 @@ pub(super) fn shut_down(disk: &fs::File, forgets: bool) -> io::Result<()> {
     #[expect(unsafe_code, reason = "this order has no safe wrapper")]
     // SAFETY: the file is open, and the kernel reads the number during the call.
     let result = unsafe { libc::ioctl(disk.as_raw_fd(), SHUT_DOWN, &raw const how) };
-    match result {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
+    check(result)
 }
 
 /// Makes every mount under `path` read-only in this mount namespace.
@@ -218,11 +215,7 @@ pub(super) fn make_tree_read_only(path: &Path) -> io::Result<()> {
             size_of::<libc::mount_attr>(),
         )
     };
-    if result == 0 {
-        Ok(())
-    } else {
-        Err(io::Error::last_os_error())
-    }
+    check(result)
 }
 
 /// Who is at the other end of a socket.
@@ -256,12 +249,16 @@ pub(super) fn peer(socket: &UnixStream) -> io::Result<Peer> {
             &raw mut size,
         )
     };
-    if result == 0 {
-        Ok(Peer {
-            pid: found.pid,
-            uid: found.uid,
-        })
-    } else {
-        Err(io::Error::last_os_error())
+    check(result).map(|()| Peer {
+        pid: found.pid,
+        uid: found.uid,
+    })
+}
+
+/// The error of a system call that has returned -1.
+pub(crate) fn check(result: impl Into<i64>) -> io::Result<()> {
+    match result.into() {
+        -1 => Err(io::Error::last_os_error()),
+        _ => Ok(()),
     }
 }

@@ -15,6 +15,8 @@ use rustix::mount::{MountPropagationFlags, mount_bind, mount_change};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
+use crate::hosts::lab::sys::check;
+
 /// Where the second to the fifth argument of a system call are among the registers.
 const ARGUMENTS: [usize; 4] = if cfg!(target_arch = "x86_64") {
     [13, 12, 7, 9]
@@ -499,11 +501,4 @@ pub(super) fn packet_socket(device: &str) -> io::Result<OwnedFd> {
         ))?;
     }
     Ok(socket)
-}
-
-fn check(result: impl Into<i64>) -> io::Result<()> {
-    match result.into() {
-        -1 => Err(io::Error::last_os_error()),
-        _ => Ok(()),
-    }
 }
