@@ -204,26 +204,21 @@ fn table(findings: &[Finding], subject: Option<&str>) -> String {
 }
 
 /// What a check sees, or what is missing.
-type Probe = Result<String, Missing>;
+type Probe = Result<String, Finding>;
 
-struct Missing {
-    status: Status,
-    seen: String,
-    costs: &'static str,
-    fix: String,
-}
-
-fn missing(status: Status, seen: impl Into<String>, costs: &'static str, fix: &str) -> Missing {
-    Missing {
+/// A finding of this machine. Its check gives it its id.
+fn missing(status: Status, seen: impl Into<String>, costs: &str, fix: &str) -> Finding {
+    Finding {
+        id: String::new(),
         status,
         seen: seen.into(),
-        costs,
+        costs: costs.to_owned(),
         fix: fix.to_owned(),
     }
 }
 
 /// An error of a lab ends with its remedy.
-fn failure(status: Status, error: &str, costs: &'static str) -> Missing {
+fn failure(status: Status, error: &str, costs: &str) -> Finding {
     let (seen, fix) = error
         .rsplit_once("; ")
         .unwrap_or((error, "none is known; please report this"));
@@ -322,26 +317,9 @@ pub(crate) fn machine(only: Option<&str>) -> Vec<Finding> {
         .iter()
         .filter(|(id, _)| wanted(id))
         .filter_map(|(id, check)| Some((id, probe(id, check)?)))
-        .map(|(id, probe)| match probe {
-            Ok(seen) => Finding {
-                id: (*id).to_owned(),
-                status: Status::Ok,
-                seen,
-                costs: String::new(),
-                fix: String::new(),
-            },
-            Err(Missing {
-                status,
-                seen,
-                costs,
-                fix,
-            }) => Finding {
-                id: (*id).to_owned(),
-                status,
-                seen,
-                costs: costs.to_owned(),
-                fix,
-            },
+        .map(|(id, probe)| Finding {
+            id: (*id).to_owned(),
+            ..probe.map_or_else(|finding| finding, |seen| missing(Status::Ok, seen, "", ""))
         })
         .collect()
 }
@@ -465,9 +443,8 @@ struct Facts {
     round_trip: Duration,
     shell_start: Duration,
     clock_offset_ms: f64,
-    is_root: bool,
-    becomes_root: bool,
-    has: Vec<String>,
+    /// The tools that it has, and a word that begins with `+` for each thing that it can do.
+    words: Vec<String>,
     login: Login,
 }
 
@@ -513,7 +490,6 @@ async fn look_at(remote: &dyn Remote) -> Result<Facts, RemoteError> {
          sudo -n true >/dev/null 2>&1 && echo +sudo; echo +user=$(id -un); {LOGIN}"
     );
     let seen = remote.run(&remote::Command::shell(script)).await?.stdout;
-    let words: Vec<&str> = seen.split_whitespace().collect();
 
     let start = Instant::now();
     remote.run(&remote::Command::args(["true"])).await?;
@@ -523,9 +499,7 @@ async fn look_at(remote: &dyn Remote) -> Result<Facts, RemoteError> {
         round_trip,
         shell_start,
         clock_offset_ms,
-        is_root: words.contains(&"+root"),
-        becomes_root: words.contains(&"+sudo"),
-        has: words.iter().map(|word| (*word).to_owned()).collect(),
+        words: seen.split_whitespace().map(str::to_owned).collect(),
         login: Login::read(&seen, None),
     })
 }
@@ -561,7 +535,11 @@ pub(crate) fn table_of_hosts(hosts: &[Host]) -> String {
                 "ready   ssh {:.0} ms   clock {:+.1} ms   {}   {}\n",
                 facts.round_trip.as_secs_f64() * 1000.0,
                 facts.clock_offset_ms,
-                if facts.is_root { "root" } else { "not root" },
+                if facts.has("+root") {
+                    "root"
+                } else {
+                    "not root"
+                },
                 facts.firewalls().join(" ")
             ),
         };
@@ -570,10 +548,14 @@ pub(crate) fn table_of_hosts(hosts: &[Host]) -> String {
 }
 
 impl Facts {
+    fn has(&self, wanted: &str) -> bool {
+        self.words.iter().any(|word| word == wanted)
+    }
+
     #[cfg(target_os = "linux")]
     fn firewalls(&self) -> Vec<&str> {
         let is_firewall = |tool: &&str| ["iptables", "nft"].contains(tool);
-        self.has
+        self.words
             .iter()
             .map(String::as_str)
             .filter(is_firewall)
@@ -640,17 +622,17 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
     let round_trip = format!("ssh {:.1} ms", milliseconds(facts.round_trip));
     judge("reach", true, Status::Fail, round_trip, "", "");
     let user = facts
-        .has
+        .words
         .iter()
         .find_map(|word| word.strip_prefix("+user="))
         .unwrap_or(&host.user);
-    let rights = match (facts.is_root, facts.becomes_root) {
+    let rights = match (facts.has("+root"), facts.has("+sudo")) {
         (true, _) => format!("{user} is root"),
         (false, true) => format!("{user} has sudo"),
         (false, false) => format!("{user} is not root and has no sudo without password"),
     };
     let fix = format!("echo '{user} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/schism");
-    let is_fine = facts.is_root || facts.becomes_root;
+    let is_fine = facts.has("+root") || facts.has("+sudo");
     judge(
         "rights",
         is_fine,
@@ -659,15 +641,14 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
         "all faults that need root",
         &fix,
     );
-    let install =
-        |package| place::install_with(|tool| facts.has.iter().any(|word| word == tool), package);
+    let install = |package| place::install_with(|tool| facts.has(tool), package);
     for (tool, costs, package, bad) in HOST_TOOLS {
-        let is_there = facts.has.iter().any(|word| word == tool);
+        let is_there = facts.has(tool);
         let seen = if is_there { "found" } else { "not found" };
         let fix = install(package);
         judge(tool, is_there, bad, seen.to_owned(), costs, &fix);
     }
-    let has_rules = facts.has.iter().any(|word| word == "+nft");
+    let has_rules = facts.has("+nft");
     let seen = if has_rules {
         "can be listed"
     } else {
@@ -682,12 +663,7 @@ fn host_findings(host: &Host, facts: Result<Facts, String>) -> Vec<Finding> {
         "partitions",
         fix,
     );
-    let takes = |fault: &str| {
-        facts
-            .has
-            .iter()
-            .any(|word| word.strip_prefix('+') == Some(fault))
-    };
+    let takes = |fault: &str| facts.has(&format!("+{fault}"));
     let refused = RULES.map(|(fault, _)| fault).into_iter();
     let refused: Vec<&str> = refused.filter(|fault| !takes(fault)).collect();
     let seen = match refused.as_slice() {
