@@ -173,15 +173,6 @@ impl Daemon {
         .await
     }
 
-    /// Runs a text for the shell as root, which finds the process id in `$pid`.
-    ///
-    /// # Errors
-    ///
-    /// [`DbError`] when the process is not running, or when the text fails.
-    pub async fn with_pid(&self, node: &Node, text: &str) -> Result<String, DbError> {
-        run(node, self.find() + text).await
-    }
-
     /// Kills the process and its children, and waits until they are gone.
     ///
     /// # Errors
@@ -261,8 +252,8 @@ impl Daemon {
     ///
     /// [`DbError`] when it is not running, or is not stopped after two seconds.
     pub async fn prove_stopped(&self, node: &Node) -> Result<String, DbError> {
-        self.with_pid(node, &SIGNALS.call("prove_stopped", &[&self.pause_file()]))
-            .await
+        let proof = SIGNALS.call("prove_stopped", &[&self.pause_file()]);
+        run(node, self.find() + &proof).await
     }
 
     /// Proves that the process that was last started has not ended.
@@ -352,8 +343,8 @@ mod tests {
 
     #[test]
     fn a_process_is_there_until_its_last_thread_has_ended() {
-        let place = std::env::temp_dir().join(format!("schism-threads-{}", std::process::id()));
-        std::fs::create_dir_all(&place).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let place = directory.path();
         let (source, program) = (place.join("threads.c"), place.join("threads"));
         std::fs::write(&source, FIRST_THREAD_ENDS).unwrap();
         let mut compiler = Command::new("cc");
@@ -375,6 +366,5 @@ mod tests {
         let (code, said) = is_gone(child.id());
         assert!(code == Some(0) && said.contains("is gone"), "{said}");
         child.wait().unwrap();
-        std::fs::remove_dir_all(&place).unwrap();
     }
 }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
+use super::footprint::as_root;
 use super::remote::Command;
 use super::{DbError, Node};
 use crate::hosts::agent::{IN_LAB, direct};
@@ -26,16 +27,8 @@ pub(super) const MOST_MB: u32 = 256;
 const MOST_UNPACKED_MB: u64 = 2 * MOST_MB as u64;
 pub(super) const MOST_COPIES: usize = 4;
 
-async fn run(node: &Node, script: String) -> Result<String, DbError> {
-    Ok(node
-        .remote
-        .run(&Command::shell(script).as_root())
-        .await?
-        .stdout)
-}
-
 pub(crate) async fn forget(node: &Node) -> Result<(), DbError> {
-    run(node, format!("rm -rf {PLACE}")).await.map(drop)
+    as_root(node, format!("rm -rf {PLACE}")).await.map(drop)
 }
 
 /// Keeps these files, which have just been uploaded, out of all copies. Only the hosts of a lab make copies.
@@ -51,7 +44,7 @@ pub(crate) async fn leave_out(node: &Node, files: &[PathBuf]) -> Result<(), DbEr
 pub(crate) async fn copy(node: &Node, name: &str, is_still: bool) {
     let done = match node.agent().filter(|_| is_still) {
         Some(_) => direct::ask(node, direct::Order::CopyDisk(name.to_owned())).await,
-        None => run(node, format!("{IN_LAB} agent disk copy {name}"))
+        None => as_root(node, format!("{IN_LAB} agent disk copy {name}"))
             .await
             .map(drop),
     };
@@ -94,7 +87,7 @@ pub(crate) async fn fetch(
     directory: &Path,
     with_secrets: bool,
 ) -> Result<(), DbError> {
-    for name in run(node, format!("ls {PLACE} 2>/dev/null || :"))
+    for name in as_root(node, format!("ls {PLACE} 2>/dev/null || :"))
         .await?
         .lines()
     {
@@ -136,7 +129,7 @@ pub(crate) async fn put(node: &Node, from: &Path) -> Result<Vec<String>, DbError
     unpack(from, &mut &plain).map_err(unusable(from))?;
     let archive = format!("{PLACE}.tar");
     node.remote.upload(plain.path(), &archive, 0o600).await?;
-    let changed = run(node, format!("{IN_LAB} agent disk put {archive}")).await?;
+    let changed = as_root(node, format!("{IN_LAB} agent disk put {archive}")).await?;
     Ok(changed.lines().map(str::to_owned).collect())
 }
 

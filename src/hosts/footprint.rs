@@ -313,7 +313,8 @@ pub async fn remove(node: &Node) -> Result<(), DbError> {
     as_root(node, FOOTPRINT.call("vacate", &[])).await.map(drop)
 }
 
-async fn as_root(node: &Node, script: String) -> Result<String, DbError> {
+/// Returns what the script has printed.
+pub(super) async fn as_root(node: &Node, script: String) -> Result<String, DbError> {
     let command = Command::shell(script).timeout(TIMEOUT).as_root();
     Ok(node.remote.run(&command).await?.stdout)
 }

@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(target_os = "linux")]
 pub(super) use self::host::delay::DelayHere;
 use super::footprint::HOME;
+use super::lab::tools::on_path;
 use super::remote::{Command, Exit, RemoteError};
 use super::{DbError, Node};
 
@@ -252,16 +253,10 @@ pub(crate) async fn install(node: &Node) -> Result<(), DbError> {
 }
 
 pub(crate) fn binary() -> PathBuf {
-    let on_path = || {
-        let path = std::env::var_os("PATH")?;
-        std::env::split_paths(&path)
-            .map(|place| place.join("schism"))
-            .find(|file| file.is_file())
-    };
     let named = std::env::var_os(VARIABLE).map(PathBuf::from);
     named
         .or_else(|| OWN_BINARY.get().cloned())
-        .or_else(on_path)
+        .or_else(|| on_path("schism").next())
         .unwrap_or_else(|| "schism".into())
 }
 

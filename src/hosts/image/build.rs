@@ -230,9 +230,7 @@ impl Builder<'_> {
             .args(["--disable-pip-version-check", "--no-input", "--wheel-dir"])
             .arg(&place)
             .arg(wanted);
-        if let Err(ImageError::Step { cause, .. }) = self.run(&mut download, "download a wheel") {
-            return Err(ImageError::Unknown(cause));
-        }
+        self.fetch(&mut download, "download a wheel")?;
         let failed = |error: std::io::Error| ImageError::step(format!("unpack {wanted}"), error);
         let is_wheel = |path: &PathBuf| path.extension().is_some_and(|word| word == "whl");
         let files = fs::read_dir(&place).map_err(failed)?.flatten();
@@ -279,10 +277,7 @@ impl Builder<'_> {
             .args(["--disable-pip-version-check", "--no-input", "--target"])
             .arg(target)
             .arg(wanted);
-        match self.run(&mut install, "download a Python package") {
-            Err(ImageError::Step { cause, .. }) => Err(ImageError::Unknown(cause)),
-            done => done.map(drop),
-        }
+        self.fetch(&mut install, "download a Python package")
     }
 
     /// The directory of a package, which is made.
@@ -300,7 +295,7 @@ impl Builder<'_> {
         let mut create = self.create(&place, wanted)?;
         // Programs name the place where hosts see them.
         create.args(["--relocate-prefix", &item.directory()]);
-        self.fetch(&mut create, Manager::Micromamba)
+        self.fetch(&mut create, Manager::Micromamba.name())
     }
 
     fn npm(&mut self, wanted: &str) -> Result<(), ImageError> {
@@ -316,7 +311,7 @@ impl Builder<'_> {
             ])
             .args(["--no-fund", "--loglevel=error", "--prefix"])
             .args([place.as_os_str(), wanted.as_ref()]);
-        self.fetch(&mut install, Manager::Npm)
+        self.fetch(&mut install, Manager::Npm.name())
     }
 
     fn go(&mut self, wanted: &str) -> Result<(), ImageError> {
@@ -347,7 +342,7 @@ impl Builder<'_> {
                 // Some distributions turn it off.
                 go.env("GOTOOLCHAIN", "auto");
             }
-            self.fetch(&mut go, Manager::Go)?;
+            self.fetch(&mut go, Manager::Go.name())?;
         }
         super::remove(&project).map_err(failed)
     }
@@ -372,7 +367,7 @@ impl Builder<'_> {
             .arg(&project)
             .args(["dependency:copy-dependencies", "-DincludeScope=runtime"])
             .arg(format!("-DoutputDirectory={}", place.display()));
-        let done = self.fetch(&mut copy, Manager::Maven);
+        let done = self.fetch(&mut copy, Manager::Maven.name());
         fs::remove_file(&project)
             .map_err(|error| ImageError::step(format!("remove {}", project.display()), error))?;
         done

@@ -583,29 +583,12 @@ fn size(place: &Path) -> u64 {
 mod tests {
     use super::*;
 
-    struct Place(PathBuf);
-
-    impl Place {
-        fn new(name: &str) -> Self {
-            let place =
-                std::env::temp_dir().join(format!("schism-image-{}-{name}", std::process::id()));
-            fs::create_dir_all(&place).unwrap();
-            Self(place)
-        }
-    }
-
-    impl Drop for Place {
-        fn drop(&mut self) {
-            fs::remove_dir_all(&self.0).unwrap();
-        }
-    }
-
     #[test]
     fn a_program_of_the_users_becomes_a_layer_once_and_anew_when_it_changes() {
-        let place = Place::new("program");
-        let program = place.0.join("mine");
+        let place = tempfile::tempdir().unwrap();
+        let program = place.path().join("mine");
         fs::write(&program, "one").unwrap();
-        let images = Images::new(place.0.join("images"));
+        let images = Images::new(place.path().join("images"));
         let recipe = Recipe {
             program: Some(program.clone()),
             ..Recipe::default()
@@ -621,7 +604,7 @@ mod tests {
         let other = images.provide(&recipe, &mut |_| {}).unwrap();
         assert_ne!(other, layer);
         assert_eq!(images.list().unwrap().len(), 2);
-        assert!(there.starts_with(place.0.join("images/own")));
+        assert!(there.starts_with(place.path().join("images/own")));
         assert_eq!(images.prune(Duration::from_secs(3600)).unwrap().len(), 0);
         assert_eq!(images.prune(Duration::ZERO).unwrap().len(), 2);
         assert!(images.list().unwrap().is_empty() && !there.exists());
@@ -629,13 +612,13 @@ mod tests {
 
     #[test]
     fn what_cannot_be_laid_over_a_host_is_refused() {
-        let place = Place::new("refused");
-        fs::create_dir_all(place.0.join("root/var/lib")).unwrap();
-        let images = Images::new(place.0.join("images"));
+        let place = tempfile::tempdir().unwrap();
+        fs::create_dir_all(place.path().join("root/var/lib")).unwrap();
+        let images = Images::new(place.path().join("images"));
         let refusal =
             |recipe: &Recipe| images.provide(recipe, &mut |_| {}).unwrap_err().to_string();
         let recipe = Recipe {
-            directory: Some(place.0.join("root")),
+            directory: Some(place.path().join("root")),
             ..Recipe::default()
         };
         assert!(
@@ -644,7 +627,7 @@ mod tests {
             refusal(&recipe)
         );
         let recipe = Recipe {
-            program: Some(place.0.join("missing")),
+            program: Some(place.path().join("missing")),
             ..Recipe::default()
         };
         assert!(refusal(&recipe).contains("missing"), "{}", refusal(&recipe));

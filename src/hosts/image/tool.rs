@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use super::ImageError;
 use super::build::Builder;
-use super::managers::Manager;
 
 /// How often a long step says that it goes on.
 const REPORT_EVERY: Duration = Duration::from_secs(10);
@@ -14,12 +13,8 @@ const POLL: Duration = Duration::from_millis(5);
 
 impl Builder<'_> {
     /// Runs a package manager, which knows by itself where packages are.
-    pub(super) fn fetch(
-        &mut self,
-        command: &mut Command,
-        manager: Manager,
-    ) -> Result<(), ImageError> {
-        match self.run(command, manager.name()) {
+    pub(super) fn fetch(&mut self, command: &mut Command, what: &str) -> Result<(), ImageError> {
+        match self.run(command, what) {
             Ok(_) => Ok(()),
             Err(ImageError::Step { cause, .. }) => Err(ImageError::Unknown(cause)),
             Err(other) => Err(other),

@@ -6,6 +6,7 @@ use rustix::process::Signal;
 
 use super::*;
 use crate::hosts::agent::Job;
+use crate::hosts::agent::files::Visited;
 use crate::hosts::agent::host::job::{Running, Stage};
 use crate::procfs;
 
@@ -195,6 +196,17 @@ fn a_watched_server_can_have_a_wrong_clock_and_a_slow_disk() {
     );
 }
 
+/// The points of a program in C that has run so often.
+fn visited(source: &str, runs: usize) -> std::vec::IntoIter<Visited> {
+    let host = Host::new();
+    fs::write(host.place.path().join("main.c"), source).unwrap();
+    shell(host.place.path(), "cc -w main.c");
+    for _ in 0..runs {
+        assert_eq!(host.launch("../a.out", false).line(), None);
+    }
+    host.watched().points.into_iter()
+}
+
 #[test]
 fn commits_are_told_apart_across_restarts_and_idle_calls_are_no_points() {
     let source = r#"#include <fcntl.h>
@@ -208,13 +220,7 @@ fn commits_are_told_apart_across_restarts_and_idle_calls_are_no_points() {
             fsync(file); write(file, "", 0);
             write(open("note", O_WRONLY | O_CREAT, 0600), "hello", 5);
         }"#;
-    let host = Host::new();
-    fs::write(host.place.path().join("main.c"), source).unwrap();
-    shell(host.place.path(), "cc -w main.c");
-    for _ in 0..3 {
-        assert_eq!(host.launch("../a.out", false).line(), None);
-    }
-    let all = host.watched().points.into_iter();
+    let all = visited(source, 3);
     let mut all = Vec::from_iter(
         all.map(|one| format!("{} {} {}", one.site.point, one.count, one.holds_data)),
     );
@@ -244,11 +250,7 @@ fn a_commit_after_those_of_a_long_start_is_a_point_of_its_own() {
             int file = open("log", O_WRONLY | O_CREAT | O_APPEND, 0600);
             for (int depth = 0; depth < 20; depth++) commit(file, depth);
         }"#;
-    let host = Host::new();
-    fs::write(host.place.path().join("main.c"), source).unwrap();
-    shell(host.place.path(), "cc -w main.c");
-    assert_eq!(host.launch("../a.out", false).line(), None);
-    let all = host.watched().points.into_iter();
+    let all = visited(source, 1);
     let syncs = all.filter(|one| one.site.point.call == Call::Fsync);
     let mut counts = Vec::from_iter(syncs.map(|one| one.count));
     counts.sort_unstable();
@@ -270,11 +272,7 @@ fn a_commit_is_one_point_in_children_that_were_forked_at_any_depth() {
             int file = open("log", O_WRONLY | O_CREAT | O_APPEND, 0600);
             for (int depth = 0; depth < 5; depth++) spawn(file, depth);
         }"#;
-    let host = Host::new();
-    fs::write(host.place.path().join("main.c"), source).unwrap();
-    shell(host.place.path(), "cc -w main.c");
-    assert_eq!(host.launch("../a.out", false).line(), None);
-    let all = host.watched().points.into_iter();
+    let all = visited(source, 1);
     let syncs = all.filter(|one| one.site.point.call == Call::Fsync);
     assert_eq!(Vec::from_iter(syncs.map(|one| one.count)), [5]);
 }
