@@ -194,14 +194,10 @@ impl<'a> Judge<'a> {
 
     fn chains(&self) -> Result<Chains, Box<Finding>> {
         let rows = self.rows;
-        let search = |reason: String| Err(Box::new(Finding::Search(reason)));
         if rows.iter().any(|row| row.role == Other) {
-            return search("its values are pairs".to_owned());
+            return Err(Box::new(Finding::Search));
         }
-        let pieces = match Pieces::of(self) {
-            Ok(pieces) => pieces,
-            Err(reason) => return search(reason),
-        };
+        let pieces = Pieces::of(self).ok_or(Finding::Search)?;
         let gets = rows.iter().enumerate().filter(|(_, row)| row.role == Read);
         let gets = sorted_by_number(gets.map(|(place, row)| (row.a, narrow(place))));
         let mut chains = Chains {
@@ -226,7 +222,8 @@ impl<'a> Judge<'a> {
                 Err(contradiction) => return Err(Box::new(contradiction.into())),
             };
             if head == NO_ROW && is_deleted {
-                return search("it is unknown after which delete it was absent".to_owned());
+                // It is unknown after which delete the key was absent.
+                return Err(Box::new(Finding::Search));
             }
             states.push((head, start));
             start += narrow(state.len());

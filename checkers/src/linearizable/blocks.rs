@@ -170,7 +170,7 @@ impl Exact for Blocks {
         let key = rows.first().map_or(NIL, |row| calls.key[row.call as usize]);
         let found = contradictions(calls, rows, calls.initial(key));
         if found.count == 0 {
-            return Finding::Search("no two of its operations contradict each other".to_owned());
+            return Finding::Search;
         }
         Finding::Violated(found)
     }
@@ -245,9 +245,9 @@ impl Versions {
             return None;
         }
         if self.is_not {
-            let reason = "failed compare-and-sets show which values it did not have";
+            // Failed compare-and-sets show which values it did not have.
             let wrong = refusals::wrong(calls, rows, &self);
-            return Some(wrong.map_or_else(|| Finding::Search(reason.to_owned()), Finding::from));
+            return Some(wrong.map_or(Finding::Search, Finding::from));
         }
         let power = self.read && self.list.len() > 1;
         Some(Finding::Linearizable { power })

@@ -131,18 +131,16 @@ impl Exact for Collections {
 
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {
         if rows.iter().any(|row| row.role == Other) {
-            return Finding::Search(
-                "it is asked for single elements, or its elements are pairs".to_owned(),
-            );
+            // It is asked for single elements, or its elements are pairs.
+            return Finding::Search;
         }
         let judge = self.with_rows(calls, rows);
         let chain = match judge.chain() {
             Ok(chain) => chain,
             Err(contradiction) => return contradiction.into(),
         };
-        if let Some((one, _)) = chain.repeated {
-            let element = word(calls, rows[one as usize].a);
-            return Finding::Search(format!("{element} may have been added several times"));
+        if chain.repeated.is_some() {
+            return Finding::Search;
         }
         match judge.real_time(&chain) {
             Some(contradiction) => contradiction.into(),

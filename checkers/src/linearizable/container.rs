@@ -149,23 +149,16 @@ fn sorted_out(calls: &Calls, rows: &[Row], of: &mut [u32]) -> Result<Elements, F
         power: false,
     };
     let list = &mut elements.list;
-    // Why only a search can decide, if nothing else contradicts.
-    let mut search = None;
+    // An element that repeats, or is nil, needs a search if nothing else contradicts.
+    let mut needs_search = false;
     for (at, row) in rows.iter().enumerate() {
         match row.role {
             Role::Put if of[row.a as usize] != 0 => {
                 list[of[row.a as usize] as usize - 1].take = REPEATED;
-                search.get_or_insert_with(|| {
-                    format!(
-                        "{} may have been inserted more than once",
-                        calls.value(row.a)
-                    )
-                });
+                needs_search = true;
             }
             Role::Put => {
-                if row.a == NIL {
-                    search.get_or_insert_with(|| "nil may have been inserted".to_owned());
-                }
+                needs_search |= row.a == NIL;
                 list.push(Element {
                     put_begins: row.begins,
                     put_ends: row.ends,
@@ -176,9 +169,7 @@ fn sorted_out(calls: &Calls, rows: &[Row], of: &mut [u32]) -> Result<Elements, F
                 });
                 of[row.a as usize] = narrow(list.len());
             }
-            Role::Other => {
-                return Err(Finding::Search("an element is a list of two".to_owned()));
-            }
+            Role::Other => return Err(Finding::Search),
             Role::Empty => elements.empties.push(narrow(at)),
             Role::TakeUnknown => elements.unknown.push(narrow(at)),
             _ => {}
@@ -220,8 +211,8 @@ fn sorted_out(calls: &Calls, rows: &[Row], of: &mut [u32]) -> Result<Elements, F
             return Err(words.violated("taken-before-put", &calls, conclusion));
         }
     }
-    if let Some(reason) = search {
-        return Err(Finding::Search(reason));
+    if needs_search {
+        return Err(Finding::Search);
     }
     elements.power |= !elements.empties.is_empty();
     elements.power &= !list.is_empty();

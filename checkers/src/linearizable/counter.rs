@@ -96,7 +96,7 @@ pub(crate) fn of_one_step(calls: &Calls, of: &[u32]) -> Option<Result<(), Proof>
             let first = found.listed.into_iter().next()?;
             Some(Err((first.name, first.calls, first.conclusion)))
         }
-        Finding::Search(_) | Finding::Unreadable(_) => None,
+        Finding::Search | Finding::Unreadable(_) => None,
     }
 }
 
@@ -146,9 +146,8 @@ impl Exact for Counters {
     }
 
     fn judge(&self, _: &Calls, rows: &[Row]) -> Finding {
-        let steps = match Steps::of(rows) {
-            Ok(steps) => steps,
-            Err(reason) => return Finding::Search(reason),
+        let Some(steps) = Steps::of(rows) else {
+            return Finding::Search;
         };
         let judge = Judge { rows };
         let held = Finding::Linearizable {
@@ -168,7 +167,7 @@ impl Exact for Counters {
                 Err(contradiction) => contradiction.into(),
                 Ok(true) => held,
                 Ok(false) if self.beam(rows, steps.sign, false).is_some() => held,
-                Ok(false) => Finding::Search("it changes by different amounts".to_owned()),
+                Ok(false) => Finding::Search,
             };
         };
         let windows = match judge.windows(step, steps.adds) {
@@ -186,7 +185,7 @@ impl Exact for Counters {
             let required = rows.iter().filter(|row| row.is_required());
             required.map(|row| row.call).collect()
         };
-        let steps = Steps::of(rows).ok()?;
+        let steps = Steps::of(rows)?;
         let judge = Judge { rows };
         let Some(step) = steps.step.filter(|_| steps.reads > 0) else {
             if judge.bounds().ok()? {
@@ -262,7 +261,8 @@ struct Steps {
 }
 
 impl Steps {
-    fn of(rows: &[Row]) -> Result<Self, String> {
+    /// Returns none if the counter may leave the range of 64 bits.
+    fn of(rows: &[Row]) -> Option<Self> {
         let (mut step, mut mixed, mut sum) = (0, false, 0_i128);
         let (mut adds, mut reads, mut turns) = (0, 0, false);
         for row in rows {
@@ -278,11 +278,11 @@ impl Steps {
             }
         }
         if sum > i128::from(i64::MAX) {
-            return Err("it may leave the range of 64 bits".to_owned());
+            return None;
         }
         // A counter that nothing changes may as well change by one.
         let step = if step == 0 { 1 } else { step };
-        Ok(Self {
+        Some(Self {
             step: (!mixed).then_some(step),
             sign: if turns { 0 } else { step.signum() },
             adds,

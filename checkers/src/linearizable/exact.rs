@@ -73,8 +73,8 @@ pub(super) enum Finding {
     Linearizable { power: bool },
     /// There is none.
     Violated(Contradictions),
-    /// The algorithm does not apply, for this reason; the general search does.
-    Search(String),
+    /// The algorithm does not apply; the general search does.
+    Search,
     /// Something cannot be read.
     Unreadable(String),
 }

@@ -431,7 +431,7 @@ impl Group<'_> {
         for (key, finding) in found.others {
             let judgement = match finding {
                 Finding::Unreadable(reason) => Judgement::undecided(Some(reason)),
-                Finding::Search(_) => {
+                Finding::Search => {
                     to_search.push(key);
                     continue;
                 }

@@ -25,7 +25,7 @@ pub(super) fn agree<E: Exact, M: Model>(
     let truth = possible(&items, initial);
     let (finding, order) = judge(&exact, made);
     match &finding {
-        Finding::Search(_) => return None,
+        Finding::Search => return None,
         Finding::Unreadable(reason) => panic!("unreadable: {reason}: {made:#?}"),
         Finding::Linearizable { .. } => assert!(truth, "a miss: {made:#?}"),
         Finding::Violated(found) => {
@@ -167,7 +167,7 @@ impl<M: Model> Trial<M> {
                     assert_ne!(verdict, Verdict::Held, "{}", context());
                     invalid += 1;
                 }
-                Finding::Search(_) | Finding::Unreadable(_) => {}
+                Finding::Search | Finding::Unreadable(_) => {}
             }
             if let Some((calls, order)) = order {
                 replay(&calls, &order, &self.initial, &faulty);
@@ -221,7 +221,7 @@ fn judge<E: Exact>(exact: &impl Fn(&Calls) -> E, made: &[Made]) -> Judged {
     let finding = exact.judge(&calls, &objects.rows);
     let order = match finding {
         Finding::Linearizable { .. } => exact.order(&calls, &objects.rows),
-        Finding::Violated(_) | Finding::Search(_) | Finding::Unreadable(_) => None,
+        Finding::Violated(_) | Finding::Search | Finding::Unreadable(_) => None,
     };
     (finding, order.map(|order| (calls, order)))
 }

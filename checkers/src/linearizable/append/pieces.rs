@@ -1,7 +1,7 @@
 //! Splitting a text into the pieces that were put and appended.
 
 use super::super::exact::Role::{Append, Put};
-use super::super::grouping::{Places, low_half, narrow, word};
+use super::super::grouping::{Places, low_half, narrow};
 use super::Judge;
 use crate::history::dictionary::Interned;
 
@@ -44,18 +44,15 @@ fn hash(text: &[u8]) -> usize {
 }
 
 impl<'a> Pieces<'a> {
-    /// The pieces of a key; why a text cannot be split.
-    pub(super) fn of(judge: &'a Judge<'a>) -> Result<Self, String> {
+    /// The pieces of a key; none if one repeats, or if a text cannot be split into them.
+    pub(super) fn of(judge: &'a Judge<'a>) -> Option<Self> {
         let rows = judge.rows.iter().enumerate();
         let pieces = rows
             .filter(|(_, row)| matches!(row.role, Put | Append))
             .map(|(place, row)| (row.a, narrow(place)));
         let (by_number, repeated) = Places::of(pieces.clone());
-        if let Some((one, _)) = repeated {
-            let value = word(judge.calls, judge.rows[one as usize].a);
-            return Err(format!(
-                "{value} may have been put or appended several times"
-            ));
+        if repeated.is_some() {
+            return None;
         }
         let appends = judge.rows.iter().any(|row| row.role == Append);
         let mut found = Self {
@@ -65,14 +62,13 @@ impl<'a> Pieces<'a> {
             table: Vec::new(),
         };
         if !appends {
-            return Ok(found);
+            return Some(found);
         }
         let mut count = 0;
         for (number, _) in pieces.clone() {
             match judge.calls.values.get(number) {
-                Interned::Str("") => return Err("the empty text was put or appended".to_owned()),
-                Interned::Str(_) => count += 1,
-                _ => return Err("it has appends, and a put of a value that is not text".to_owned()),
+                Interned::Str(text) if !text.is_empty() => count += 1,
+                _ => return None,
             }
         }
         let texts = pieces.clone().map(|(number, _)| judge.text(number));
@@ -86,7 +82,7 @@ impl<'a> Pieces<'a> {
             }
             found.table[slot] = place + 1;
         }
-        Ok(found)
+        Some(found)
     }
 
     pub(super) fn find(&self, text: &[u8]) -> Option<u32> {
@@ -120,19 +116,19 @@ impl<'a> Pieces<'a> {
     }
 }
 
-/// How texts of these pieces can be split; why they cannot.
-fn split<'t>(texts: impl Iterator<Item = &'t [u8]> + Clone) -> Result<Split, String> {
+/// How texts of these pieces can be split; none if one piece begins with another.
+fn split<'t>(texts: impl Iterator<Item = &'t [u8]> + Clone) -> Option<Split> {
     let bounds = |text: &[u8]| Some((*text.first()?, *text.last()?));
     let Some((first, last)) = texts.clone().next().and_then(bounds) else {
-        return Ok(Split::Whole);
+        return Some(Split::Whole);
     };
     let ends = |text: &[u8]| matches!(text.split_last(), Some((&b, rest)) if b == last && !rest.contains(&b));
     if texts.clone().all(ends) {
-        return Ok(Split::EndsIn(last));
+        return Some(Split::EndsIn(last));
     }
     let begins = |text: &[u8]| matches!(text.split_first(), Some((&b, rest)) if b == first && !rest.contains(&b));
     if texts.clone().all(begins) {
-        return Ok(Split::BeginsWith(first));
+        return Some(Split::BeginsWith(first));
     }
     let mut lengths: Vec<usize> = texts.clone().map(<[u8]>::len).collect();
     lengths.sort_unstable();
@@ -140,14 +136,9 @@ fn split<'t>(texts: impl Iterator<Item = &'t [u8]> + Clone) -> Result<Split, Str
     if lengths.len() > 1 {
         let mut sorted: Vec<&[u8]> = texts.collect();
         sorted.sort_unstable();
-        if let Some(pair) = sorted.windows(2).find(|pair| pair[1].starts_with(pair[0])) {
-            let show = |text: &[u8]| String::from_utf8_lossy(text).into_owned();
-            return Err(format!(
-                "\"{}\" begins with \"{}\": a value cannot be split into what was appended",
-                show(pair[1]),
-                show(pair[0])
-            ));
+        if sorted.windows(2).any(|pair| pair[1].starts_with(pair[0])) {
+            return None;
         }
     }
-    Ok(Split::Lengths(lengths))
+    Some(Split::Lengths(lengths))
 }

@@ -119,7 +119,7 @@ fn many_registers_are_judged_as_each_of_them() {
             for (_, finding) in others {
                 match finding {
                     Finding::Violated(_) => wrong += 1,
-                    Finding::Search(_) => searched += 1,
+                    Finding::Search => searched += 1,
                     other => panic!("seed {seed}: {other:?}"),
                 }
             }
