@@ -178,12 +178,15 @@ pub(crate) fn entries(calls: &[&Call<'_>]) -> Vec<usize> {
 /// A contradiction: the calls that prove it, one sentence each in the order of their starts,
 /// then the conclusion. With the time at which the last of them was over.
 pub(crate) fn anomaly(
+    history: &Calls,
     name: &str,
     key: &Value,
-    calls: &[&Call<'_>],
-    conclusion: impl Into<String>,
+    of: &[u32],
+    conclusion: String,
 ) -> (Nanos, Anomaly) {
-    let mut ordered = calls.to_vec();
+    let ops = Vec::from_iter(of.iter().map(|&call| history.ops(call)));
+    let calls = Vec::from_iter(ops.iter().map(|ops| history.call(ops)));
+    let mut ordered = Vec::from_iter(&calls);
     sort_by_number(&mut ordered, |call| call.invoke.index as u64);
     ordered.dedup_by_key(|call| call.invoke.index);
     let clock = Clock::of(ordered.iter().copied().take(SENTENCES));
@@ -200,7 +203,7 @@ pub(crate) fn anomaly(
         because.truncate(SENTENCES - 1);
         because.push(format!("{more} more operations are part of the proof."));
     }
-    because.push(conclusion.into());
+    because.push(conclusion);
     let end = |call: &&Call<'_>| call.complete.map_or(call.invoke.time, |op| op.time);
     let complete = ordered.iter().map(end).max().unwrap_or(0);
     let anomaly = Anomaly {
@@ -213,7 +216,7 @@ pub(crate) fn anomaly(
     (complete, anomaly)
 }
 
-/// As [`anomaly`], of calls by number, with several sentences as conclusion.
+/// As [`anomaly`], of a key by number, with several sentences as conclusion.
 pub(crate) fn of_calls(
     calls: &Calls,
     name: &str,
@@ -221,12 +224,9 @@ pub(crate) fn of_calls(
     of: &[u32],
     conclusion: impl IntoIterator<Item = String>,
 ) -> Anomaly {
-    let ops: Vec<_> = of.iter().map(|&call| calls.ops(call)).collect();
-    let ops: Vec<_> = ops.iter().map(|ops| calls.call(ops)).collect();
-    let ops: Vec<_> = ops.iter().collect();
     let mut conclusion = conclusion.into_iter();
     let first = conclusion.next().unwrap_or_default();
-    let mut anomaly = anomaly(name, &calls.value(key), &ops, first).1;
+    let mut anomaly = anomaly(calls, name, &calls.value(key), of, first).1;
     anomaly.because.extend(conclusion);
     anomaly
 }

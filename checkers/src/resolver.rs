@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use crate::calls::operations::Role;
 use crate::calls::{Calls, NO_VALUE};
-use crate::explain::anomaly;
+use crate::explain::of_calls;
 use crate::history::dictionary::Interned;
 use crate::sorting::sort_by_number;
 use crate::{Anomaly, Budget, Checker, Report, Verdict};
@@ -325,7 +325,5 @@ fn describe(calls: &Calls, key: u32, broken: &Broken) -> Anomaly {
     });
     let results: Vec<String> = results.collect();
     let conclusion = format!("{}: {}", results.join("; "), broken.why);
-    let ops: Vec<_> = ops.iter().map(|ops| calls.call(ops)).collect();
-    let ops: Vec<_> = ops.iter().collect();
-    anomaly(broken.name, &calls.value(key), &ops, conclusion).1
+    of_calls(calls, broken.name, key, &broken.calls, [conclusion])
 }

@@ -111,10 +111,7 @@ impl From<Contradiction> for Finding {
 impl Contradiction {
     /// As it is reported, and the time at which the last of its calls was over.
     pub(super) fn to_anomaly(&self, calls: &Calls, key: &Value) -> (u64, Anomaly) {
-        let ops: Vec<_> = self.calls.iter().map(|&call| calls.ops(call)).collect();
-        let ops: Vec<_> = ops.iter().map(|ops| calls.call(ops)).collect();
-        let ops: Vec<_> = ops.iter().collect();
-        explain::anomaly(self.name, key, &ops, self.conclusion.clone())
+        explain::anomaly(calls, self.name, key, &self.calls, self.conclusion.clone())
     }
 }
 

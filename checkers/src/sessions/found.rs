@@ -71,19 +71,14 @@ impl Finding {
         listed.dedup();
         // The last ones are those that cannot be; what leads there can be left out.
         let cut = listed.len().saturating_sub(DESCRIBED);
-        let ops: Vec<_> = listed[cut..]
-            .iter()
-            .map(|&row| calls.ops(rows.call[row as usize]))
-            .collect();
-        let shown: Vec<_> = ops.iter().map(|ops| calls.call(ops)).collect();
-        let shown: Vec<_> = shown.iter().collect();
+        let shown = Vec::from_iter(listed[cut..].iter().map(|&row| rows.call[row as usize]));
         let mut conclusion = self.conclusion.clone();
         if cut > 0 {
             conclusion = format!("{conclusion} The chain has {cut} more operations.");
         }
         let key = self.rows.last().map_or(0, |&row| rows.key[row as usize]);
-        let key = calls.value(rows.keys[key as usize]);
-        explain::anomaly(self.name, &key, &shown, conclusion).1
+        let key = rows.keys[key as usize];
+        explain::of_calls(calls, self.name, key, &shown, [conclusion])
     }
 }
 

@@ -504,17 +504,13 @@ impl<'a> Analysis<'a> {
     }
 
     fn foul(&self, foul: &index::Foul) -> Anomaly {
-        let calls = self.calls;
-        let of = foul.failed.into_iter().chain([foul.call]);
-        let ops: Vec<_> = of.map(|call| calls.ops(call)).collect();
-        let shown: Vec<_> = ops.iter().map(|ops| calls.call(ops)).collect();
-        let shown: Vec<_> = shown.iter().collect();
-        let key = calls.value(calls.key[foul.call as usize]);
+        let of = Vec::from_iter(foul.failed.into_iter().chain([foul.call]));
+        let key = self.calls.key[foul.call as usize];
         let (name, conclusion) = match foul.failed {
             Some(_) => ("dirty-read", "It observed the value of a failed write."),
             None => ("phantom-read", "It observed a value that no client wrote."),
         };
-        explain::anomaly(name, &key, &shown, conclusion.to_owned()).1
+        explain::of_calls(self.calls, name, key, &of, [conclusion.to_owned()])
     }
 }
 
