@@ -1,43 +1,38 @@
 //! Objects shared among the cores.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::Budget;
-use crate::cores::{cores, on_threads};
+use crate::cores::on_cores;
 
-/// Does `work` for all numbers below `count`, on all cores, each core with a state of its own and
-/// rising numbers. The states, and whether the budget left time for all.
-pub(crate) fn on_all_cores<S: Send>(
+/// Does `work` for all numbers below `count`, on so many `cores`, each with a state of its own and
+/// rising numbers. Returns the states, unless the budget was spent before all were done.
+pub(crate) fn in_batches<S: Send>(
     count: usize,
+    cores: usize,
     budget: &Budget,
     state: impl Fn() -> S + Sync,
     work: impl Fn(&mut S, usize) + Sync,
-) -> (Vec<S>, bool) {
-    let cores = cores();
+) -> Option<Vec<S>> {
     // Batches, so that small objects cost no more than their calls.
     let batch = (count / (cores * 16)).max(1);
     let next = AtomicUsize::new(0);
-    let finished = AtomicUsize::new(0);
-    let done = Mutex::new(Vec::new());
-    let run = || {
+    let states = on_cores(vec![(); cores.min(count).max(1)], |()| {
         let mut own = state();
         loop {
             let from = next.fetch_add(batch, Ordering::Relaxed);
-            if from >= count || budget.is_spent() {
-                break;
+            if from >= count {
+                return Some(own);
             }
-            let to = count.min(from + batch);
-            for place in from..to {
+            if budget.is_spent() {
+                return None;
+            }
+            for place in from..count.min(from + batch) {
                 work(&mut own, place);
             }
-            finished.fetch_add(to - from, Ordering::Relaxed);
         }
-        done.lock().expect("no worker panics with it").push(own);
-    };
-    on_threads(cores.min(count).max(1), &run);
-    let all = finished.load(Ordering::Relaxed) == count;
-    (done.into_inner().expect("no worker panics with it"), all)
+    });
+    states.into_iter().collect()
 }
 
 #[inline]

@@ -226,6 +226,7 @@ impl ObjectChecker for Bank {
     const NAME: &'static str = "bank";
     const OBJECTS: &'static str = "banks";
     const NEEDS: &'static str = "reads of balances, and transfers";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &[
         "reads",
         "reads_with_power",
@@ -289,10 +290,6 @@ impl ObjectChecker for Bank {
         Ok(())
     }
 
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
-    }
-
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {
         lacks_banks(count).or_else(|| {
             let why = "needs two reads of all accounts, one of which ends after the first transfer began, \
@@ -336,6 +333,7 @@ impl ObjectChecker for Overdraft {
     const NAME: &'static str = "bank-overdraft";
     const OBJECTS: &'static str = "banks";
     const NEEDS: &'static str = "reads of balances, and transfers";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &["reads", "reads_with_power"];
     type Memory = ();
 
@@ -366,10 +364,6 @@ impl ObjectChecker for Overdraft {
             }
         }
         Ok(())
-    }
-
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

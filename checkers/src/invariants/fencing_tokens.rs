@@ -4,7 +4,6 @@ use super::locks::answer;
 use super::on_node;
 use super::ordered::{Entry, repeated, sweep};
 use crate::by_object::ObjectChecker;
-use crate::calls::Calls;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::findings::Findings;
@@ -17,6 +16,7 @@ impl ObjectChecker for FencingTokens {
     const NAME: &'static str = "fencing-tokens";
     const OBJECTS: &'static str = "locks";
     const NEEDS: &'static str = "acquire";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &["tokens", "tokens_after_another"];
     type Memory = ();
 
@@ -72,10 +72,6 @@ impl ObjectChecker for FencingTokens {
             }
         });
         Ok(())
-    }
-
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

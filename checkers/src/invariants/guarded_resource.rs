@@ -40,6 +40,7 @@ impl ObjectChecker for GuardedResource {
     const NAME: &'static str = "guarded-resource";
     const OBJECTS: &'static str = "resources";
     const NEEDS: &'static str = "guarded-write of a token and a value";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &[
         "writes_accepted",
         "stale_writes_refused",
@@ -143,10 +144,6 @@ impl ObjectChecker for GuardedResource {
             findings.count("stale_writes_refused", usize::from(is_stale));
         });
         Ok(())
-    }
-
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

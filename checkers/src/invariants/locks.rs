@@ -88,6 +88,7 @@ impl ObjectChecker for Locks {
     const NAME: &'static str = "locks";
     const OBJECTS: &'static str = "locks";
     const NEEDS: &'static str = "acquire";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &["acquired", "certain_holds", "granted_while_held"];
     type Memory = ();
 
@@ -146,10 +147,6 @@ impl ObjectChecker for Locks {
             });
         }
         Ok(())
-    }
-
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

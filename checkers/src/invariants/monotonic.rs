@@ -35,6 +35,7 @@ impl ObjectChecker for Monotonic {
     const NAME: &'static str = "monotonic";
     const OBJECTS: &'static str = "keys";
     const NEEDS: &'static str = "increment";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &[
         "increments",
         "increments_after_a_value",
@@ -103,10 +104,6 @@ impl ObjectChecker for Monotonic {
             }
         });
         Ok(())
-    }
-
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

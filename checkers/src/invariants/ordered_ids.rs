@@ -3,7 +3,6 @@
 use super::ordered::{Entry, sweep};
 use super::unique_ids::given;
 use crate::by_object::ObjectChecker;
-use crate::calls::Calls;
 use crate::calls::objects::{Object, Unreadable};
 use crate::calls::operations::Role;
 use crate::explain::short;
@@ -23,6 +22,7 @@ impl ObjectChecker for OrderedIds {
     const NAME: &'static str = "ordered-ids";
     const OBJECTS: &'static str = "keys";
     const NEEDS: &'static str = "generate";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &["ids", "ids_after_another"];
     type Memory = ();
 
@@ -84,10 +84,6 @@ impl ObjectChecker for OrderedIds {
             }
         });
         Ok(())
-    }
-
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
     }
 
     fn lacks(&self, count: &dyn Fn(&str) -> usize) -> Option<String> {

@@ -37,6 +37,7 @@ impl ObjectChecker for UniqueIds {
     const NAME: &'static str = "unique-ids";
     const OBJECTS: &'static str = "keys";
     const NEEDS: &'static str = "generate";
+    const COUNTS_CONTRADICTIONS: bool = true;
     const FIGURES: &'static [&'static str] = &["ids", "ids_given_twice"];
     /// By number of an id: one more than the call that got it first.
     type Memory = Vec<u32>;
@@ -87,10 +88,6 @@ impl ObjectChecker for UniqueIds {
             });
         }
         Ok(())
-    }
-
-    fn check_history(&self, _: &Calls, findings: &mut Findings) {
-        findings.count_contradictions();
     }
 
     fn add_figures(&self, calls: &Calls, _: Vec<Vec<u32>>, _: &Budget, report: &mut Report) {
