@@ -69,7 +69,7 @@ pub use key_value::{KeyCall, KeyValue, MultiCall, MultiRegister};
 pub use known::{Known, UnknownModel};
 pub use list::{AppendList, ListCall};
 pub use lock::{LockCall, Mutex, ReentrantMutex, Semaphore};
-pub use queue::{FifoQueue, PriorityQueue, QueueCall, Stack, UnorderedQueue};
+pub use queue::{FifoQueue, Line, PriorityQueue, QueueCall, Stack, UnorderedQueue};
 pub use register::{Register, RegisterCall};
 pub use set::{GrowOnlySet, Set, SetCall, UniqueId};
 

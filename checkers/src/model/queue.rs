@@ -31,59 +31,25 @@ fn observes(call: &QueueCall) -> bool {
     *call == QueueCall::Take(Value::Nil)
 }
 
-/// A first-in-first-out queue: `enqueue` value, `dequeue` → value, nil if empty.
+/// Elements in the order in which they were put in. A stack takes the last, and a queue the first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct FifoQueue(pub VecDeque<Value>);
+pub struct Line<const IS_STACK: bool>(pub VecDeque<Value>);
 
-impl Model for FifoQueue {
-    type Call = QueueCall;
-    const IMPERSONAL: bool = true;
-
-    fn decode(call: &Call<'_>) -> Result<Option<QueueCall>, String> {
-        decode(call, "enqueue", "dequeue")
-    }
-
-    fn shown(&self) -> String {
-        super::listed(&self.0)
-    }
-
-    fn can_fail(call: &QueueCall) -> bool {
-        matches!(call, QueueCall::Take(_))
-    }
-
-    fn step(&self, call: &QueueCall) -> Option<Self> {
-        let mut next = self.clone();
-        match call {
-            QueueCall::Put(value) => next.0.push_back(value.clone()),
-            QueueCall::Take(seen) => {
-                return (next.0.pop_front().unwrap_or_default() == *seen).then_some(next);
-            }
-            QueueCall::TakeUnknown => {
-                next.0.pop_front();
-            }
-        }
-        Some(next)
-    }
-
-    fn observes(call: &QueueCall) -> bool {
-        observes(call)
-    }
-
-    fn heap_bytes(&self) -> usize {
-        self.0.len() * size_of::<Value>()
-    }
-}
+/// A first-in-first-out queue: `enqueue` value, `dequeue` → value, nil if empty.
+pub type FifoQueue = Line<false>;
 
 /// A stack: `push` value, `pop` → value, nil if empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Stack(pub Vec<Value>);
+pub type Stack = Line<true>;
 
-impl Model for Stack {
+impl<const IS_STACK: bool> Model for Line<IS_STACK> {
     type Call = QueueCall;
     const IMPERSONAL: bool = true;
 
     fn decode(call: &Call<'_>) -> Result<Option<QueueCall>, String> {
-        decode(call, "push", "pop")
+        match IS_STACK {
+            true => decode(call, "push", "pop"),
+            false => decode(call, "enqueue", "dequeue"),
+        }
     }
 
     fn shown(&self) -> String {
@@ -96,14 +62,14 @@ impl Model for Stack {
 
     fn step(&self, call: &QueueCall) -> Option<Self> {
         let mut next = self.clone();
+        let mut take = || match IS_STACK {
+            true => next.0.pop_back(),
+            false => next.0.pop_front(),
+        };
         match call {
-            QueueCall::Put(value) => next.0.push(value.clone()),
-            QueueCall::Take(seen) => {
-                return (next.0.pop().unwrap_or_default() == *seen).then_some(next);
-            }
-            QueueCall::TakeUnknown => {
-                next.0.pop();
-            }
+            QueueCall::Put(value) => next.0.push_back(value.clone()),
+            QueueCall::Take(seen) => return (take().unwrap_or_default() == *seen).then_some(next),
+            QueueCall::TakeUnknown => drop(take()),
         }
         Some(next)
     }
