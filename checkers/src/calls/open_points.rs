@@ -25,7 +25,8 @@ pub(super) struct Initial {
 }
 
 /// What the user lets checkers assume of the versions of registers in transactions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Assumption {
     /// No session finds an older version of a key than it found or wrote before.
     SequentialKeys,
@@ -46,11 +47,7 @@ impl Assumption {
     /// Its name, as flags have it.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::SequentialKeys => "sequential-keys",
-            Self::LinearizableKeys => "linearizable-keys",
-            Self::CommitOrder => "commit-order",
-        }
+        self.into()
     }
 }
 

@@ -4,7 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 /// A model that has a name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Known {
     /// [`Register`](super::Register): `read`, `write`, `cas`, `delete`.
     Register,
@@ -65,24 +66,7 @@ impl Known {
     /// The name, without the permits of a semaphore.
     #[must_use]
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Register => "register",
-            Self::CasRegister => "cas-register",
-            Self::MultiRegister => "multi-register",
-            Self::KeyValue => "key-value",
-            Self::Mutex => "mutex",
-            Self::ReentrantMutex => "reentrant-mutex",
-            Self::Semaphore(_) => "semaphore",
-            Self::FifoQueue => "fifo-queue",
-            Self::UnorderedQueue => "unordered-queue",
-            Self::PriorityQueue => "priority-queue",
-            Self::Stack => "stack",
-            Self::Set => "set",
-            Self::GrowOnlySet => "grow-only-set",
-            Self::Counter => "counter",
-            Self::AppendList => "append-list",
-            Self::UniqueIds => "unique-ids",
-        }
+        self.into()
     }
 
     /// The name with its article.
