@@ -98,14 +98,7 @@ impl Exact for Appends {
         } else {
             return Err(strange(calls, call, "a store"));
         };
-        Ok(Some(Row {
-            begins: calls.begins[place],
-            ends: calls.ends[place],
-            a,
-            b: 0,
-            call,
-            role,
-        }))
+        Ok(Some(Row::of(calls, call, role, a, 0)))
     }
 
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {

@@ -153,14 +153,7 @@ impl Exact for Blocks {
         } else {
             (a, b)
         };
-        Ok(Some(Row {
-            begins: calls.begins[at],
-            ends: calls.ends[at],
-            a,
-            b,
-            call,
-            role,
-        }))
+        Ok(Some(Row::of(calls, call, role, a, b)))
     }
 
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {

@@ -1,7 +1,6 @@
 //! Legal orders, as proofs that others can check.
 
 use super::exact::{self, Exact, Finding};
-use super::grouping::narrow;
 use super::infer::{self, Kinds};
 use super::search::{self, AnyModel};
 use super::{Group, Linearizable, ways};
@@ -83,7 +82,7 @@ impl Linearizable {
             match algorithm {
                 Some((_, exact)) => group.ordered(known, &*exact, &*model, &mut orders),
                 None => {
-                    let groups = group.connected(group.all());
+                    let groups = group.connected(group.groups(&group.keys()));
                     group.ordered_by_search(known, &*model, groups, &mut orders)
                 }
             }?;
@@ -159,19 +158,5 @@ impl Group<'_> {
             absent: initial(self.calls, key, Some(model)),
             calls: order.iter().map(|call| self.calls.index(*call)).collect(),
         }
-    }
-
-    /// All calls of the objects of this model, by object.
-    fn all(&self) -> Vec<Vec<u32>> {
-        let mut keys: Vec<u32> = Vec::new();
-        let mut known = vec![false; self.calls.values.len()];
-        for call in 0..narrow(self.calls.len()) {
-            let key = self.calls.key[call as usize];
-            if self.kinds.is(key, self.place) && !std::mem::replace(&mut known[key as usize], true)
-            {
-                keys.push(key);
-            }
-        }
-        self.groups(&keys)
     }
 }

@@ -119,14 +119,7 @@ impl Exact for Collections {
                 if self.ordered { "a list" } else { "a set" },
             ));
         };
-        Ok(Some(Row {
-            begins: calls.begins[place],
-            ends: calls.ends[place],
-            a,
-            b: 0,
-            call,
-            role,
-        }))
+        Ok(Some(Row::of(calls, call, role, a, 0)))
     }
 
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {

@@ -34,8 +34,8 @@ const REPEATED: u32 = u32::MAX - 1;
 
 /// The functions of a container, and room to work in.
 pub(super) struct Container {
-    put: (&'static str, Option<u16>),
-    take: (&'static str, Option<u16>),
+    put: Option<u16>,
+    take: Option<u16>,
     /// For each number of a value one more than its element, or zero: one for each worker, so
     /// that a small object costs no more than its rows.
     rooms: Mutex<Vec<Vec<u32>>>,
@@ -77,10 +77,10 @@ pub(super) struct Elements {
 }
 
 impl Container {
-    pub(super) fn new(calls: &Calls, put: &'static str, take: &'static str) -> Self {
+    pub(super) fn new(calls: &Calls) -> Self {
         Self {
-            put: (put, calls.function(put)),
-            take: (take, calls.function(take)),
+            put: calls.function("enqueue"),
+            take: calls.function("dequeue"),
             rooms: Mutex::default(),
         }
     }
@@ -91,7 +91,7 @@ impl Container {
         let at = call as usize;
         let outcome = calls.outcome[at];
         let f = Some(calls.f[at]);
-        let (role, a) = if f == self.put.1 {
+        let (role, a) = if f == self.put {
             let role = match outcome {
                 Kind::Fail => Role::Failed,
                 _ if calls.second[at] != NO_VALUE => Role::Other,
@@ -100,7 +100,7 @@ impl Container {
             (role, calls.argument[at])
         } else if outcome == Kind::Fail {
             return Ok(None);
-        } else if f == self.take.1 {
+        } else if f == self.take {
             match (outcome, calls.result(call)) {
                 (Kind::Ok, NIL) => (Role::Empty, NIL),
                 (Kind::Ok, value) if (value as usize) < calls.values.len() => (Role::Take, value),
@@ -109,16 +109,9 @@ impl Container {
             }
         } else {
             let f = &calls.fs.list()[usize::from(calls.f[at])];
-            return Err(format!("{f} is neither {} nor {}", self.put.0, self.take.0));
+            return Err(format!("{f} is neither enqueue nor dequeue"));
         };
-        Ok(Some(Row {
-            begins: calls.begins[at],
-            ends: calls.ends[at],
-            a,
-            b: NO_VALUE,
-            call,
-            role,
-        }))
+        Ok(Some(Row::of(calls, call, role, a, NO_VALUE)))
     }
 
     /// The elements of one object, unless that settles it.

@@ -135,14 +135,8 @@ impl Exact for Counters {
             return Err(strange(calls, call, "a counter"));
         };
         let bits = number.cast_unsigned();
-        Ok(Some(Row {
-            begins: calls.begins[place],
-            ends: calls.ends[place],
-            a: low_half(bits),
-            b: high_half(bits),
-            call,
-            role,
-        }))
+        let (a, b) = (low_half(bits), high_half(bits));
+        Ok(Some(Row::of(calls, call, role, a, b)))
     }
 
     fn judge(&self, _: &Calls, rows: &[Row]) -> Finding {

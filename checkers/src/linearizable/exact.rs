@@ -60,6 +60,19 @@ pub(super) struct Row {
 }
 
 impl Row {
+    /// The row of a call, with its two values.
+    #[inline(always)]
+    pub(super) fn of(calls: &Calls, call: u32, role: Role, a: u32, b: u32) -> Self {
+        Self {
+            begins: calls.begins[call as usize],
+            ends: calls.ends[call as usize],
+            a,
+            b,
+            call,
+            role,
+        }
+    }
+
     /// Whether it certainly took effect.
     pub(super) fn is_required(&self) -> bool {
         self.ends != NEVER

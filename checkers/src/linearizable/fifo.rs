@@ -30,26 +30,22 @@ use crate::cores::filled;
 use crate::sorting::sort_by_number;
 
 /// Judges queues: `enqueue` and `dequeue`.
-pub(super) struct Fifo {
-    container: Container,
-}
+pub(super) struct Fifo(Container);
 
 impl Fifo {
     pub(super) fn new(calls: &Calls) -> Self {
-        Self {
-            container: Container::new(calls, "enqueue", "dequeue"),
-        }
+        Self(Container::new(calls))
     }
 }
 
 impl Exact for Fifo {
     fn row(&self, calls: &Calls, call: u32) -> Result<Option<Row>, String> {
-        self.container.row(calls, call)
+        self.0.row(calls, call)
     }
 
     /// **Cost**: O(n log c) where c enqueues are concurrent; 14 bytes a call.
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {
-        let elements = match self.container.elements(calls, rows) {
+        let elements = match self.0.elements(calls, rows) {
             Ok(elements) => elements,
             Err(finding) => return finding,
         };
@@ -67,7 +63,7 @@ impl Exact for Fifo {
 
     /// **Cost**: O(n log n).
     fn order(&self, calls: &Calls, rows: &[Row]) -> Option<Vec<u32>> {
-        let elements = self.container.elements(calls, rows).ok()?;
+        let elements = self.0.elements(calls, rows).ok()?;
         let in_line = in_line(&elements)?;
         let filled = elements.filled();
         Some(scheduled(&elements, rows, &in_line, &filled))

@@ -1,6 +1,7 @@
 //! Rows by a number of theirs, without hashing, and orders put together from parts.
 
 pub(crate) use crate::by_key::narrow;
+pub(crate) use crate::calls::operations::result;
 use crate::calls::{Calls, Rank};
 use crate::cores::filled;
 use crate::history::dictionary::Interned;
@@ -18,13 +19,6 @@ pub(crate) fn function(calls: &Calls, name: &str) -> u16 {
 pub(crate) fn strange(calls: &Calls, call: u32, of: &str) -> String {
     let name = &calls.fs.list()[usize::from(calls.f[call as usize])];
     format!("{name} is not an operation of {of}")
-}
-
-/// The result of a call that was acknowledged, unless it is a pair that has no number.
-#[inline]
-pub(crate) fn result(calls: &Calls, call: u32) -> Option<u32> {
-    let number = calls.result(call);
-    ((number as usize) < calls.values.len()).then_some(number)
 }
 
 /// A value in words.

@@ -51,14 +51,8 @@ impl Exact for Mutexes {
         } else {
             return Err(strange(calls, call, "a lock"));
         };
-        Ok(Some(Row {
-            begins: calls.begins[place],
-            ends: calls.ends[place],
-            a: calls.process_place(call),
-            b: 0,
-            call,
-            role,
-        }))
+        let process = calls.process_place(call);
+        Ok(Some(Row::of(calls, call, role, process, 0)))
     }
 
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {

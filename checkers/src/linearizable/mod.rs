@@ -317,13 +317,7 @@ impl Group<'_> {
     fn by(&mut self, known: Known, in_order: bool) {
         let (algorithm, model) = ways(known, self.calls, self.budget, in_order);
         if in_order && known != Known::MultiRegister {
-            let keys = self
-                .kinds
-                .objects
-                .iter()
-                .map(|(key, _)| *key)
-                .filter(|key| self.kinds.is(*key, self.place));
-            return self.search_objects(&*model, &keys.collect::<Vec<_>>());
+            return self.search_objects(&*model, &self.keys());
         }
         if let Some((name, exact)) = algorithm {
             return self.judge_exact(name, &*exact, &*model);
@@ -332,6 +326,12 @@ impl Group<'_> {
         let groups = self.connected(groups);
         // Several registers have no key of their own: all begin alike.
         self.search_in(&*self.holding(&*model, NIL), &groups);
+    }
+
+    /// The objects of this model, in the order of their first calls.
+    fn keys(&self) -> Vec<u32> {
+        let keys = self.kinds.objects.iter().map(|(key, _)| *key);
+        keys.filter(|key| self.kinds.is(*key, self.place)).collect()
     }
 
     /// Where some call may connect objects, they are judged together.

@@ -22,26 +22,22 @@ use super::exact::{Exact, Finding, Row};
 use crate::calls::{Calls, Rank};
 
 /// Judges unordered queues: `enqueue` and `dequeue`.
-pub(super) struct Unordered {
-    container: Container,
-}
+pub(super) struct Unordered(Container);
 
 impl Unordered {
     pub(super) fn new(calls: &Calls) -> Self {
-        Self {
-            container: Container::new(calls, "enqueue", "dequeue"),
-        }
+        Self(Container::new(calls))
     }
 }
 
 impl Exact for Unordered {
     fn row(&self, calls: &Calls, call: u32) -> Result<Option<Row>, String> {
-        self.container.row(calls, call)
+        self.0.row(calls, call)
     }
 
     /// **Cost**: linear if nothing was ever found empty, else O(n log n); 18 bytes a call.
     fn judge(&self, calls: &Calls, rows: &[Row]) -> Finding {
-        let elements = match self.container.elements(calls, rows) {
+        let elements = match self.0.elements(calls, rows) {
             Ok(elements) => elements,
             Err(finding) => return finding,
         };
@@ -57,7 +53,7 @@ impl Exact for Unordered {
 
     /// **Cost**: O(n log n).
     fn order(&self, calls: &Calls, rows: &[Row]) -> Option<Vec<u32>> {
-        let elements = self.container.elements(calls, rows).ok()?;
+        let elements = self.0.elements(calls, rows).ok()?;
         let filled = elements.filled();
         // The instant; what comes first at it; the element; its put before its take.
         let mut order: Vec<(Rank, u8, usize, u32)> = Vec::with_capacity(rows.len());
