@@ -86,18 +86,9 @@ fn amount(calls: &Calls, number: u32) -> Option<i64> {
             .map(|account| calls.values.get(account));
         matches!(account, Some(Interned::Int(_) | Interned::Str(_)))
     };
-    let amount = calls
-        .part(number, "amount")
-        .map(|amount| calls.values.get(amount));
-    match amount {
-        Some(Interned::Int(amount)) => {
-            let is_whole = ENDS
-                .iter()
-                .any(|ends| ends.iter().all(|name| is_account(name)));
-            is_whole.then_some(amount)
-        }
-        _ => None,
-    }
+    let amount = calls.int(calls.part(number, "amount")?)?;
+    let is_whole = |ends: &[&str; 2]| ends.iter().all(|name| is_account(name));
+    ENDS.iter().any(is_whole).then_some(amount)
 }
 
 impl Ledger {

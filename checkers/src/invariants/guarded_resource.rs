@@ -12,7 +12,7 @@ use crate::calls::{Calls, NEVER};
 use crate::explain::short;
 use crate::findings::Findings;
 use crate::history::Kind;
-use crate::history::dictionary::{Interned, NIL};
+use crate::history::dictionary::NIL;
 use crate::sorting::sort_by_number;
 
 /// Once it has accepted a token, a resource accepts none that is lower.
@@ -30,10 +30,7 @@ struct Writers {
 
 /// The token of `{token, value}`.
 fn token(calls: &Calls, number: u32) -> Option<i64> {
-    match calls.values.get(calls.part(number, "token")?) {
-        Interned::Int(token) => Some(token),
-        _ => None,
-    }
+    calls.int(calls.part(number, "token")?)
 }
 
 impl ObjectChecker for GuardedResource {

@@ -61,10 +61,7 @@ impl Hold {
 /// The token and the lifetime that an acquire was answered with.
 pub(super) fn answer(calls: &Calls, acquire: u32) -> (Option<i64>, Option<Nanos>) {
     let number = calls.result(acquire);
-    let int = |number: u32| match calls.values.get(number) {
-        Interned::Int(number) => Some(number),
-        _ => None,
-    };
+    let int = |number: u32| calls.int(number);
     let part = |name| calls.part(number, name).and_then(int);
     // An acquire that answers its argument answers nothing.
     if number == calls.argument[acquire as usize] {

@@ -20,10 +20,7 @@ type Row = Entry<(i64, Option<i64>)>;
 
 /// `{value, ts}`, or a number.
 fn row(calls: &Calls, number: u32) -> Option<(i64, Option<i64>)> {
-    let int = |number: u32| match calls.values.get(number) {
-        Interned::Int(number) => Some(number),
-        _ => None,
-    };
+    let int = |number: u32| calls.int(number);
     let part = |name| calls.part(number, name).and_then(int);
     match int(number) {
         Some(value) => Some((value, None)),

@@ -221,10 +221,7 @@ impl<'a> Judge<'a> {
     }
 
     fn items(&self, list: u32) -> &'a [u32] {
-        match self.calls.values.get(list) {
-            Interned::List(items) => items,
-            _ => &[],
-        }
+        self.calls.items(list)
     }
 
     /// What the operation that adds an element is called.

@@ -34,7 +34,6 @@ use super::grouping::{
 use crate::Budget;
 use crate::calls::{BEFORE, Calls, NEVER, NO_VALUE, Rank};
 use crate::history::Kind;
-use crate::history::dictionary::Interned;
 
 /// Judges counters: `add` or `increment`, `decrement` by a number, `read` → number.
 ///
@@ -100,13 +99,6 @@ pub(crate) fn of_one_step(calls: &Calls, of: &[u32]) -> Option<Result<(), Proof>
     }
 }
 
-fn int(calls: &Calls, number: u32) -> Option<i64> {
-    match calls.values.get(number) {
-        Interned::Int(number) => Some(number),
-        _ => None,
-    }
-}
-
 impl Exact for Counters {
     #[inline]
     fn row(&self, calls: &Calls, call: u32) -> Result<Option<Row>, String> {
@@ -118,7 +110,7 @@ impl Exact for Counters {
         let f = calls.f[place];
         let (role, number) = if f == self.add || f == self.increment || f == self.decrement {
             let by = Some(calls.argument[place]).filter(|_| calls.second[place] == NO_VALUE);
-            let by = by.and_then(|by| int(calls, by));
+            let by = by.and_then(|by| calls.int(by));
             let by = by.ok_or("its argument is not a number")?;
             if f == self.decrement {
                 (Role::Add, by.checked_neg().ok_or("it is too large")?)
@@ -129,7 +121,7 @@ impl Exact for Counters {
             if outcome != Kind::Ok {
                 return Ok(None);
             }
-            let seen = result(calls, call).and_then(|seen| int(calls, seen));
+            let seen = result(calls, call).and_then(|seen| calls.int(seen));
             (Role::Read, seen.ok_or("its result is not a number")?)
         } else {
             return Err(strange(calls, call, "a counter"));

@@ -249,10 +249,7 @@ impl<'c> Door<'c> {
             Interned::List(&[first, _]) => first,
             _ => answer,
         };
-        match self.calls.values.get(first) {
-            Interned::Int(offset) => Some(offset),
-            _ => None,
-        }
+        self.calls.int(first)
     }
 
     fn polled(&mut self, answer: u32, take: &mut impl FnMut(u32, Act)) -> Result<(), String> {

@@ -293,10 +293,7 @@ impl Ledger<'_> {
     /// Notes the nodes that hold another value.
     fn note_lacking(&mut self, call: u32, value: u32, finals: &[Final]) {
         for of in finals {
-            let siblings = match self.calls.values.get(of.held) {
-                Interned::List(siblings) => siblings,
-                _ => &[],
-            };
+            let siblings = self.calls.items(of.held);
             if of.held != value && !siblings.contains(&value) {
                 self.lacking.push((call, of.node));
             }

@@ -6,7 +6,6 @@ use crate::by_key::narrow;
 use crate::calls::objects::{Object, Typed, Unreadable};
 use crate::calls::operations::SetOperation;
 use crate::history::Kind;
-use crate::history::dictionary::Interned;
 use crate::sets::removals::Removals;
 
 /// One element of the set at hand.
@@ -58,7 +57,7 @@ impl Elements<'_> {
     }
 }
 
-impl<'c> Ledger<'c> {
+impl Ledger<'_> {
     /// Enters what became of the elements of a set.
     pub(super) fn set(&mut self, object: &Object<'_>, slots: &mut [u32]) -> Result<(), Unreadable> {
         let calls = object.operations().collect::<Result<Vec<_>, _>>()?;
@@ -77,7 +76,7 @@ impl<'c> Ledger<'c> {
             }
         }
         for (turn, of) in (1..).zip(&finals) {
-            for &item in self.items(of) {
+            for &item in self.calls.items(of.held) {
                 let element = elements.of(item);
                 if element.last == turn {
                     self.strays.push(Stray {
@@ -115,13 +114,6 @@ impl<'c> Ledger<'c> {
         }
         self.judge_changes(object, &calls, finals, &mut elements);
         Ok(())
-    }
-
-    fn items(&self, of: &Final) -> &'c [u32] {
-        match self.calls.values.get(of.held) {
-            Interned::List(items) => items,
-            _ => &[],
-        }
     }
 
     fn judge_changes(
@@ -185,7 +177,7 @@ impl<'c> Ledger<'c> {
     fn note_lacking_elements(&mut self, finals: &[Final], mut partly: Vec<(u32, u32)>) {
         partly.sort_unstable();
         for of in finals.iter().filter(|_| !partly.is_empty()) {
-            let mut items = self.items(of).to_vec();
+            let mut items = self.calls.items(of.held).to_vec();
             items.sort_unstable();
             let lacks = partly
                 .iter()

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use crate::calls::{Calls, Rank};
-use crate::history::dictionary::Interned;
 use crate::sorting::sort_by_number;
 
 /// Two calls that show what cannot both be prefixes of one order, or a node that went back.
@@ -24,10 +23,7 @@ pub(super) fn not_prefixes(calls: &Calls, reads: &[(u32, u64)]) -> (usize, Vec<C
     for &(call, _) in reads {
         firsts.entry(calls.result(call)).or_insert(call);
     }
-    let items = |number: u32| match calls.values.get(number) {
-        Interned::List(items) => items,
-        _ => &[],
-    };
+    let items = |number: u32| calls.items(number);
     let longest = firsts
         .iter()
         .max_by_key(|(number, call)| (items(**number).len(), std::cmp::Reverse(**call)));

@@ -63,9 +63,6 @@ fn log(calls: &Calls, call: u32) -> Log<'_> {
         Interned::Int(first) => u64::try_from(first).unwrap_or(1).max(1),
         _ => 1,
     };
-    let items = match calls.values.get(calls.result(call)) {
-        Interned::List(items) => items,
-        _ => &[],
-    };
+    let items = calls.items(calls.result(call));
     Log { call, first, items }
 }

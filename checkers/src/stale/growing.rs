@@ -13,7 +13,6 @@ use crate::calls::operations::{CounterOperation, ListOperation};
 use crate::calls::{BEFORE, Calls, NEVER, Rank};
 use crate::findings::Findings;
 use crate::history::Kind;
-use crate::history::dictionary::Interned;
 use crate::sorting::sort_by_number;
 use crate::unexplained::UNWRITTEN;
 
@@ -86,10 +85,7 @@ pub(crate) fn account(object: &Object<'_>, calls: &[Typed<Growth>], findings: &m
             }
             Growth::Seen(seen) => seen,
         };
-        let items = match history.values.get(history.result(call.call)) {
-            Interned::List(items) => items,
-            _ => &[],
-        };
+        let items = history.items(history.result(call.call));
         if !known.starts_with(items) {
             if !items.starts_with(known) {
                 since.truncate(1);

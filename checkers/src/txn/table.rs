@@ -9,7 +9,7 @@ use crate::calls::transactions::each;
 use crate::cores::{on_cores, shares, workers};
 use crate::history::Kind;
 pub(super) use crate::history::dictionary::Step;
-use crate::history::dictionary::{Act, Interned, NIL};
+use crate::history::dictionary::{Act, NIL};
 
 /// The bits of what a step shows: it writes such a key, or a value was read that is still near.
 #[inline]
@@ -297,10 +297,7 @@ impl<'c> Table<'c> {
     /// The elements that a read of a list returned.
     #[inline]
     pub(super) fn elements(&self, value: u32) -> &'c [u32] {
-        match self.calls.values.get(value) {
-            Interned::List(elements) => elements,
-            _ => &[],
-        }
+        self.calls.items(value)
     }
 
     /// How a transaction ended.
