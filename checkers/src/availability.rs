@@ -36,6 +36,7 @@ use crate::calls::functions::Access;
 use crate::faults::{self, Window};
 use crate::history::{Kind, Nanos, Value};
 use crate::percentile::percentile;
+use crate::report::int;
 use crate::{Budget, Checker, Report, Verdict};
 
 /// Measures; see the [module](self).
@@ -207,10 +208,6 @@ fn overlap(a: Stretch, b: Stretch) -> Nanos {
     a.1.min(b.1).saturating_sub(a.0.max(b.0))
 }
 
-fn int(number: u64) -> Value {
-    Value::Int(i64::try_from(number).unwrap_or(i64::MAX))
-}
-
 #[derive(Clone, Copy, Default)]
 struct Counts {
     ok: u64,
@@ -372,7 +369,7 @@ fn fault(window: &Window<'_>, load: &Load, calls: &[Call]) -> Value {
         ("nodes", Value::List(nodes)),
         ("from_ms", int(window.from / MS)),
         ("to_ms", int(to / MS)),
-        ("index", int(window.event.index as u64)),
+        ("index", int(window.event.index)),
         ("undone", Value::Bool(window.to.is_some())),
         (
             "longest_write_gap_ms",

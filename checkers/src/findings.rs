@@ -9,6 +9,7 @@ use crate::counts::Counts;
 use crate::explain::of_calls;
 use crate::history::Value;
 use crate::percentile::percentile;
+use crate::report::int;
 use crate::unexplained::Unexplained;
 use crate::{Anomaly, Report, Verdict};
 
@@ -228,10 +229,7 @@ fn by_node(nodes: &[Counts], calls: &Calls) -> Value {
     let used = nodes.iter().zip(calls.nodes());
     let used = used.filter(|(counts, _)| counts.iter().next().is_some());
     Value::map(used.map(|(counts, node)| {
-        let figures = names.iter().map(|name| {
-            let count = i64::try_from(counts.of(name)).unwrap_or(i64::MAX);
-            (*name, Value::Int(count))
-        });
+        let figures = names.iter().map(|name| (*name, int(counts.of(name))));
         (&**node, Value::map(figures))
     }))
 }

@@ -181,13 +181,6 @@ impl About {
         })
     }
 
-    /// What stands between the title and the first heading.
-    #[must_use]
-    pub fn definition(&self) -> &'static str {
-        let body = self.page.split_once('\n').map_or("", |(_, body)| body);
-        body.split("\n## ").next().unwrap_or("").trim()
-    }
-
     /// What stands under that heading.
     #[must_use]
     pub fn part(&self, heading: &str) -> Option<&'static str> {
@@ -209,11 +202,15 @@ mod tests {
             assert_eq!((about.build)().name(), name);
             let title = format!("# {name}\n\n");
             assert!(about.page.starts_with(&title), "{name}: no title {title:?}");
+            let definition = about.page[title.len() - 1..].split("\n## ").next();
             for (what, text) in [
                 ("claim", about.claim),
                 ("needs", about.needs),
                 ("cost", about.cost),
-                ("definition below the title", about.definition()),
+                (
+                    "definition below the title",
+                    definition.unwrap_or("").trim(),
+                ),
             ] {
                 assert!(!text.is_empty(), "{name}: no {what}");
             }

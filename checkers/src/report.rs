@@ -103,8 +103,7 @@ impl Report {
 
     /// Adds a figure; counts beyond what an `i64` holds are cut to its largest.
     pub fn figure(&mut self, name: &str, count: impl TryInto<i64>) {
-        let number = count.try_into().unwrap_or(i64::MAX);
-        self.figures.insert(name.to_owned(), Value::Int(number));
+        self.figures.insert(name.to_owned(), int(count));
     }
 
     /// Sets the percentiles of `name` to zero if it had no samples.

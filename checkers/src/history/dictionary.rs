@@ -665,18 +665,7 @@ impl Dictionary {
                 tape.map(start, parts.len())
                     .expect("the names of an interned map differ")
             }
-            Interned::Steps(steps) => {
-                let start = tape.open();
-                for step in steps.iter() {
-                    let (slot, parts) = (tape.slot(), tape.open());
-                    let name = tape.slot();
-                    tape.put(name, Node::Str(Act::ALL[step.act() as usize].1));
-                    self.unfold_all(&[step.key(), step.value()], tape);
-                    let list = tape.list(parts, 3);
-                    tape.put(slot, list);
-                }
-                tape.list(start, steps.iter().len())
-            }
+            Interned::Steps(_) => unreachable!("only calls have them"),
         }
     }
 

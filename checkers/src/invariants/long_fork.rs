@@ -10,6 +10,7 @@ use crate::by_key::narrow;
 use crate::calls::Calls;
 use crate::explain::of_calls;
 use crate::findings::Findings;
+use crate::sorting::grouped;
 use crate::{Anomaly, Budget, Checker, Report};
 
 /// Of any two reads of the same keys one saw all that the other saw.
@@ -111,7 +112,6 @@ impl Groups {
         // next group is another that they are mixed to.
         let mut by_keys: FxHashMap<u64, u32> = FxHashMap::default();
         let mut firsts: Vec<(u32, u32)> = Vec::new();
-        let mut starts: Vec<u32> = vec![0];
         let mut group_of = vec![NONE; once.reads.len()];
         let hasher = *by_keys.hasher();
         let mut keys: Vec<u32> = Vec::new();
@@ -131,21 +131,12 @@ impl Groups {
             if group == NONE {
                 group = narrow(firsts.len());
                 firsts.push((read, std::mem::replace(head, group)));
-                starts.push(0);
             }
-            starts[group as usize + 1] += 1;
             *own = group;
         }
-        for group in 1..starts.len() {
-            starts[group] += starts[group - 1];
-        }
-        let mut next = starts.clone();
-        let mut reads = vec![0; starts[firsts.len()] as usize];
-        for (read, group) in (0..).zip(group_of).filter(|(_, group)| *group != NONE) {
-            let next = &mut next[group as usize];
-            reads[*next as usize] = read;
-            *next += 1;
-        }
+        let members = group_of.iter().copied().zip(0_u32..);
+        let members = members.filter(|(group, _)| *group != NONE);
+        let (starts, reads) = grouped(narrow(firsts.len()), members);
         Self { starts, reads }
     }
 

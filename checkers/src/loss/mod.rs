@@ -63,6 +63,7 @@ pub use windows::LossWindow;
 use crate::calls::{BEFORE, Calls};
 use crate::explain::{Clock, describe, duration, entries, listed, short};
 use crate::history::Value;
+use crate::report::int;
 use crate::sorting::sort_by_number;
 use crate::{Anomaly, Budget, Checker, Report, Verdict};
 use ledger::Stray;
@@ -299,9 +300,7 @@ fn count(report: &mut Report, ledger: &Ledger<'_>) -> usize {
     for row in ledger.lost() {
         *by_node.entry(row.node().unwrap_or("unknown")).or_default() += 1;
     }
-    let by_node = by_node
-        .into_iter()
-        .map(|(node, n)| (node, number(n as u64)));
+    let by_node = by_node.into_iter().map(|(node, n)| (node, int(n)));
     let ids = ledger.lost().take(Loss::IDS);
     let ids = ids.map(|row| pair(&row.key(), &row.value()));
     let divergent = ledger.divergent.iter().take(Loss::IDS).map(|&call| {
@@ -320,10 +319,6 @@ fn count(report: &mut Report, ledger: &Ledger<'_>) -> usize {
     sum(Fate::is_anomaly)
 }
 
-fn number(number: u64) -> Value {
-    Value::Int(i64::try_from(number).unwrap_or(i64::MAX))
-}
-
 fn count_windows(report: &mut Report, ledger: &Ledger<'_>) {
     let mut windows = ledger.loss_windows();
     sort_by_number(&mut windows, |window| !window.length());
@@ -332,9 +327,9 @@ fn count_windows(report: &mut Report, ledger: &Ledger<'_>) {
     let longest = windows.iter().take(Loss::WINDOWS).map(|window| {
         let faults = window.faults.iter().map(|fault| Value::str(fault));
         Value::map([
-            ("from_ms", number(window.from / 1_000_000)),
-            ("to_ms", number(window.to / 1_000_000)),
-            ("lost", number(window.lost as u64)),
+            ("from_ms", int(window.from / 1_000_000)),
+            ("to_ms", int(window.to / 1_000_000)),
+            ("lost", int(window.lost)),
             ("faults", Value::List(faults.collect())),
         ])
     });

@@ -391,7 +391,7 @@ impl<'c> Circles<'c> {
                 .collect()
         } else {
             let edges: Vec<(u32, u32, u8)> = core.all().filter_map(ends).collect();
-            let order = Order::of(core, mask, |_| true);
+            let order = Order::of(core, mask);
             let queries = edges.iter().map(|&(from, to, _)| (vec![to], vec![from]));
             let reached = order.reach(core, mask, queries);
             reached.into_iter().map(|query| edges[query]).collect()
@@ -427,7 +427,7 @@ impl<'c> Circles<'c> {
         };
         let queries = readers.iter();
         let queries = queries.map(|&txn| (replaced(txn).map(|(to, _)| to).collect(), vec![txn]));
-        let order = Order::of(&only, mask, |_| true);
+        let order = Order::of(&only, mask);
         for query in order.reach(&only, mask, queries) {
             let reader = readers[query];
             let mut walks = replaced(reader).map(|(next, kind)| {
@@ -453,14 +453,14 @@ impl Order {
         &self.nodes
     }
 
-    /// Of the nodes that are `allowed`, by edges of `mask`.
-    pub(super) fn of(core: &Core, mask: u8, allowed: impl Fn(u32) -> bool) -> Self {
+    /// The order by the edges of `mask`.
+    pub(super) fn of(core: &Core, mask: u8) -> Self {
         let mut waits = vec![0_u32; core.nodes.len()];
         let next = |node: u32| {
             let edges = core.of(node).map(|at| core.edge(at));
             edges.filter(|(_, kind)| kind & mask != 0).map(|(to, _)| to)
         };
-        let all = || (0..narrow(core.nodes.len())).filter(|node| allowed(*node));
+        let all = || 0..narrow(core.nodes.len());
         for node in all() {
             for to in next(node) {
                 waits[to as usize] += 1;
@@ -476,7 +476,7 @@ impl Order {
             nodes.push(node);
             for to in next(node) {
                 waits[to as usize] -= 1;
-                if waits[to as usize] == 0 && allowed(to) {
+                if waits[to as usize] == 0 {
                     free.push(entry(to));
                 }
             }

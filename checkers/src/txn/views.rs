@@ -91,7 +91,7 @@ pub(super) fn judge(table: &Table<'_>, core: &Core, listed: usize) -> [Vec<Misse
         // A circle of causality itself, which is found as such.
         return [fractured, Vec::new()];
     }
-    let order = Order::of(&causal, SO | WR, |_| true);
+    let order = Order::of(&causal, SO | WR);
     let by_read: Vec<&[Miss]> = missed
         .chunk_by(|one, other| (one.0, one.1, one.2) == (other.0, other.1, other.2))
         .collect();

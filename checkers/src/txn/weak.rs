@@ -192,7 +192,7 @@ impl All<'_> {
     /// The same of all that it saw through others; none if that takes more memory than there is, or if
     /// there is a circle.
     fn causal(&self, graph: &Graph, core: &Core, budget: &Budget) -> Option<Vec<Shown>> {
-        let order = Order::of(core, SO | WR, |_| true);
+        let order = Order::of(core, SO | WR);
         if order.nodes().len() < graph.txns as usize {
             return None;
         }
