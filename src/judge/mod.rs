@@ -29,7 +29,7 @@ use checkers::model::Known;
 use checkers::{Budget, Checker, Isolation, Level, Linearizable, Report, Verdict};
 
 use crate::exit::Refused;
-use crate::report::campaign::{self, AnyVerdict};
+use crate::report::campaign;
 use crate::report::describe::decided_by;
 use crate::report::guesses::Guesses;
 use crate::report::html::REPORT;
@@ -172,10 +172,7 @@ impl Check {
         let (readings, _) = self.readings(&files)?;
         // Only the run itself could see its hosts, whether the nodes became equal, and a disk that
         // refused the history.
-        let seen = match campaign::read(what) {
-            Ok(AnyVerdict::Run(verdict)) => *verdict,
-            Ok(AnyVerdict::Campaign(_)) | Err(_) => RunVerdict::default(),
-        };
+        let seen = campaign::read_run(what).unwrap_or_default();
         if seen.has_inserted_any() {
             plan.expect.clear();
         }

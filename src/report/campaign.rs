@@ -96,12 +96,11 @@ pub(crate) fn directories_of(name: &str, seed: u64) -> impl Iterator<Item = Stri
 pub(crate) fn directory_in(campaign: &Path, run: &RunVerdict) -> String {
     let all = directories_of(&run.name, run.seed);
     let all = Vec::from_iter(all.take_while(|name| campaign.join(name).exists()));
-    let is_own = |name: &&String| match read(&campaign.join(name)) {
-        Ok(AnyVerdict::Run(other)) => {
+    let is_own = |name: &&String| {
+        read_run(&campaign.join(name)).is_some_and(|other| {
             other.environment.began == run.environment.began
                 && other.row().findings == run.clone().row().findings
-        }
-        Ok(AnyVerdict::Campaign(_)) | Err(_) => false,
+        })
     };
     let own = all.iter().skip(1).find(is_own).cloned();
     own.unwrap_or_else(|| directory_of(&run.name, run.seed))
@@ -314,14 +313,9 @@ pub(crate) fn earlier(campaign: &Path, plan: &Scenario) -> Earlier {
                 .is_ok_and(|stored| stored.to_toml() == plan.to_toml()) => {}
         Ok(_) | Err(_) => return Earlier::Other,
     }
-    match read(&place) {
-        Ok(AnyVerdict::Run(run))
-            if !run.cut_short && (run.status != Status::NotValid || run.refutes()) =>
-        {
-            Earlier::Finished(run)
-        }
-        Ok(_) | Err(_) => Earlier::Unfinished,
-    }
+    read_run(&place)
+        .filter(|run| !run.cut_short && (run.status != Status::NotValid || run.refutes()))
+        .map_or(Earlier::Unfinished, |run| Earlier::Finished(Box::new(run)))
 }
 
 impl CampaignVerdict {
@@ -340,12 +334,10 @@ impl CampaignVerdict {
         let whole = |row: &RunVerdict| {
             trial::check_name(&row.name).ok()?;
             let names = [directory_in(directory, row), row.name.clone()];
-            names
+            let mut runs = names
                 .iter()
-                .find_map(|name| match read(&directory.join(name)) {
-                    Ok(AnyVerdict::Run(run)) if run.clone().row() == *row => Some(*run),
-                    Ok(_) | Err(_) => None,
-                })
+                .filter_map(|name| read_run(&directory.join(name)));
+            runs.find(|run| run.clone().row() == *row)
         };
         let runs = self
             .runs
@@ -395,6 +387,14 @@ pub(crate) fn read(directory: &Path) -> Result<AnyVerdict, String> {
     Ok(AnyVerdict::Run(Box::new(RunVerdict::read(&text)?)))
 }
 
+/// Returns the verdict in a directory, if it can be read and is that of one run.
+pub(crate) fn read_run(directory: &Path) -> Option<RunVerdict> {
+    match read(directory).ok()? {
+        AnyVerdict::Run(run) => Some(*run),
+        AnyVerdict::Campaign(_) => None,
+    }
+}
+
 /// Refuses a run or campaign whose verdict has a newer format.
 pub(crate) fn refuse_newer(directory: &Path) -> Result<(), String> {
     #[derive(Deserialize)]
@@ -422,12 +422,8 @@ pub(crate) fn missing_runs(directory: &Path) -> Option<String> {
         Ok(list) => list,
         Err(why) => return Some(why),
     };
-    let listed = list.as_ref().map(|list| {
-        list.missing(
-            directory,
-            |run| matches!(read(run), Ok(AnyVerdict::Run(run)) if run.has_ended()),
-        )
-    });
+    let has_ended = |run: &Path| read_run(run).is_some_and(|run| run.has_ended());
+    let listed = list.as_ref().map(|list| list.missing(directory, has_ended));
     let why = match read(directory) {
         // Only why the campaign did not begin says more than the list.
         Ok(AnyVerdict::Campaign(campaign)) => {

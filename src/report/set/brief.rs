@@ -8,7 +8,7 @@ use checkers::{Verdict, lattice};
 use super::{Found, Set, WIDEST, place};
 use crate::hosts::remote::quote;
 use crate::nemesis::effects::Kind;
-use crate::report::campaign::{self, AnyVerdict};
+use crate::report::campaign::read_run;
 use crate::report::causes::not_reproduced;
 use crate::report::html::REPORT;
 use crate::report::lines::{clip, wrap};
@@ -157,12 +157,10 @@ impl Set<'_> {
 
     /// Returns the whole verdicts, since the rows of a campaign lack their faults.
     fn whole_runs(&self) -> Vec<RunVerdict> {
-        Vec::from_iter(self.runs.iter().map(|row| {
-            match campaign::read(&place(&self.directory, row)) {
-                Ok(AnyVerdict::Run(run)) => *run,
-                _ => row.clone(),
-            }
-        }))
+        let whole = |row: &RunVerdict| {
+            read_run(&place(&self.directory, row)).unwrap_or_else(|| row.clone())
+        };
+        self.runs.iter().map(whole).collect()
     }
 
     /// Returns the sentences below the headline.
