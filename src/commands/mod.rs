@@ -280,20 +280,21 @@ fn first_violation(runs: &[RunVerdict], directory: &Path, console: &Console) -> 
     ))
 }
 
-/// The result of standard trials. `end` follows the answer.
-fn set_summary(set: &Set<'_>, doubts: &[String], end: &str, console: &Console) -> String {
-    let answer = set.answer(doubts, &console.program, console.width, console.charset) + end;
+/// The result of standard trials. `more` follows the answer.
+fn set_summary(
+    set: &Set<'_>,
+    doubts: &[String],
+    more: &str,
+    missing: Option<&str>,
+    console: &Console,
+) -> String {
+    let page = set.directory.join(REPORT);
+    let answer = set.answer(doubts, &console.program, console.width, console.charset)
+        + more
+        + &String::from_iter(missing.map(|why| terminal::line("missing", why)))
+        + &terminal::closing(page.exists().then_some(&page), &[]);
     let text = terminal::in_reading_order(answer, set.details(console.width), console.width);
     plain(text.trim_end(), console.charset)
-}
-
-fn set_end(verdict: &CampaignVerdict, directory: &Path) -> String {
-    let page = directory.join(REPORT);
-    let missing = verdict
-        .why
-        .as_ref()
-        .map(|why| terminal::line("missing", why));
-    missing.unwrap_or_default() + &terminal::closing(page.exists().then_some(&page), &[])
 }
 
 /// The commands that judge all runs of a campaign and run them again.

@@ -117,12 +117,7 @@ fn table(directory: &Path, runs: &[PathBuf], console: &Console) -> String {
     });
     let merged = summarise(directory, verdicts, missing_runs(directory));
     if let Some(set) = Set::of(directory, &merged.runs, merged.exit_code) {
-        return set_summary(
-            &set,
-            &[],
-            &(unread + &super::set_end(&merged, directory)),
-            console,
-        );
+        return set_summary(&set, &[], &unread, merged.why.as_deref(), console);
     }
     let table = match levels::is_campaign(&merged.runs) {
         true => super::levels::summary(&merged.runs, console.width),

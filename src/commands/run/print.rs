@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::campaign::Job;
-use crate::commands::{Console, Format, campaign_end, first_violation, json, set_end, set_summary};
+use crate::commands::{Console, Format, campaign_end, first_violation, json, set_summary};
 use crate::report::campaign::CampaignVerdict;
 use crate::report::html::REPORT;
 use crate::report::recorded::Recorded;
@@ -50,12 +50,7 @@ pub(super) fn print_verdict(
             single(&run, directory, console)
         }
         (Format::Human, runs) => match &set {
-            Some(set) => set_summary(
-                set,
-                &job.doubts,
-                &(reruns + &set_end(verdict, directory)),
-                console,
-            ),
+            Some(set) => set_summary(set, &job.doubts, &reruns, verdict.why.as_deref(), console),
             None => {
                 let omitted = crate::report::campaign::omitted(directory)
                     .map(|sentence| terminal::fold(&sentence, width));
