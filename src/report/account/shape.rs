@@ -595,21 +595,25 @@ mod tests {
     use super::*;
     use crate::report::recorded::Recorded;
 
+    fn first_finding(checker: &impl Checker, calls: &Calls) -> Finding {
+        let anomaly = checker
+            .judge(calls, &Budget::unlimited())
+            .anomalies
+            .remove(0);
+        Finding {
+            anomaly: anomaly.name,
+            ops: anomaly.ops,
+            ..Finding::default()
+        }
+    }
+
     #[test]
     fn a_write_that_came_back_is_shown_with_the_read_that_dates_it() {
         let told = |first: &str| {
             let calls = Calls::of(&h(&format!(
                 "0:w1%n1 0:{first}%n1 1:r%n1 1:ok=1%n1 1:w2%n1 1:ok%n1 1:r%n1 1:ok=1%n1 9:fr%n1 9:ok=1%n1"
             )));
-            let anomaly = checkers::loss::Loss
-                .judge(&calls, &Budget::unlimited())
-                .anomalies
-                .remove(0);
-            let finding = Finding {
-                anomaly: anomaly.name,
-                ops: anomaly.ops,
-                ..Finding::default()
-            };
+            let finding = first_finding(&checkers::loss::Loss, &calls);
             Account::of(&Recorded::of_history(calls, Default::default()), &finding)
         };
         let account = told("info");
@@ -636,15 +640,7 @@ mod tests {
             ("0:w3 0:ok 0:w1 0:ok 1:w2 1:info 9:fr%n1 9:ok=3%n1", false),
         ] {
             let calls = Calls::of(&h(history));
-            let anomaly = checkers::loss::Loss
-                .judge(&calls, &Budget::unlimited())
-                .anomalies
-                .remove(0);
-            let finding = Finding {
-                anomaly: anomaly.name,
-                ops: anomaly.ops,
-                ..Finding::default()
-            };
+            let finding = first_finding(&checkers::loss::Loss, &calls);
             let shape = Shape::of(&calls, &finding);
             assert!(matches!(shape, Shape::Lost { .. }), "{history}");
             assert_eq!(shape.is_emptied(&calls), is_emptied, "{history}");
@@ -721,15 +717,7 @@ mod tests {
             ),
         ] {
             let calls = Calls::of(&h(history));
-            let anomaly = Linearizable::default()
-                .judge(&calls, &Budget::unlimited())
-                .anomalies
-                .remove(0);
-            let finding = Finding {
-                anomaly: anomaly.name,
-                ops: anomaly.ops,
-                ..Finding::default()
-            };
+            let finding = first_finding(&Linearizable::default(), &calls);
             let account = Account::of(&Recorded::of_history(calls, Default::default()), &finding);
             assert!(
                 account.name == name && account.gist.starts_with(start),
