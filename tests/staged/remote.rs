@@ -94,7 +94,6 @@ tests![
     a_frozen_sshd_times_out_and_thaws,
     a_session_cut_by_the_host_is_opened_anew,
     a_restarted_host_is_reached_at_once_with_its_files,
-    the_death_of_a_host_is_seen,
     an_upload_is_whole_and_skipped_when_there,
     an_upload_to_a_full_disk_says_so_and_leaves_nothing,
     a_download_is_whole_or_not_there,
@@ -325,7 +324,6 @@ async fn a_restarted_host_is_reached_at_once_with_its_files(lab: Arc<Lab>) {
         .await,
         "SSH"
     );
-    assert!(lab.deaths().is_empty());
     assert!(
         lab.restart_node("n9")
             .unwrap_err()
@@ -342,31 +340,6 @@ async fn a_host_that_prints_without_end_is_cut_off(lab: Arc<Lab>) {
         assert!(said.contains("it printed more than 64 MB"), "{said}");
     }
     assert_eq!(sh(&n1, "hostname").await, "n1");
-}
-
-async fn the_death_of_a_host_is_seen(lab: Arc<Lab>) {
-    let pid = lab.node_pid("n4").unwrap().unwrap();
-    let pid = rustix::process::Pid::from_raw(pid).unwrap();
-    rustix::process::kill_process(pid, rustix::process::Signal::KILL).unwrap();
-    let limit = Instant::now() + Duration::from_secs(10);
-    let deaths = loop {
-        let deaths = lab.deaths();
-        if !deaths.is_empty() || Instant::now() > limit {
-            break deaths;
-        }
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    };
-    assert_eq!(deaths, [("n4".to_owned(), "killed by signal 9".to_owned())]);
-    assert_eq!(lab.node_pid("n4").unwrap(), None);
-    lab.restart_node("n4").unwrap();
-    assert_eq!(sh(&ssh(&lab, "n4"), "hostname").await, "n4");
-    lab.kill_node("n4").unwrap();
-    lab.kill_node("n4").unwrap();
-    lab.restart_node("n4").unwrap();
-    assert!(
-        lab.sshd_log("n4")
-            .contains("Server listening on 10.77.0.4 port 22")
-    );
 }
 
 fn write(path: &Path, text: impl AsRef<[u8]>) -> &Path {

@@ -3,13 +3,12 @@
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, PipeReader, PipeWriter, Read, Write};
 use std::os::fd::AsFd;
-use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use rustix::mount::{MountFlags, MountPropagationFlags, mount, mount_change};
-use rustix::process::{Pid, Signal, WaitOptions, WaitStatus};
+use rustix::process::{Pid, Signal, WaitOptions};
 use rustix::thread::UnshareFlags;
 
 use super::node::{self, Blueprint};
@@ -372,9 +371,6 @@ fn fork_program(
     let failed = |error: io::Error| LabError::step("start the program", error);
     let socket = super::keeper_socket(&booted.blueprint.scratch);
     let requests = UnixListener::bind(socket).map_err(failed)?;
-    let (death_notices, deaths) = UnixStream::pair().map_err(failed)?;
-    deaths.set_nonblocking(true).map_err(failed)?;
-    death_notices.set_nonblocking(true).map_err(failed)?;
     report.write_all(b".").map_err(failed)?;
     match sys::fork().map_err(failed)? {
         Fork::Child => {
@@ -383,16 +379,13 @@ fn fork_program(
                 hosts: booted.hosts,
                 directory: booted.blueprint.scratch,
                 boot_time,
-                deaths: Mutex::new(BufReader::new(deaths)),
             })
         }
         Fork::Parent(program) => {
-            drop(deaths);
             let mut keeper = Keeper {
                 blueprint: booted.blueprint,
                 nodes: booted.nodes,
                 requests,
-                death_notices,
                 program,
                 broken: Vec::new(),
             };
@@ -411,7 +404,6 @@ struct Keeper {
     /// The first process of each node, while it runs; n1 comes first.
     nodes: Vec<Option<Pid>>,
     requests: UnixListener,
-    death_notices: UnixStream,
     program: Pid,
     /// Nodes whose disks take no writes until they are mounted again.
     broken: Vec<usize>,
@@ -445,23 +437,11 @@ impl Keeper {
             if pid == self.program {
                 return Some(code_of(status));
             }
-            self.note_death(pid, status);
+            for node in &mut self.nodes {
+                node.take_if(|first| *first == pid);
+            }
         }
         None
-    }
-
-    fn note_death(&mut self, pid: Pid, status: WaitStatus) {
-        let Some(index) = self.nodes.iter().position(|node| *node == Some(pid)) else {
-            return;
-        };
-        self.nodes[index] = None;
-        let how = match (status.exit_status(), status.terminating_signal()) {
-            (Some(code), _) => format!("its sshd ended with status {code}"),
-            (None, signal) => format!("killed by signal {}", signal.unwrap_or_default()),
-        };
-        if let Err(error) = writeln!(self.death_notices, "n{} {how}", index + 1) {
-            tracing::warn!("n{} {how}; not announced: {error}", index + 1);
-        }
     }
 
     /// Answers one request.
@@ -479,7 +459,6 @@ impl Keeper {
 
     fn carry_out(&mut self, request: &Request) -> Result<Option<i32>, LabError> {
         match *request {
-            Request::Pid(node) => return Ok(self.pid(node)),
             Request::Start(node) => return self.start(node),
             Request::Kill(node) => self.kill(node)?,
             Request::Cut(node) => {

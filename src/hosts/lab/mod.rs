@@ -73,7 +73,6 @@ use std::fmt;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::hosts::image::Layer;
@@ -238,7 +237,6 @@ pub struct Lab {
     hosts: Vec<Host>,
     directory: PathBuf,
     boot_time: Duration,
-    deaths: Mutex<BufReader<UnixStream>>,
 }
 
 /// What the program asks of the keeper.
@@ -253,7 +251,6 @@ enum Request {
     /// After the next cut the disk is as it is now.
     CopyDisk(usize),
     Start(usize),
-    Pid(usize),
 }
 
 /// The process id of a node's first process, if it has one, or why not.
@@ -285,25 +282,6 @@ impl Lab {
         self.boot_time
     }
 
-    /// The process id of a node's first process as seen from here; none while it is down.
-    ///
-    /// # Errors
-    ///
-    /// When there is no such node.
-    pub fn node_pid(&self, node: &str) -> Result<Option<i32>, LabError> {
-        self.ask(&Request::Pid(self.number(node)?))
-    }
-
-    /// Kills a host: every process on it ends at once and its cable goes. Takes milliseconds.
-    /// Twice is no error.
-    ///
-    /// # Errors
-    ///
-    /// When there is no such node, or the cable could not be taken away.
-    pub fn kill_node(&self, node: &str) -> Result<(), LabError> {
-        self.ask(&Request::Kill(self.number(node)?)).map(|_| ())
-    }
-
     /// Boots a host again, killing it first if it runs; returns when it answers, with its new
     /// process id. What lies in `/root`, `/home` and `/var` is as it was; `/run` and `/tmp` are
     /// empty. Blocks for some hundred milliseconds.
@@ -316,27 +294,6 @@ impl Lab {
         self.ask(&Request::Kill(number))?;
         self.ask(&Request::Start(number))?
             .ok_or_else(|| LabError::step(format!("restart {node}"), "it has no process"))
-    }
-
-    /// Hosts that died on their own since the last call: name and how.
-    pub fn deaths(&self) -> Vec<(String, String)> {
-        let mut deaths = self.deaths.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut found = Vec::new();
-        let mut line = String::new();
-        // The socket never blocks; the keeper writes whole lines.
-        while deaths.read_line(&mut line).is_ok_and(|read| read > 0) {
-            if let Some((node, how)) = line.trim_end().split_once(' ') {
-                found.push((node.to_owned(), how.to_owned()));
-            }
-            line.clear();
-        }
-        found
-    }
-
-    /// What a node's sshd has logged since its last boot.
-    pub fn sshd_log(&self, node: &str) -> String {
-        std::fs::read_to_string(self.directory.join("logs").join(format!("{node}.log")))
-            .unwrap_or_default()
     }
 
     fn number(&self, node: &str) -> Result<usize, LabError> {
