@@ -17,12 +17,12 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-use self::pipes::{Input, Output, ended, keep, last_words, next_line};
+use self::pipes::{Input, Output, ended, keep, last_words, lines_of, next_line};
 use self::protocol::{Hello, Invoke, Line, LineKind, PROTOCOL, line, parse, ready};
 use super::Answer;
 use super::request::{Names, Request};
@@ -214,7 +214,7 @@ impl Programs {
             ));
         };
         let logging = tokio::spawn(keep(stderr, Arc::clone(&log)));
-        let mut lines = BufReader::with_capacity(1 << 16, stdout).lines();
+        let mut lines = lines_of(stdout);
         let first = async {
             // A program that has ended is known by its output.
             let _sent = stdin.write_all(self.hello.as_bytes()).await;
@@ -462,7 +462,7 @@ impl Process {
         let free = |taken| (taken < self.clients).then(|| taken + 1);
         let taken = &self.taken;
         taken
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, free)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, free)
             .is_ok()
     }
 

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader, Lines};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader, Lines, Take};
 use tokio::net::unix::pipe;
 use tokio::process::{Child, ChildStdin, ChildStdout};
 use tokio::sync::Notify;
@@ -14,6 +14,8 @@ use crate::secrets::scrub;
 
 /// So much of its standard error is kept.
 const LOG_LIMIT: usize = 1 << 20;
+/// The most bytes in a line of its standard output.
+const LINE_LIMIT: u64 = 256 << 20;
 
 /// The standard input of a process. A line is written at once, by the client that has it, unless the
 /// pipe is full: another task for each line would cost more than the line.
@@ -81,21 +83,30 @@ impl Input {
     }
 }
 
-pub(super) type Output = Lines<BufReader<ChildStdout>>;
+pub(super) type Output = Lines<Take<BufReader<ChildStdout>>>;
+
+pub(super) fn lines_of(stdout: ChildStdout) -> Output {
+    let buffered = BufReader::with_capacity(1 << 16, stdout);
+    buffered.take(LINE_LIMIT).lines()
+}
 
 /// Returns the next line that a process has printed, or none at the end.
 pub(super) async fn next_line(output: &mut Output) -> Result<Option<String>, String> {
     let line = output.next_line().await;
+    if output.get_ref().limit() == 0 {
+        let limit = LINE_LIMIT >> 20;
+        return Err(format!("it printed {limit} MiB without a line break"));
+    }
+    output.get_mut().set_limit(LINE_LIMIT);
     line.map_err(|error| format!("the output of the client program cannot be read: {error}"))
 }
 
 /// Keeps the end of what a process writes to standard error.
-pub(super) async fn keep(stderr: impl AsyncRead + Unpin, log: Arc<Mutex<Vec<u8>>>) {
-    let mut stderr = BufReader::new(stderr);
-    let mut line = Vec::new();
-    while matches!(stderr.read_until(b'\n', &mut line).await, Ok(read) if read > 0) {
+pub(super) async fn keep(mut stderr: impl AsyncRead + Unpin, log: Arc<Mutex<Vec<u8>>>) {
+    let mut buffer = vec![0; 1 << 16];
+    while let Ok(read @ 1..) = stderr.read(&mut buffer).await {
         let mut log = held(&log);
-        log.append(&mut line);
+        log.extend(&buffer[..read]);
         let surplus = log.len().saturating_sub(LOG_LIMIT);
         log.drain(..surplus);
     }

@@ -14,20 +14,31 @@ while read line; do
 done
 "#;
 
-#[tokio::test]
-async fn a_process_whose_clients_hang_serves_until_its_successor_is_ready() {
-    let place = tempfile::tempdir().unwrap();
-    let file = |name| place.path().join(name);
-    let programs = Arc::new(Programs::greeted(
-        ["sh", "-c", PROGRAM].map(str::to_owned).to_vec(),
+fn programs_of(script: &str, place: &Path) -> Arc<Programs> {
+    Arc::new(Programs::greeted(
+        ["sh", "-c", script].map(str::to_owned).to_vec(),
         Surroundings {
-            directory: place.path().to_owned(),
+            directory: place.to_owned(),
             environment: BTreeMap::new(),
         },
         1,
         "{}\n".to_owned(),
         Arc::default(),
-    ));
+    ))
+}
+
+#[tokio::test]
+async fn an_endless_line_is_refused() {
+    let programs = programs_of("exec cat /dev/zero", Path::new(""));
+    let said = programs.start().await.unwrap_err().to_string();
+    assert!(said.contains("256 MiB without a line break"), "{said}");
+}
+
+#[tokio::test]
+async fn a_process_whose_clients_hang_serves_until_its_successor_is_ready() {
+    let place = tempfile::tempdir().unwrap();
+    let file = |name| place.path().join(name);
+    let programs = programs_of(PROGRAM, place.path());
     programs.start().await.unwrap();
     let first = Arc::clone(&held(&programs.running)[0]);
     let request = Request {
