@@ -29,7 +29,7 @@ use super::tls::Tls;
 use crate::consent::Consent;
 use crate::hosts::attached::Attached;
 use crate::hosts::footprint::nonce;
-use crate::hosts::image::{ImageError, Images};
+use crate::hosts::image::{ImageError, Images, Python};
 use crate::hosts::inventory::SERVICE_NAME;
 use crate::hosts::{Db, DbError, Node};
 use crate::systems::client::{AnyConnect, Clientele, Route};
@@ -216,6 +216,11 @@ impl SystemFile {
         if !drivers.is_empty() {
             let layer = images.of_clients().provide(&drivers, progress)?;
             self.client.environment = drivers.environment(&layer);
+            if !drivers.wheels.is_empty()
+                && let Some(directory) = Python::OfClients.behind_shim()
+            {
+                self.client.add_path("PATH", &directory);
+            }
             let libraries = format!("usr/lib/{}-linux-gnu", std::env::consts::ARCH);
             let of_debian = DEBIAN.into_iter().chain([("LD_LIBRARY_PATH", &*libraries)]);
             for (variable, place) in of_debian.filter(|_| !drivers.packages.is_empty()) {

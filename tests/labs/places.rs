@@ -114,10 +114,13 @@ fn nodes_and_clients_each_get_the_wheel_of_their_own_python() {
     run(
         0,
         &format!(
-            r#"system "image.wheels = ['lmdb==1.6.2']" "client.drivers.wheels = ['lmdb==1.6.2']" \
+            r#"system "image.wheels = ['lmdb==3.1.0']" "client.drivers.wheels = ['lmdb==3.1.0']" \
             "steps.prepare = {{ here = true, run = 'python3 -c \"import lmdb.cpython\"' }}"
         echo 'import lmdb.cpython' | cat - "$STORE/store.py" >store.py
-        PATH={bin}:$PATH ./schism run t.toml
+        # Like the shim of a version manager, it chooses by the current directory.
+        mkdir far; echo '#!/bin/sh
+        [ $PWD = /tmp/far ] && exec {bin}/python3 "$@" || exec /usr/bin/python3 "$@"' >far/python3
+        (chmod +x far/python3; cd far; PATH=/tmp/far:$PATH ../schism run ../t.toml)
         ./schism run t.toml"#
         ),
     );

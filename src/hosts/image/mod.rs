@@ -34,7 +34,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use walkdir::WalkDir;
 
-use self::python::Python;
+pub(crate) use self::python::Python;
 use crate::settings;
 
 /// What a layer is made of.

@@ -1,12 +1,12 @@
 //! The Python that will import a layer's wheels. A compiled wheel fits only one version.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use crate::hosts::lab::tools;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Python {
+pub(crate) enum Python {
     OfNodes,
     /// The first on the path.
     OfClients,
@@ -18,6 +18,15 @@ impl Python {
             Self::OfNodes => tools::python(),
             Self::OfClients => tools::on_path("python3").next().or_else(tools::python),
         }
+    }
+
+    /// The directory of the real interpreter, if the program is the shim of a version manager. A
+    /// shim chooses the version by the current directory, and clients start in another one.
+    pub(crate) fn behind_shim(self) -> Option<PathBuf> {
+        let program = self.program()?;
+        let real = tools::printed(&program, &["-c", "import sys; print(sys.executable)"])?;
+        let directory = Path::new(real.trim_end()).parent()?;
+        (program.parent() != Some(directory)).then(|| directory.to_owned())
     }
 
     /// Such as `cpython-311`; empty without a Python.
