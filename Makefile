@@ -3,6 +3,8 @@
 
 # Where the tools of the tests are installed.
 export SCHISM_TOOLS ?= $(HOME)/.cache/schism-tools
+# It has a Go only if that of the machine is too old.
+export PATH := $(SCHISM_TOOLS)/go-nocgo/bin:$(PATH)
 RELEASE = scripts/setup && cargo build --release --workspace
 
 help: ## List these targets

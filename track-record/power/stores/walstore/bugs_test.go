@@ -137,7 +137,6 @@ var schedules = map[string]schedule{
 
 func TestEachBugShowsAndTheCorrectStorePasses(t *testing.T) {
 	for name := range needsLeaderless {
-		name := name
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if !schedules[name](newCluster(t, name, needsLeaderless[name])) {

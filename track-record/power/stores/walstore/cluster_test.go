@@ -144,7 +144,7 @@ func (c *cluster) try(id int, method, key, value string) result {
 
 // insist repeats a request until it has an answer.
 func (c *cluster) insist(id int, method, key, value string) result {
-	for attempt := 0; attempt < 20; attempt++ {
+	for range 20 {
 		if res := c.try(id, method, key, value); res != refused && res != unknown {
 			return res
 		}
@@ -158,7 +158,7 @@ func (c *cluster) read(id int, key string) result  { return c.insist(id, "GET", 
 
 // compact writes at A until it and its peer have taken a snapshot.
 func (c *cluster) compact() {
-	for i := 0; i < compactEvery+keptEntries; i++ {
+	for range compactEvery + keptEntries {
 		c.write(A, "filler", "0")
 	}
 }
@@ -167,7 +167,7 @@ func (c *cluster) compact() {
 func (c *cluster) harmB(call string, nth int, f fault, value string) {
 	d := c.node(B).disk
 	d.trap(call, nth, f)
-	for i := 0; i < 2*compactEvery; i++ {
+	for range 2 * compactEvery {
 		c.try(A, "PUT", "filler", value)
 		if armed, _ := d.state(); !armed {
 			c.try(A, "PUT", "filler", value)

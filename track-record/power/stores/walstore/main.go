@@ -51,7 +51,7 @@ func main() {
 	leaderless := flag.Bool("leaderless", false, "use quorums instead of Raft")
 	flag.Parse()
 	log.SetFlags(log.Ltime | log.Lmicroseconds)
-	for _, one := range strings.Split(bug, ",") {
+	for one := range strings.SplitSeq(bug, ",") {
 		if mode, known := needsLeaderless[one]; one != "" && (!known || mode != *leaderless) {
 			log.Fatalf("this mode has no bug %q; build with one from bugs.go", one)
 		}

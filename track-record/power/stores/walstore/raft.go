@@ -38,7 +38,7 @@ type raft struct {
 }
 
 func startRaft(e env) *raft {
-	r := &raft{env: e, store: &storage{env: e}, ballot: ballot{Vote: nobody}, log: []entry{{}}, cells: table{}, leader: nobody}
+	r := &raft{env: e, store: &storage{env: e}, Vote: nobody, log: []entry{{}}, cells: table{}, leader: nobody}
 	r.changed = sync.NewCond(&r.mu)
 	r.store.restore(r.replay, r.checkpoint)
 	r.heard = time.Now()
@@ -149,11 +149,4 @@ func (r *raft) await(deadline time.Time, condition func() bool) bool {
 		r.changed.Wait()
 	}
 	return true
-}
-
-func min(a, b int) int {
-	if a < b {
-		return a
-	}
-	return b
 }

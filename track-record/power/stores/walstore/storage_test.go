@@ -13,7 +13,7 @@ import (
 func live(t *testing.T, d *fakeDisk, seen *sync.Map) {
 	go func() {
 		r := startReplica(env{size: 1, disk: d, exit: d.exit})
-		for i := 0; i < 4; i++ {
+		for i := range 4 {
 			key := strconv.Itoa(i)
 			if !r.handle(message{Kind: msgGet, Key: key}).Cell.Live {
 				if _, was := seen.Load(key); was {

@@ -1,5 +1,7 @@
 package main
 
+import "maps"
+
 // cell is what a key holds. The zero cell is an absent key.
 // Only the leaderless mode uses versions, and keeps deleted keys as tombstones.
 type cell struct {
@@ -23,9 +25,7 @@ func (c cell) read() result {
 type table map[string]cell
 
 func (t table) putAll(other table) {
-	for key, c := range other {
-		t[key] = c
-	}
+	maps.Copy(t, other)
 }
 
 // apply is Raft's state machine.
