@@ -114,7 +114,7 @@ pub(crate) fn of_environment() -> &'static [(String, String)] {
                 || literals::is_setting(&name, &value);
             let is_setting = name == "PWD" || ["", "0", "1", "true", "false"].contains(&&*value);
             let secret = match is_named {
-                true => Some(&*value).filter(|_| !is_setting),
+                true => (!is_setting).then_some(&*value),
                 false => may_have_secret(&value)
                     .then(|| inline(&value).next())
                     .flatten(),

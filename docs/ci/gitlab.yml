@@ -9,7 +9,7 @@
 .schism:
   stage: test
   timeout: 90m
-  image: rust:1-bookworm
+  image: rust:1.100-bookworm
   variables:
     SCHISM_SOURCE: "" # the git URL of schism; not needed if your image has it
     SCHISM_REVISION: HEAD # a branch, tag or commit

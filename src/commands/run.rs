@@ -379,7 +379,7 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             name: &name,
             command,
             checklist,
-            heal: Some(heal).filter(|_| !own_hosts.is_empty()),
+            heal: (!own_hosts.is_empty()).then_some(heal),
             tally: args.tally,
             reuses_cluster: args.reuse_cluster,
             // The runs on one cluster may build on each other, and a comparison measures latencies.

@@ -363,9 +363,7 @@ impl<W: World> Turn<'_, W> {
             self.observe_at = now + nanos(every);
             self.order(Invocation::new(F::new(STATUS), None, Value::Nil))?;
         }
-        Ok(Asked::Wait(
-            Some(self.observe_at).filter(|_| self.order.is_none()),
-        ))
+        Ok(Asked::Wait(self.order.is_none().then_some(self.observe_at)))
     }
 
     fn order(&mut self, order: Invocation) -> Result<(), InterpretError> {

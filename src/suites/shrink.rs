@@ -169,7 +169,7 @@ fn fewer_keys(plan: &Scenario, place: usize) -> Option<Scenario> {
 
 fn shorter(plan: &Scenario, place: usize) -> Option<Scenario> {
     // If the load ends after its faults, its time is only a bound.
-    let time = Some(plan.load.time).filter(|_| !plan.ends_after_faults())?;
+    let time = (!plan.ends_after_faults()).then_some(plan.load.time)?;
     let shares = [time / 4, time / 2, time - time / 4, time - time / 10];
     let shorter = rounded(*shares.get(place)?);
     let shorter = (shorter >= SHORTEST && shorter < time).then_some(shorter)?;

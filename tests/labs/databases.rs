@@ -1,11 +1,6 @@
 //! Databases under test. A problem of a host is reported in one sentence and is never a verdict. For each
 //! system with an image, the quickest finding must come out.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};

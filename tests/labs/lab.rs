@@ -1,11 +1,6 @@
 //! The embedded lab, through the built command: what its hosts are, and that nothing is left of
 //! it however it ends.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead, BufReader, Read};

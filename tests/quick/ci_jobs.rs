@@ -1,10 +1,5 @@
 //! Whole jobs of the CI templates, with their defaults. Each has a new home and project; only the cache is shared.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};

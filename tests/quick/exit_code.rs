@@ -1,10 +1,5 @@
 //! One decision: commands, JUnit, summaries and pages agree, and only evidence makes a pass.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;

@@ -1,11 +1,6 @@
 //! What releases stored and accepted still works. Each directory here has the files of a release,
 //! its commands with their exit codes, and its flags.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,10 +1,5 @@
 //! The rules of the verdict and their wording, on the runs that lab tests have stored.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::fs;
 
 use crate::support::place::Place;

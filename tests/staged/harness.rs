@@ -67,7 +67,6 @@ pub(crate) fn enter(spec: &LabSpec) -> Lab {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "it is output of a test")]
 pub(crate) fn say(text: &str) {
     println!("{text}");
 }

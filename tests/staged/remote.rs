@@ -2,11 +2,6 @@
 //!
 //! This test has no harness: the program must enter the lab before it starts a thread.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "all of this is test, which clippy cannot see without the usual harness"
-)]
-
 use std::fs;
 use std::future::Future;
 use std::os::unix::fs::PermissionsExt;

@@ -18,7 +18,6 @@ impl Place {
 }
 
 impl Drop for Place {
-    #[expect(clippy::print_stderr, reason = "it is output of a test")]
     fn drop(&mut self) {
         match std::thread::panicking() {
             true => eprintln!("The test's files and runs are kept in {}", self.0.display()),

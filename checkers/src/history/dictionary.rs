@@ -257,7 +257,7 @@ impl Dictionary {
             Interned::Str(text) => Value::str(text),
             Interned::List(items) => Value::List(items.iter().map(|&id| self.value(id)).collect()),
             Interned::Map(parts) => {
-                let pairs = parts.chunks_exact(2);
+                let pairs = parts.as_chunks::<2>().0.iter();
                 Value::map(pairs.map(|pair| (self.name(pair[0]), self.value(pair[1]))))
             }
             Interned::Steps(steps) => {

@@ -179,7 +179,7 @@ impl Sets {
         };
         let mut accounts = Vec::with_capacity(parts.len() / 2);
         let (mut sum, mut negative) = (0, None);
-        for part in parts.chunks_exact(2) {
+        for part in parts.as_chunks::<2>().0 {
             match calls.values.get(part[1]) {
                 Interned::Nil => continue,
                 Interned::Int(balance) => {

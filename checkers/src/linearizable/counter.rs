@@ -109,7 +109,7 @@ impl Exact for Counters {
         }
         let f = calls.f[place];
         let (role, number) = if f == self.add || f == self.increment || f == self.decrement {
-            let by = Some(calls.argument[place]).filter(|_| calls.second[place] == NO_VALUE);
+            let by = (calls.second[place] == NO_VALUE).then_some(calls.argument[place]);
             let by = by.and_then(|by| calls.int(by));
             let by = by.ok_or("its argument is not a number")?;
             if f == self.decrement {

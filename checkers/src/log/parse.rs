@@ -185,7 +185,7 @@ impl<'c> Door<'c> {
             if let Interned::Map(parts) = calls.values.get(argument)
                 && second == NO_VALUE
             {
-                for pair in parts.chunks_exact(2) {
+                for pair in parts.as_chunks::<2>().0 {
                     let log = self.log(pair[0]);
                     let Interned::Int(offset) = calls.values.get(pair[1]) else {
                         return Err("its starting offset is not a number".to_owned());
@@ -256,7 +256,7 @@ impl<'c> Door<'c> {
         let calls = self.calls;
         match calls.values.get(answer) {
             Interned::Map(parts) => {
-                for pair in parts.chunks_exact(2) {
+                for pair in parts.as_chunks::<2>().0 {
                     self.batch(pair[0], pair[1], take)?;
                 }
             }

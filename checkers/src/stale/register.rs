@@ -382,7 +382,7 @@ impl Counts {
             let mut node = place as usize + 1;
             while node <= most {
                 self.tree[node] += 1;
-                node += node & node.wrapping_neg();
+                node += node.isolate_lowest_one();
             }
         }
         self.added = places.len();

@@ -275,7 +275,7 @@ impl<'t> Reader<'t> {
                     let pair = [pair.0, pair.1].map(|at| self.writes.get(at as usize));
                     pair.map(|write| write.map(|write| write.txn)) == [Some(from), Some(to)]
                 });
-                Some((older?.value, newer?.value)).filter(|_| is_known)
+                is_known.then_some((older?.value, newer?.value))
             }
             kind::WW => {
                 let first = of(from).map(|write| write.place).min()?;

@@ -283,7 +283,7 @@ impl Judged {
         let snapshots = Level::SNAPSHOTS.into_iter();
         let snapshots = snapshots.filter(|_| inferred.loose.is_empty());
         // Without ranges repeatable read is serializability.
-        let apart = Some(Level::RepeatableRead).filter(|_| table.has_misses());
+        let apart = table.has_misses().then_some(Level::RepeatableRead);
         for level in Level::SERIAL.into_iter().chain(apart).chain(snapshots) {
             let is_timeless = level.needs_time() && !table.calls.has_order();
             let is_open = |asked: &&Level| {

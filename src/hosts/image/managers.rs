@@ -14,7 +14,7 @@ use crate::hosts::lab::tools::{find_tool, on_path, printed};
 /// From this minor version on, Go fetches the toolchain that a module asks for.
 const GO_MINOR: u32 = 21;
 /// The conda project's library for Python, and a program that installs micromamba with it.
-const RATTLER: &str = "py-rattler==0.30.0";
+const RATTLER: &str = "py-rattler==0.30.2";
 const INSTALL: &str = "
 import asyncio, os, pathlib, sys, rattler
 async def main(prefix: str, cache: pathlib.Path) -> None:

@@ -134,7 +134,7 @@ fn cause(error: &RemoteError) -> String {
 impl Operator {
     pub(super) fn new(shared: Arc<Shared>, directory: Arc<Directory>, nodes: &[Node]) -> Self {
         let of_roles = shared.roles.iter().flat_map(|role| {
-            let own = Some(&role.port).filter(|_| role.name != shared.options.data_role());
+            let own = (role.name != shared.options.data_role()).then_some(&role.port);
             role.other_ports.iter().chain(own)
         });
         let ports = shared

@@ -281,7 +281,7 @@ impl Operator {
             round += 1;
         }
         held(&self.watches).push(tokio::spawn(async move {
-            for round in round.. {
+            for round in round..usize::MAX {
                 while placer.lacks(SPARE).is_none() {
                     tokio::time::sleep(EVERY / 20).await;
                 }

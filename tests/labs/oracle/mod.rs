@@ -1,11 +1,6 @@
 //! The oracle of the harness: whole runs on hosts against `store.py`, whose ledger says what really
 //! happened. `SCHISM_ORACLE_SEEDS=1..200` chooses the seeds.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 mod case;
 mod deployed;
 mod standard;

@@ -1,10 +1,5 @@
 //! `schism check` accounts for every event of the files that people have.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 mod conditions;
 mod damage;
 mod flags;

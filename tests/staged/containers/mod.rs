@@ -1,11 +1,6 @@
 //! Compose projects and pods on a real Docker engine. The tests are those of the Python files; without an engine they
 //! are ignored, but for the one that tries their helpers in a lab.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::process::Command;
 
 use schism::commands::image::ImagesArgs;

@@ -1,11 +1,6 @@
 //! Drills against real servers with TLS and passwords, which a script starts in a lab before schism comes.
 //! `SCHISM_DRILLS` names the scripts; `make test-systems` runs all.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::process::Command;
 
 use schism::commands::image::{ImagesArgs, equip_clients};

@@ -1,11 +1,6 @@
 //! The main job on a real cluster: Redis with Sentinel, attached through sshd and sudo, with its leader
 //! partitioned. `SCHISM_SEED` chooses the seed.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "helpers of tests may panic as tests may"
-)]
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;

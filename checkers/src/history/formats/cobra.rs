@@ -121,9 +121,9 @@ impl<'b> Log<'b> {
             }
         };
         let mut numbers = [0; 4];
-        let mut chunks = rest.chunks_exact(8);
+        let mut chunks = rest.as_chunks::<8>().0.iter();
         for number in &mut numbers[..count] {
-            let chunk = chunks.next().and_then(|chunk| chunk.try_into().ok());
+            let chunk = chunks.next().copied();
             let whole = "the file ends within a record; copy it again when its client has ended";
             *number = i64::from_be_bytes(chunk.ok_or_else(|| self.wrong(whole))?);
             self.at += 8;

@@ -179,7 +179,7 @@ def get(key):
 def put(key, value):
     with db.begin(write=True) as write: write.put(key, value)"
         );
-        wheel_loses_only_without_syncs("lmdb==1.6.2", &source);
+        wheel_loses_only_without_syncs("lmdb==3.1.0", &source);
     }
 }
 
