@@ -180,6 +180,7 @@ pub(crate) async fn run<T: Observable>(
         recorder,
         display,
         stop,
+        interpreter: Interpreter::new(plan.load.clients, &Seeds::new(plan.seed)),
         stopped: None,
         faults: None,
         unchecked: None,
@@ -228,6 +229,7 @@ struct Phases<'a, T> {
     recorder: &'a mut Recorder,
     display: &'a mut Display,
     stop: &'a AtomicBool,
+    interpreter: Interpreter,
     stopped: Option<String>,
     /// From the start of the load until they are healed.
     faults: Option<Scheduler>,
@@ -251,15 +253,14 @@ impl<T: Observable> Phases<'_, T> {
         self.display.phase("set up");
         self.testbed.directory().large_kb.set(load.large_kb);
         self.testbed.set_up().await?;
-        let mut interpreter = Interpreter::new(load.clients, &Seeds::new(self.plan.seed));
-        let baseline = Box::pin(self.baseline(&mut interpreter)).await?;
+        let baseline = Box::pin(self.baseline()).await?;
         let mut ledger = self
             .plan
             .system
             .described()
             .map(|_| snapshots::Writes::default());
         self.note_awaited(|| "the new cluster to serve".to_owned());
-        let (mut workload, aftermath) = self.load(&mut interpreter, &mut ledger).await?;
+        let (mut workload, aftermath) = self.load(&mut ledger).await?;
         self.note_awaited(|| "the load and its faults to end".to_owned());
 
         self.begin("heal");
@@ -275,7 +276,7 @@ impl<T: Observable> Phases<'_, T> {
             workload: &mut *workload,
             aftermath,
         };
-        let (observed, equal) = Box::pin(self.audit(&mut interpreter, audit)).await?;
+        let (observed, equal) = Box::pin(self.audit(audit)).await?;
         self.note_evidence(&observed);
         self.begin(if self.is_stopped() { INTERRUPTED } else { DONE });
         let states = equal.states.into_iter();
@@ -288,7 +289,6 @@ impl<T: Observable> Phases<'_, T> {
     /// Runs the load with its faults. Returns the workload, which can go on.
     async fn load(
         &mut self,
-        interpreter: &mut Interpreter,
         ledger: &mut Option<snapshots::Writes>,
     ) -> Result<(Box<dyn Generator>, Aftermath), RunError> {
         let (load, directory) = (&self.plan.load, self.testbed.directory());
@@ -325,7 +325,7 @@ impl<T: Observable> Phases<'_, T> {
             operations.limit.min(end.saturating_sub(origin))
         });
         let clock = self.clock();
-        let overtime = Arc::clone(&interpreter.overtime);
+        let overtime = Arc::clone(&self.interpreter.overtime);
         let mut controller = Controller::new(self.plan, overtime, move || clock.slowness());
         let operations = RoundCheck::new(self.plan, &directory.steering.round_end, operations);
         let noted = Noted {
@@ -338,15 +338,10 @@ impl<T: Observable> Phases<'_, T> {
             },
         };
         let loaded = self
-            .interpret(
-                interpreter,
-                &mut time_limit(limit, noted),
-                load.timeout,
-                observe,
-            )
+            .interpret(&mut time_limit(limit, noted), load.timeout, observe)
             .await?;
         directory.abandon_percent.set(0);
-        interpreter.overtime.set(0);
+        self.interpreter.overtime.set(0);
         self.throttled = controller.changes;
         self.starved = controller.was_starved;
         let late = Duration::from_nanos(loaded.late);
@@ -443,9 +438,7 @@ impl<T: Observable> Phases<'_, T> {
 
     async fn interpret(
         &mut self,
-        interpreter: &mut Interpreter,
         load: &mut dyn Generator,
-
         timeout: Duration,
         observe: Option<Duration>,
     ) -> Result<Progress, RunError> {
@@ -458,7 +451,8 @@ impl<T: Observable> Phases<'_, T> {
             progress: &mut |progress, ops| self.display.update(progress, ops),
         };
         let world = self.testbed.world();
-        let done = interpreter
+        let done = self
+            .interpreter
             .run_with(world, self.recorder, script, self.faults.as_mut())
             .await?;
         self.display.carry(&done);
@@ -468,12 +462,11 @@ impl<T: Observable> Phases<'_, T> {
     /// Runs operations without faults; returns their events instead of recording them.
     async fn unrecorded(
         &mut self,
-        interpreter: &mut Interpreter,
         load: &mut dyn Generator,
         timeout: Duration,
     ) -> Result<Vec<Op>, RunError> {
         let history = std::mem::replace(self.recorder, Recorder::new(None));
-        let done = self.interpret(interpreter, load, timeout, None).await;
+        let done = self.interpret(load, timeout, None).await;
         let (events, _) = std::mem::replace(self.recorder, history).finish();
         done.map(|_| events.ops())
     }

@@ -7,14 +7,12 @@ use super::{Audit, Observable, Phases, RunError};
 use crate::hosts::procedures::Act;
 use crate::nemesis::effects::Outage;
 use crate::nemesis::fault::Fault;
-use crate::run::interpreter::Interpreter;
 use crate::trial::evidence::{FailingAction, Settling};
 
 impl<T: Observable> Phases<'_, T> {
     /// The first action that keeps failing. Actions can be slow, so they run only after restarts and procedures.
     pub(super) async fn failing_action(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &mut Audit<'_>,
         roles: &Settling,
     ) -> Result<Option<FailingAction>, RunError> {
@@ -52,7 +50,7 @@ impl<T: Observable> Phases<'_, T> {
                 self.pause(PAUSE).await;
                 // A compaction may refuse if nothing has changed.
                 let now = self.now();
-                self.try_writes(interpreter, audit.workload, (now, Duration::ZERO), roles)
+                self.try_writes(audit.workload, (now, Duration::ZERO), roles)
                     .await?;
             }
         }

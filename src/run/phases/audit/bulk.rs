@@ -7,22 +7,17 @@ use workloads::generator::Invocation;
 
 use super::reads::calls;
 use super::{Observable, Phases, RunError};
-use crate::run::interpreter::Interpreter;
 
 const KEYS: usize = 20;
 
 impl<T: Observable> Phases<'_, T> {
     /// The events of the reads that succeeded in this way.
-    pub(super) async fn read_in_bulk(
-        &mut self,
-        interpreter: &mut Interpreter,
-        reads: &[Invocation],
-    ) -> Result<Vec<Op>, RunError> {
+    pub(super) async fn read_in_bulk(&mut self, reads: &[Invocation]) -> Result<Vec<Op>, RunError> {
         if !self.testbed.reads_many() || self.reads_gently || !self.plan.load.has_registers() {
             return Ok(Vec::new());
         }
-        let events = self.ask(interpreter, joined(reads)).await?;
-        Ok(split(&events, || interpreter.reserve_process()))
+        let events = self.ask(joined(reads)).await?;
+        Ok(split(&events, || self.interpreter.reserve_process()))
     }
 }
 

@@ -12,7 +12,7 @@ use super::probes::Probe;
 use super::{Observable, Phases, RunError};
 use crate::nemesis::rounds::{Aftermath, Ingredient, Round, Rounds, Source};
 use crate::nemesis::witness::Crash;
-use crate::run::interpreter::{Interpreter, Recorder};
+use crate::run::interpreter::Recorder;
 use crate::trial::Scenario;
 
 /// The number of writes a second during the round.
@@ -45,11 +45,7 @@ fn with_only_handover(plan: &Scenario) -> Scenario {
 
 impl<T: Observable> Phases<'_, T> {
     /// The round stays out of the history, which is that of the cluster from which the backup came. Its writes have a key of their own.
-    pub(super) async fn hand_over(
-        &mut self,
-        interpreter: &mut Interpreter,
-        probe: &Probe,
-    ) -> Result<Handover, RunError> {
+    pub(super) async fn hand_over(&mut self, probe: &Probe) -> Result<Handover, RunError> {
         let (plan, origin) = (with_only_handover(self.plan), self.elapsed());
         self.testbed.watch_anew().await;
         let known_crashes = self.testbed.seen().await.crashes.len();
@@ -61,12 +57,7 @@ impl<T: Observable> Phases<'_, T> {
         });
         let history = std::mem::replace(self.recorder, Recorder::new(None));
         let played = self
-            .interpret(
-                interpreter,
-                &mut rate(RATE, writes),
-                plan.load.timeout,
-                None,
-            )
+            .interpret(&mut rate(RATE, writes), plan.load.timeout, None)
             .await;
         let healed = self.heal().await;
         *self.recorder = history;

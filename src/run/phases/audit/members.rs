@@ -6,7 +6,7 @@ use super::rest::Goal;
 use super::{Aftermath, Audit, Observable, Phases, RunError};
 use crate::hosts::Equal;
 use crate::hosts::health::{Condition, Health, Member};
-use crate::run::interpreter::{Interpreter, nanos};
+use crate::run::interpreter::nanos;
 use crate::wait::Wait;
 
 /// The shortest and the longest time between two looks.
@@ -60,7 +60,6 @@ impl<T: Observable> Phases<'_, T> {
 
     pub(super) async fn await_members(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &Audit<'_>,
         goal: &Goal<'_>,
     ) -> Result<Members, RunError> {
@@ -81,7 +80,7 @@ impl<T: Observable> Phases<'_, T> {
         } else {
             self.testbed.rejoin().await?;
             members.wait = self.wait(timeout);
-            self.await_health(interpreter, audit, goal, &mut members, Health::is_well)
+            self.await_health(audit, goal, &mut members, Health::is_well)
                 .await?;
             if let Some((steps, nodes)) = self.testbed.steps() {
                 let done = steps.prepare_final_reads(nodes).await;
@@ -93,7 +92,7 @@ impl<T: Observable> Phases<'_, T> {
             if members.health.is_well() && !members.equal.reached {
                 members.wait.renew();
                 let is_equal = |health: &Health| Equal::from(health).reached;
-                self.await_health(interpreter, audit, goal, &mut members, is_equal)
+                self.await_health(audit, goal, &mut members, is_equal)
                     .await?;
             }
         }
@@ -105,7 +104,6 @@ impl<T: Observable> Phases<'_, T> {
 
     async fn await_health(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &Audit<'_>,
         goal: &Goal<'_>,
         members: &mut Members,
@@ -127,7 +125,7 @@ impl<T: Observable> Phases<'_, T> {
             let is_over = self.is_over(&mut members.wait);
             if is_over || !has_read && members.wait.quiet() >= self.timeout(audit) / 4 {
                 has_read = true;
-                self.read_round(interpreter, goal.reads.clone(), &mut members.wait)
+                self.read_round(goal.reads.clone(), &mut members.wait)
                     .await?;
             }
             if is_over && self.is_over(&mut members.wait) {

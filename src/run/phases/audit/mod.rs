@@ -29,7 +29,6 @@ use self::rest::{Goal, Rest};
 use self::service::Service;
 use super::{Observable, Phases, RunError};
 use crate::hosts::Equal;
-use crate::run::interpreter::Interpreter;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
 use crate::trial::evidence::{Observed, Settling, Writes, snapshots};
@@ -99,17 +98,14 @@ impl Scenario {
 }
 
 impl<T: Observable> Phases<'_, T> {
-    pub(super) async fn baseline(
-        &mut self,
-        interpreter: &mut Interpreter,
-    ) -> Result<Baseline, RunError> {
+    pub(super) async fn baseline(&mut self) -> Result<Baseline, RunError> {
         let mut baseline = Baseline {
             roles: self.first_roles().await,
             ..Baseline::default()
         };
-        self.await_first_write(interpreter, &baseline.roles).await?;
+        self.await_first_write(&baseline.roles).await?;
         if self.plan.audits_members() {
-            baseline.services = self.first_services(interpreter).await?;
+            baseline.services = self.first_services().await?;
             baseline.had_equal_states = self.has_equal_states().await;
         }
         Ok(baseline)
@@ -118,7 +114,6 @@ impl<T: Observable> Phases<'_, T> {
     /// Audits the cluster of the load, and then one for each of its backups.
     pub(super) async fn audit(
         &mut self,
-        interpreter: &mut Interpreter,
         mut audit: Audit<'_>,
     ) -> Result<(Observed, Equal), RunError> {
         self.begin("recover");
@@ -133,21 +128,19 @@ impl<T: Observable> Phases<'_, T> {
             // Equal states after faults that ended on writes leave no deposed leader to wait for.
             is_hurried: plan.policy().is_of_set && audit.baseline.had_equal_states,
         };
-        let members = self.await_members(interpreter, &audit, &goal).await?;
+        let members = self.await_members(&audit, &goal).await?;
         self.note_awaited(|| members.awaited());
         self.begin("final");
         // All keys have their shards by now.
         goal.reads = self.final_reads(ledger);
-        let mut rest = self.await_rest(interpreter, &audit, &goal, members).await?;
+        let mut rest = self.await_rest(&audit, &goal, members).await?;
         self.note_awaited(|| rest.awaited());
-        self.record_final_reads(interpreter, rest.events.clone());
-        let is_drained = self
-            .drain(interpreter, self.next_timeout(&audit, &rest))
-            .await?;
+        self.record_final_reads(rest.events.clone());
+        let is_drained = self.drain(self.next_timeout(&audit, &rest)).await?;
         self.note_awaited(|| "the queues to be emptied".to_owned());
-        self.record_node_states(interpreter).await?;
+        self.record_node_states().await?;
         let writes = self
-            .await_service(interpreter, &mut audit, &rest, (healed_at, is_drained))
+            .await_service(&mut audit, &rest, (healed_at, is_drained))
             .await?;
         self.note_awaited(|| "each node to serve new writes".to_owned());
         if let Some(inspector) = self.testbed.directory().notebook.inspector() {
@@ -173,7 +166,7 @@ impl<T: Observable> Phases<'_, T> {
         let mut observed = self.observe(observed).await;
         let results = (observed.seen.at_points.as_mut()).and_then(|all| all.operations.as_mut());
         if let Some(results) = results.filter(|all| !all.backups.is_empty()) {
-            Box::pin(self.restore_all(interpreter, &mut audit, &rest, results)).await?;
+            Box::pin(self.restore_all(&mut audit, &rest, results)).await?;
         }
         Ok((observed, rest.equal))
     }
@@ -181,7 +174,6 @@ impl<T: Observable> Phases<'_, T> {
     /// Steps 3 and 4.
     async fn await_service(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &mut Audit<'_>,
         rest: &Rest,
         (healed_at, is_drained): (Nanos, bool),
@@ -190,12 +182,7 @@ impl<T: Observable> Phases<'_, T> {
         // The drains have waited for the cluster to take a request.
         let for_writes = timeout * u32::from(is_drained);
         let mut writes = self
-            .try_writes(
-                interpreter,
-                audit.workload,
-                (healed_at, for_writes),
-                &rest.settling,
-            )
+            .try_writes(audit.workload, (healed_at, for_writes), &rest.settling)
             .await?;
         if rest.expiry == Some(Expiry::OutOfTime) {
             writes.misdirected.clone_from(&rest.settling.awaited);
@@ -203,15 +190,11 @@ impl<T: Observable> Phases<'_, T> {
             && audit.aftermath == Aftermath::Open
             && self.plan.audits_members()
         {
-            writes.lapses = self
-                .lapses(interpreter, &audit.baseline.services, rest, timeout)
-                .await?;
+            writes.lapses = self.lapses(&audit.baseline.services, rest, timeout).await?;
             if !writes.lapses.is_empty() {
                 writes.after_ms = (self.now() - healed_at) / 1_000_000;
             } else if rest.expiry.is_none() {
-                writes.action = self
-                    .failing_action(interpreter, audit, &rest.settling)
-                    .await?;
+                writes.action = self.failing_action(audit, &rest.settling).await?;
             }
         }
         Ok(writes)
@@ -237,10 +220,10 @@ impl<T: Observable> Phases<'_, T> {
         }
     }
 
-    async fn record_node_states(&mut self, interpreter: &mut Interpreter) -> Result<(), RunError> {
+    async fn record_node_states(&mut self) -> Result<(), RunError> {
         let wanted = self.plan.wanted_node_states();
         if !wanted.is_empty() {
-            let process = interpreter.reserve_process();
+            let process = self.interpreter.reserve_process();
             for state in self.testbed.node_states().await? {
                 if wanted.contains(&state.f) {
                     let now = self.now();

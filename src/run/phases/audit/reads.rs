@@ -10,7 +10,6 @@ use workloads::generator::{self, Invocation};
 use super::rest::PAUSE;
 use super::silence::UntilSilent;
 use super::{Observable, Phases, RunError};
-use crate::run::interpreter::Interpreter;
 use crate::systems::description::FinalReads;
 use crate::systems::shards::first_key;
 use crate::trial::evidence::replicas::sorted;
@@ -52,7 +51,6 @@ impl<T: Observable> Phases<'_, T> {
     /// Reads everything once; also returns whether all of it succeeded. No load runs, so each new result is progress.
     pub(super) async fn read_round(
         &mut self,
-        interpreter: &mut Interpreter,
         mut reads: Vec<Invocation>,
         wait: &mut Wait,
     ) -> Result<(Vec<Op>, bool), RunError> {
@@ -63,7 +61,7 @@ impl<T: Observable> Phases<'_, T> {
         );
         // A poll may return only a batch, so only an empty one shows where a log ends.
         loop {
-            let new = self.read_all(interpreter, reads.clone()).await?;
+            let new = self.read_all(reads.clone()).await?;
             let failed =
                 BTreeSet::from_iter(unanswered(&reads, &new).into_iter().map(|read| read.node));
             for (start, end) in calls(&new).filter(|(_, end)| is_described && end.kind == Kind::Ok)
@@ -82,13 +80,9 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     /// Runs operations that are in no history.
-    pub(super) async fn ask(
-        &mut self,
-        interpreter: &mut Interpreter,
-        operations: Vec<Invocation>,
-    ) -> Result<Vec<Op>, RunError> {
+    pub(super) async fn ask(&mut self, operations: Vec<Invocation>) -> Result<Vec<Op>, RunError> {
         let timeout = self.clock().stretch(TIMEOUT.max(self.plan.load.timeout));
-        self.unrecorded(interpreter, &mut UntilSilent::new(operations), timeout)
+        self.unrecorded(&mut UntilSilent::new(operations), timeout)
             .await
     }
 
@@ -133,10 +127,9 @@ impl<T: Observable> Phases<'_, T> {
     /// Reads that fail are repeated on new connections, as long as that helps.
     pub(in crate::run::phases) async fn read_all(
         &mut self,
-        interpreter: &mut Interpreter,
         mut reads: Vec<Invocation>,
     ) -> Result<Vec<Op>, RunError> {
-        let mut events = self.read_in_bulk(interpreter, &reads).await?;
+        let mut events = self.read_in_bulk(&reads).await?;
         reads = unanswered(&reads, &events);
         let mut batches = match self.reads_gently {
             true => few_at_a_time(&reads),
@@ -150,7 +143,7 @@ impl<T: Observable> Phases<'_, T> {
                 if silent.contains(&node) {
                     continue;
                 }
-                let ends = self.ask(interpreter, batch).await?;
+                let ends = self.ask(batch).await?;
                 silent.extend(ends.iter().all(|op| op.kind != Kind::Ok).then_some(node));
                 new.extend(ends);
             }
@@ -165,13 +158,13 @@ impl<T: Observable> Phases<'_, T> {
                 None => vec![failed.clone()],
             };
             reads = failed;
-            interpreter.reconnect();
+            self.interpreter.reconnect();
         }
         Ok(events)
     }
 
     /// A final read that is the same request as an ordinary read is recorded as both. One that bypasses the clients' proxy is not.
-    pub(super) fn record_final_reads(&mut self, interpreter: &mut Interpreter, events: Vec<Op>) {
+    pub(super) fn record_final_reads(&mut self, events: Vec<Op>) {
         let has_proxy = self
             .plan
             .system
@@ -199,7 +192,8 @@ impl<T: Observable> Phases<'_, T> {
             let ordinary = ordinary(read.f.as_str());
             if let Some(f) = ordinary.filter(|f| must_agree && !self.testbed.reads_locally(f)) {
                 let twin = twins.entry(process);
-                let twin = *twin.or_insert_with(|| Process::Client(interpreter.reserve_process()));
+                let twin =
+                    *twin.or_insert_with(|| Process::Client(self.interpreter.reserve_process()));
                 let read = Invocation {
                     f: F::new(f),
                     ..read.clone()
@@ -211,11 +205,7 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     /// A drain changes its queue, so every attempt is recorded. Returns whether all succeeded.
-    pub(super) async fn drain(
-        &mut self,
-        interpreter: &mut Interpreter,
-        timeout: Duration,
-    ) -> Result<bool, RunError> {
+    pub(super) async fn drain(&mut self, timeout: Duration) -> Result<bool, RunError> {
         let (mut drains, mut wait) = (
             finals::final_ops(self.recorder.finals().keys(), &[]),
             self.wait(timeout),
@@ -230,14 +220,13 @@ impl<T: Observable> Phases<'_, T> {
                 break;
             }
             if attempt > 0 {
-                interpreter.reconnect();
+                self.interpreter.reconnect();
                 self.pause(PAUSE / 10).await;
             }
             let mut operations = generator::list(drains.clone());
             // It may take the elements one by one, and those of a drain that times out are unknown.
             let timeout = self.clock().stretch(wait.left().max(TIMEOUT));
-            self.interpret(interpreter, &mut operations, timeout, None)
-                .await?;
+            self.interpret(&mut operations, timeout, None).await?;
         }
         Ok(drains.is_empty())
     }

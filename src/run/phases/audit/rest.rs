@@ -11,7 +11,6 @@ use super::reads::attribute;
 use super::{Aftermath, Audit, Observable, Phases, RunError};
 use crate::hosts::Equal;
 use crate::hosts::health::Member;
-use crate::run::interpreter::Interpreter;
 use crate::systems::notebook::ms;
 use crate::trial::evidence::replicas::Replicas;
 use crate::trial::evidence::{Divergence, Pending, Settling};
@@ -55,7 +54,6 @@ impl Rest {
 impl<T: Observable> Phases<'_, T> {
     pub(super) async fn await_rest(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &Audit<'_>,
         goal: &Goal<'_>,
         mut members: Members,
@@ -66,7 +64,7 @@ impl<T: Observable> Phases<'_, T> {
         loop {
             let began = self.now();
             let mut rest = self
-                .round(interpreter, &audit.baseline.roles, goal, &mut members)
+                .round(&audit.baseline.roles, goal, &mut members)
                 .await?;
             let now = self.now();
             let same = last.filter(|(_, last)| {
@@ -106,16 +104,15 @@ impl<T: Observable> Phases<'_, T> {
 
     async fn round(
         &mut self,
-        interpreter: &mut Interpreter,
         before: &Settling,
         goal: &Goal<'_>,
         members: &mut Members,
     ) -> Result<Rest, RunError> {
         if self.plan.is_attached() {
             // An old connection may lead to where a proxy or a name no longer does.
-            interpreter.reconnect();
+            self.interpreter.reconnect();
         }
-        let retired = self.retired(interpreter, &goal.reads).await?;
+        let retired = self.retired(&goal.reads).await?;
         let mut reads = goal.reads.clone();
         if self.plan.system.is(|system| system.client.forwards)
             && let roles = self.roles(before).await
@@ -135,9 +132,7 @@ impl<T: Observable> Phases<'_, T> {
                 .iter()
                 .all(|name| Some(&**name) != read.node.as_deref())
         });
-        let (mut events, is_read) = self
-            .read_round(interpreter, reads, &mut members.wait)
-            .await?;
+        let (mut events, is_read) = self.read_round(reads, &mut members.wait).await?;
         let redirecting = attribute(&mut events);
         let mut replicas = Replicas::default();
         events.iter().for_each(|op| replicas.take(op));

@@ -7,7 +7,6 @@ use super::rest::{Goal, Rest};
 use super::{Audit, Observable, Phases, RunError};
 use crate::nemesis::rounds::{Backup, Breach, Condition, Flaw, Results};
 use crate::report::words::many;
-use crate::run::interpreter::Interpreter;
 use crate::trial::evidence::snapshots::{Held, Write, Writes};
 
 const MS: Nanos = 1_000_000;
@@ -79,7 +78,6 @@ impl<T: Observable> Phases<'_, T> {
     /// `source` has the final reads of the cluster that the backups are of.
     pub(super) async fn restore_all(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &mut Audit<'_>,
         source: &Rest,
         results: &mut Results,
@@ -113,14 +111,11 @@ impl<T: Observable> Phases<'_, T> {
         for (at, backup) in results.backups.iter().copied().enumerate().skip(skipped) {
             let (time, under) = (backup.began_ms * MS, backup.under.words());
             let result = async {
-                self.restore(interpreter, audit, (at, backup), &source)
-                    .await?;
+                self.restore(audit, (at, backup), &source).await?;
                 if elects && !has_led {
-                    has_led = self
-                        .change_leader(interpreter, audit, time, &source)
-                        .await?;
+                    has_led = self.change_leader(audit, time, &source).await?;
                 }
-                self.overwrite(interpreter, audit, time).await
+                self.overwrite(audit, time).await
             };
             let result = result.await;
             results.comparisons += usize::from(matches!(result, Ok(()) | Err(Failure::Flawed(..))));
@@ -164,7 +159,6 @@ impl<T: Observable> Phases<'_, T> {
 
     async fn restore(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &mut Audit<'_>,
         (at, backup): (usize, Backup),
         source: &Held,
@@ -175,9 +169,9 @@ impl<T: Observable> Phases<'_, T> {
                 .await
                 .map_err(|error| Failure::Untested(format!("failed to {error}")))?;
         }
-        interpreter.reconnect();
+        self.interpreter.reconnect();
         let (ledger, time) = (audit.ledger, backup.began_ms * MS);
-        let rest = self.audit_copy(interpreter, audit, time, source).await?;
+        let rest = self.audit_copy(audit, time, source).await?;
         let has_later = ledger
             .acknowledged_before(Nanos::MAX)
             .any(|write| write.began > backup.ended_ms * MS);
@@ -190,7 +184,6 @@ impl<T: Observable> Phases<'_, T> {
     /// Lets a follower of the restored cluster lead, and audits that cluster again. Returns whether the follower did lead.
     async fn change_leader(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &mut Audit<'_>,
         time: Nanos,
         source: &Held,
@@ -200,13 +193,13 @@ impl<T: Observable> Phases<'_, T> {
         let Some(probe) = Probe::of(&self.plan.load).filter(|_| !self.plan.may_differ()) else {
             return Ok(false);
         };
-        let handover = Box::pin(self.hand_over(interpreter, &probe)).await?;
+        let handover = Box::pin(self.hand_over(&probe)).await?;
         let because = match handover.crash {
             Some(crash) => {
                 let conclusion = format!("was restored, but {} then crashed.", crash.node);
                 vec![crash.how, conclusion]
             }
-            None => match self.audit_copy(interpreter, audit, time, source).await {
+            None => match self.audit_copy(audit, time, source).await {
                 Err(Failure::Flawed(_, because)) => because,
                 other => return other.map(|_| handover.has_led),
             },
@@ -218,16 +211,13 @@ impl<T: Observable> Phases<'_, T> {
     /// Checks that a restored cluster has the data of the backup that began at `time`, and that each node serves.
     async fn audit_copy(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &mut Audit<'_>,
         time: Nanos,
         source: &Held,
     ) -> Result<Rest, Failure> {
         let (ledger, restored_at) = (audit.ledger, self.now());
         let rest = self
-            .await_copy(interpreter, audit, ledger, |held| {
-                flaw(ledger, time, held, source)
-            })
+            .await_copy(audit, ledger, |held| flaw(ledger, time, held, source))
             .await?;
         let broken = |what: String| {
             flawed(
@@ -237,7 +227,7 @@ impl<T: Observable> Phases<'_, T> {
             )
         };
         let served = self
-            .await_service(interpreter, audit, &rest, (restored_at, true))
+            .await_service(audit, &rest, (restored_at, true))
             .await?;
         if let Some((node, what)) = served.lapses.first_key_value() {
             return Err(broken(format!("{node} {what}")));
@@ -268,12 +258,7 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     /// A restored cluster may reuse its old revisions, so that new writes lose against restored ones.
-    async fn overwrite(
-        &mut self,
-        interpreter: &mut Interpreter,
-        audit: &Audit<'_>,
-        time: Nanos,
-    ) -> Result<(), Failure> {
+    async fn overwrite(&mut self, audit: &Audit<'_>, time: Nanos) -> Result<(), Failure> {
         let (Some(probe), mut new) = (Probe::of(&self.plan.load), Writes::default()) else {
             return Ok(());
         };
@@ -284,7 +269,7 @@ impl<T: Observable> Phases<'_, T> {
         let writes = keys
             .zip(NEW_VALUES..)
             .map(|(key, value)| probe.write(key, Value::Int(value)));
-        self.ask(interpreter, writes.collect())
+        self.ask(writes.collect())
             .await?
             .iter()
             .for_each(|op| new.take(op));
@@ -300,15 +285,12 @@ impl<T: Observable> Phases<'_, T> {
                 conclusion,
             ))
         };
-        self.await_copy(interpreter, audit, &new, lost)
-            .await
-            .map(drop)
+        self.await_copy(audit, &new, lost).await.map(drop)
     }
 
     /// Steps 1 and 2 of the audit. Each replica must be without a flaw, unless replicas may differ.
     async fn await_copy(
         &mut self,
-        interpreter: &mut Interpreter,
         audit: &Audit<'_>,
         writes: &Writes,
         flaw: impl Fn(&Held) -> Option<Failure>,
@@ -324,8 +306,8 @@ impl<T: Observable> Phases<'_, T> {
             is_complete: &|events| first_flaw(events).is_none(),
             is_hurried: true,
         };
-        let members = self.await_members(interpreter, audit, &goal).await?;
-        let mut rest = self.await_rest(interpreter, audit, &goal, members).await?;
+        let members = self.await_members(audit, &goal).await?;
+        let mut rest = self.await_rest(audit, &goal, members).await?;
         let end = &mut rest.settling;
         if self.is_stopped() || end.pending.is_some() {
             return Err(Failure::Untested(

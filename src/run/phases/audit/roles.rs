@@ -8,7 +8,6 @@ use workloads::generator::Invocation;
 
 use super::rest::PAUSE;
 use super::{Observable, Phases, RunError};
-use crate::run::interpreter::Interpreter;
 use crate::systems::clients::ANY_NODE;
 use crate::systems::description::FinalReads;
 use crate::trial::evidence::Settling;
@@ -56,11 +55,7 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     /// The nodes that are not read, because only the leader counts. None of a shard in which no node leads.
-    pub(super) async fn retired(
-        &mut self,
-        interpreter: &mut Interpreter,
-        reads: &[Invocation],
-    ) -> Result<Vec<String>, RunError> {
+    pub(super) async fn retired(&mut self, reads: &[Invocation]) -> Result<Vec<String>, RunError> {
         let is_of_leader = self.plan.system.is(|system| {
             system.client.final_reads == Some(FinalReads::Leader) && !system.client.forwards
         });
@@ -74,7 +69,7 @@ impl<T: Observable> Phases<'_, T> {
             // The leader is the node that serves reads.
             let mut first = reads.to_vec();
             first.dedup_by(|one, other| one.node == other.node);
-            let ends = self.read_all(interpreter, first).await?;
+            let ends = self.read_all(first).await?;
             let served = ends.iter().filter(|op| op.kind == Kind::Ok);
             leaders.extend(served.filter_map(|op| Some(op.node.as_ref()?.to_string())));
         }

@@ -15,7 +15,7 @@ use super::rest::Rest;
 use super::writes::FIRST_WRITE;
 use super::{Observable, Phases, RunError};
 use crate::nemesis::effects::Kind as Fault;
-use crate::run::interpreter::{Interpreter, nanos};
+use crate::run::interpreter::nanos;
 use crate::systems::error::ErrorKind;
 use crate::systems::shards::pinned;
 use crate::trial::evidence::replicas::{Refusal, is_refusal};
@@ -157,10 +157,7 @@ impl<T: Observable> Phases<'_, T> {
     }
 
     /// A node that is slow to start gets the time for recovery. If it never serves, its recovery cannot be checked.
-    pub(super) async fn first_services(
-        &mut self,
-        interpreter: &mut Interpreter,
-    ) -> Result<Vec<Service>, RunError> {
+    pub(super) async fn first_services(&mut self) -> Result<Vec<Service>, RunError> {
         let is_of_role: fn(&str) -> bool = |error| ErrorKind::parse(error).blames_request();
         let (load, mut services) = (&self.plan.load, Vec::new());
         for (service, is_declared) in self.candidates() {
@@ -168,10 +165,7 @@ impl<T: Observable> Phases<'_, T> {
                 true => (load.recovery().max(FIRST_WRITE), is_of_role),
                 false => (load.timeout * 3, is_refusal as _),
             };
-            let Some(open) = self
-                .try_service(interpreter, &service, timeout, is_final)
-                .await?
-            else {
+            let Some(open) = self.try_service(&service, timeout, is_final).await? else {
                 self.unchecked = Some("no write succeeded".to_owned());
                 break;
             };
@@ -195,7 +189,6 @@ impl<T: Observable> Phases<'_, T> {
 
     pub(super) async fn lapses(
         &mut self,
-        interpreter: &mut Interpreter,
         services: &[Service],
         rest: &Rest,
         timeout: Duration,
@@ -207,9 +200,7 @@ impl<T: Observable> Phases<'_, T> {
             {
                 continue;
             }
-            let open = self
-                .try_service(interpreter, service, timeout, |_| false)
-                .await?;
+            let open = self.try_service(service, timeout, |_| false).await?;
             if let Some(open) = open.filter(|all| !all.is_empty()) {
                 return Ok(service.lapses(open));
             }
@@ -227,7 +218,7 @@ impl<T: Observable> Phases<'_, T> {
             };
             if services.iter().any(demands)
                 && !lapses.contains_key(&**refusal.node)
-                && let Some(error) = self.lasting_error(interpreter, &refusal, timeout).await?
+                && let Some(error) = self.lasting_error(&refusal, timeout).await?
             {
                 let Refusal { key, served_by, .. } = refusal;
                 lapses.insert(
@@ -242,7 +233,6 @@ impl<T: Observable> Phases<'_, T> {
     /// Repeats the read alone, and with more time than its peer had, so that no overload explains the error.
     async fn lasting_error(
         &mut self,
-        interpreter: &mut Interpreter,
         refusal: &Refusal<'_>,
         timeout: Duration,
     ) -> Result<Option<String>, RunError> {
@@ -255,12 +245,12 @@ impl<T: Observable> Phases<'_, T> {
         };
         let mut wait = self.wait(timeout);
         loop {
-            interpreter.reconnect();
+            self.interpreter.reconnect();
             let (mut asked, patient) = (
                 generator::list(vec![read.clone()]),
                 self.clock().stretch(TIMEOUT * 3),
             );
-            let ends = self.unrecorded(interpreter, &mut asked, patient).await?;
+            let ends = self.unrecorded(&mut asked, patient).await?;
             let error = ends.into_iter().find_map(|op| op.error);
             if error.is_none() || self.is_over(&mut wait) {
                 return Ok(error.filter(|_| !self.is_stopped()));
@@ -272,7 +262,6 @@ impl<T: Observable> Phases<'_, T> {
     /// The nodes that stall, or whose errors are final. None if the run was interrupted, or no write was there to be shown.
     async fn try_service(
         &mut self,
-        interpreter: &mut Interpreter,
         service: &Service,
         timeout: Duration,
         is_final: fn(&str) -> bool,
@@ -284,7 +273,7 @@ impl<T: Observable> Phases<'_, T> {
         let mut written: Vec<((Value, Value), Invocation)> = Vec::new();
         loop {
             let mut fresh = || {
-                let (key, value) = service.part(interpreter.reserve_process());
+                let (key, value) = service.part(self.interpreter.reserve_process());
                 (service.probe().write(&key, value.clone()), (key, value))
             };
             let at = |node: &Option<Arc<str>>, op: &Invocation| Invocation {
@@ -296,7 +285,7 @@ impl<T: Observable> Phases<'_, T> {
                 Task::Serves(read) => Vec::from_iter(open.keys().map(|node| at(node, read))),
                 Task::Replicates(_) | Task::Keeps(_) | Task::Overwrites => {
                     let (write, part) = fresh();
-                    let events = self.ask(interpreter, vec![write]).await?;
+                    let events = self.ask(vec![write]).await?;
                     let done = events.iter().find(|op| op.kind == Kind::Ok);
                     written.extend(
                         done.and_then(|done| service.read(&part.0, done))
@@ -313,7 +302,7 @@ impl<T: Observable> Phases<'_, T> {
                 }
             };
             let is_tried = !asked.is_empty();
-            for (start, end) in calls(&self.ask(interpreter, asked).await?) {
+            for (start, end) in calls(&self.ask(asked).await?) {
                 let held = Held::of([end]);
                 if end.kind == Kind::Ok
                     && (written.is_empty() || written.iter().any(|(part, _)| held.has(part)))
@@ -335,7 +324,7 @@ impl<T: Observable> Phases<'_, T> {
             self.pause(nanos(pause)).await;
             pause = (pause * 2).min(PAUSE.1);
             if pause > PAUSE.1 / 2 {
-                interpreter.reconnect();
+                self.interpreter.reconnect();
             }
         }
     }

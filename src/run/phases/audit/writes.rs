@@ -8,7 +8,6 @@ use checkers::history::{F, Kind, Nanos, Op, Value};
 use workloads::generator::{Context, Generator, Invocation, Next, from_fn, list, rate, time_limit};
 
 use super::{Observable, Phases, RunError};
-use crate::run::interpreter::Interpreter;
 use crate::systems::error::ErrorKind;
 use crate::systems::shards::pinned;
 use crate::trial::evidence::load::most_frequent;
@@ -25,14 +24,10 @@ const PLAIN: [(&str, &str); 3] = [("write", "r0"), ("add", "s0"), ("acquire", "l
 
 impl<T: Observable> Phases<'_, T> {
     /// A new cluster may listen long before it can write.
-    pub(super) async fn await_first_write(
-        &mut self,
-        interpreter: &mut Interpreter,
-        roles: &Settling,
-    ) -> Result<(), RunError> {
+    pub(super) async fn await_first_write(&mut self, roles: &Settling) -> Result<(), RunError> {
         if self.plan.audits_members() {
             let now = self.now();
-            self.try_writes(interpreter, &mut list([]), (now, FIRST_WRITE), roles)
+            self.try_writes(&mut list([]), (now, FIRST_WRITE), roles)
                 .await?;
         }
         Ok(())
@@ -41,7 +36,6 @@ impl<T: Observable> Phases<'_, T> {
     /// Tries writes until one succeeds on each shard, or for `limit`.
     pub(super) async fn try_writes(
         &mut self,
-        interpreter: &mut Interpreter,
         workload: &mut dyn Generator,
         (healed_at, limit): (Nanos, Duration),
         settling: &Settling,
@@ -50,7 +44,7 @@ impl<T: Observable> Phases<'_, T> {
         for shard in 0..settling.shards.len().max(1) {
             let shard = (!settling.shards.is_empty()).then_some(shard);
             writes = self
-                .try_writes_on(shard, interpreter, workload, (healed_at, limit), settling)
+                .try_writes_on(shard, workload, (healed_at, limit), settling)
                 .await?;
             if !writes.succeeded {
                 if let Some((error, shard)) = writes.error.as_mut().zip(shard) {
@@ -65,7 +59,6 @@ impl<T: Observable> Phases<'_, T> {
     async fn try_writes_on(
         &mut self,
         shard: Option<usize>,
-        interpreter: &mut Interpreter,
         workload: &mut dyn Generator,
         (healed_at, limit): (Nanos, Duration),
         settling: &Settling,
@@ -96,7 +89,7 @@ impl<T: Observable> Phases<'_, T> {
             };
             let mut paced = time_limit(time.max(GRACE), rate(per_s, operations));
             let new = self
-                .unrecorded(interpreter, &mut paced, self.clock().stretch(timeout))
+                .unrecorded(&mut paced, self.clock().stretch(timeout))
                 .await?;
             let is_done = new.is_empty() || new.iter().any(is_taken);
             ends.extend(new);
