@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::history::{Columns, Kind, Nanos, Op, Process, Value};
-use workloads::generator::{Context, Generator, Next, time_limit};
+use workloads::generator::{Context, Generator, Next, list, time_limit};
 
 use self::audit::{Aftermath, Audit};
 use self::controller::Controller;
@@ -183,33 +183,25 @@ pub(crate) async fn run<T: Observable>(
         interpreter: Interpreter::new(plan.load.clients, &Seeds::new(plan.seed)),
         stopped: None,
         faults: None,
-        unchecked: None,
-        unserved: None,
-        interruption: None,
+        observed: Observed::default(),
         reads_gently: false,
-        throttled: Vec::new(),
-        starved: false,
     };
     let result = phases.run().await;
     if result.is_err() {
         // A crash may be the cause.
-        let observed = phases.observe(Observed::default()).await;
+        let observed = phases.observe().await;
         phases.note_evidence(&observed);
         // The first error is the one that is reported.
         drop(phases.heal().await);
     }
     let stopped = phases.stopped;
-    let (recovery, error) = result.map_or_else(
-        |error| (Recovery::default(), Some(error)),
-        |recovery| (recovery, None),
-    );
-    let trouble = error.map(|error| error.to_string());
+    let trouble = result.as_ref().err().map(ToString::to_string);
     if let Some(trouble) = &trouble {
         recorder.note_failure(testbed.world().now(), trouble);
     }
     Recorded {
         history: Columns::default(),
-        recovery,
+        recovery: result.unwrap_or_default(),
         trouble,
         stopped,
     }
@@ -233,18 +225,10 @@ struct Phases<'a, T> {
     stopped: Option<String>,
     /// From the start of the load until they are healed.
     faults: Option<Scheduler>,
-    /// See [`Observed::unchecked`].
-    unchecked: Option<String>,
-    /// See [`Observed::unserved`].
-    unserved: Option<String>,
-    /// See [`Observed::interruption`].
-    interruption: Option<String>,
+    /// The evidence so far. [`Self::observe`] completes it.
+    observed: Observed,
     /// Whether final reads go a few at a time, since a node broke off a round of them.
     reads_gently: bool,
-    /// See [`Observed::throttled`].
-    throttled: Vec<(u64, u32)>,
-    /// See [`Observed::starved`].
-    starved: bool,
 }
 
 impl<T: Observable> Phases<'_, T> {
@@ -342,8 +326,8 @@ impl<T: Observable> Phases<'_, T> {
             .await?;
         directory.abandon_percent.set(0);
         self.interpreter.overtime.set(0);
-        self.throttled = controller.changes;
-        self.starved = controller.was_starved;
+        self.observed.throttled = controller.changes;
+        self.observed.starved = controller.was_starved;
         let late = Duration::from_nanos(loaded.late);
         if late > LATE {
             let ms = i64::try_from(late.as_millis()).unwrap_or(i64::MAX);
@@ -444,7 +428,7 @@ impl<T: Observable> Phases<'_, T> {
     ) -> Result<Progress, RunError> {
         let script = Script {
             load,
-            schedule: &mut NoFaults,
+            schedule: &mut list([]),
             timeout,
             observe,
             stop: self.stop,
@@ -471,13 +455,11 @@ impl<T: Observable> Phases<'_, T> {
         done.map(|_| events.ops())
     }
 
-    async fn observe(&mut self, mut observed: Observed) -> Observed {
+    async fn observe(&mut self) -> Observed {
+        let mut observed = std::mem::take(&mut self.observed);
+        // A restore may still fail, and the evidence is then taken again.
+        self.observed.starved = observed.starved;
         observed.seen = self.testbed.seen().await;
-        observed.unchecked = self.unchecked.take();
-        observed.unserved = self.unserved.take();
-        observed.interruption = self.interruption.take();
-        observed.throttled = std::mem::take(&mut self.throttled);
-        observed.starved = self.starved;
         if let Some(writes) = &mut observed.writes {
             // `no-crash` is about those.
             writes.lapses.retain(|node, _| {
@@ -547,7 +529,7 @@ impl<T: Observable> Phases<'_, T> {
 
     /// Notes the step that has just ended, if it is the first that an interruption has cut short.
     fn note_awaited(&mut self, awaited: impl FnOnce() -> String) {
-        if self.is_stopped() && self.interruption.is_none() {
+        if self.is_stopped() && self.observed.interruption.is_none() {
             let is_late = self
                 .testbed
                 .deadline()
@@ -557,7 +539,8 @@ impl<T: Observable> Phases<'_, T> {
             } else {
                 "the run was interrupted"
             };
-            self.interruption = Some(format!("{cause} while schism waited for {}", awaited()));
+            self.observed.interruption =
+                Some(format!("{cause} while schism waited for {}", awaited()));
         }
     }
 
@@ -589,17 +572,6 @@ impl<G: Generator> Generator for Noted<'_, G> {
         self.ledger.take_if(|writes| writes.len() > self.most);
         self.operations.update(ctx, op);
     }
-}
-
-/// A schedule without faults.
-struct NoFaults;
-
-impl Generator for NoFaults {
-    fn next(&mut self, _: &mut Context<'_>) -> Next {
-        Next::Done
-    }
-
-    fn update(&mut self, _: &Context<'_>, _: &Op) {}
 }
 
 /// Judges what a run left: `calls` is its history, or why that cannot be used.

@@ -158,12 +158,9 @@ impl<T: Observable> Phases<'_, T> {
         {
             self.testbed.diagnose().await;
         }
-        let observed = Observed {
-            settling: Some(std::mem::take(&mut rest.settling)),
-            writes: Some(writes),
-            ..Observed::default()
-        };
-        let mut observed = self.observe(observed).await;
+        self.observed.settling = Some(std::mem::take(&mut rest.settling));
+        self.observed.writes = Some(writes);
+        let mut observed = self.observe().await;
         let results = (observed.seen.at_points.as_mut()).and_then(|all| all.operations.as_mut());
         if let Some(results) = results.filter(|all| !all.backups.is_empty()) {
             Box::pin(self.restore_all(&mut audit, &rest, results)).await?;

@@ -166,7 +166,7 @@ impl<T: Observable> Phases<'_, T> {
                 false => (load.timeout * 3, is_refusal as _),
             };
             let Some(open) = self.try_service(&service, timeout, is_final).await? else {
-                self.unchecked = Some("no write succeeded".to_owned());
+                self.observed.unchecked = Some("no write succeeded".to_owned());
                 break;
             };
             let depends_on_role = open
@@ -176,10 +176,10 @@ impl<T: Observable> Phases<'_, T> {
                 None => services.push(service),
                 Some(_) if !is_declared => {}
                 Some((node, what)) if depends_on_role => {
-                    self.unchecked = Some(format!("{node} {what}"))
+                    self.observed.unchecked = Some(format!("{node} {what}"))
                 }
                 Some((node, what)) => {
-                    self.unserved = Some(format!("{node} {what}"));
+                    self.observed.unserved = Some(format!("{node} {what}"));
                     break;
                 }
             }
