@@ -55,7 +55,7 @@ use crate::report::terminal::{self, Summary};
 use crate::report::verdict::RunVerdict;
 use crate::report::{dot, html, table::Charset, timeline};
 use crate::run::interpreter::Recorder;
-use crate::run::phases::{Observable, READY_LIMIT, Recorded, RunError, Testbed};
+use crate::run::phases::{READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::run::real_time::RealTime;
 use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
@@ -352,14 +352,11 @@ struct HostTestbed {
 
 impl Testbed for HostTestbed {
     type World = RealTime<'static, Roles<OnHosts>>;
+    type Backend = OnHosts;
+    const SHARES_CORES: bool = true;
 
     fn world(&mut self) -> &mut Self::World {
         &mut self.world
-    }
-
-    fn names(&self) -> Vec<Arc<str>> {
-        let nodes = self.cluster.nodes.iter();
-        nodes.map(|node| Arc::clone(&node.name)).collect()
     }
 
     /// First undoes and removes everything that an earlier run left.
@@ -473,11 +470,6 @@ impl Testbed for HostTestbed {
         let Cluster { nodes, db } = &*self.cluster;
         db.node_states(nodes).await
     }
-}
-
-impl Observable for HostTestbed {
-    type Backend = OnHosts;
-    const SHARES_CORES: bool = true;
 
     fn deadline(&self) -> Option<Duration> {
         Some(self.deadline?.saturating_duration_since(self.world.begun))

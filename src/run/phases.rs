@@ -58,35 +58,33 @@ const MOST_NOTED: usize = 500_000;
 const LATE: Duration = Duration::from_millis(20);
 
 /// The nodes of a run: hosts or the simulated cluster.
-pub trait Testbed {
+pub(crate) trait Testbed {
     /// Where operations and faults happen.
     type World: World;
+    type Backend: Backend + Clone + 'static;
 
     /// Where operations and faults happen.
     fn world(&mut self) -> &mut Self::World;
 
     /// The names of the nodes.
-    fn names(&self) -> Vec<Arc<str>>;
+    fn names(&self) -> Vec<Arc<str>> {
+        self.backend().names().to_vec()
+    }
 
     /// Starts the nodes and waits until the cluster has formed.
-    fn set_up(&mut self) -> impl Future<Output = Result<(), RunError>>;
+    async fn set_up(&mut self) -> Result<(), RunError>;
 
     /// Whether the nodes have roles that can be asked for.
     fn has_roles(&self) -> bool;
 
     /// Undoes all faults.
-    fn heal(&mut self) -> impl Future<Output = Result<Value, NemesisError>>;
+    async fn heal(&mut self) -> Result<Value, NemesisError>;
 
     /// Waits until the nodes have the same state, at most for `limit`.
-    fn await_equal(&mut self, limit: Duration) -> impl Future<Output = Result<Equal, DbError>>;
+    async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError>;
 
     /// What the nodes keep that checkers read.
-    fn node_states(&mut self) -> impl Future<Output = Result<Vec<NodeState>, DbError>>;
-}
-
-/// A testbed that gathers evidence.
-pub(crate) trait Observable: Testbed {
-    type Backend: Backend + Clone + 'static;
+    async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError>;
 
     /// What its clients know of the nodes.
     fn directory(&self) -> Arc<Directory>;
@@ -98,7 +96,9 @@ pub(crate) trait Observable: Testbed {
     async fn statuses(&mut self) -> Option<Value>;
 
     /// See [`Connect::reads_locally`](crate::systems::client::Connect::reads_locally).
-    fn reads_locally(&self, f: &str) -> bool;
+    fn reads_locally(&self, _f: &str) -> bool {
+        true
+    }
 
     /// Whether its client can read many registers in one final read.
     fn reads_many(&self) -> bool {
@@ -167,7 +167,7 @@ pub struct Recorded {
 }
 
 /// Runs a trial. Faults are undone after any error; the history is in `recorder`.
-pub(crate) async fn run<T: Observable>(
+pub(crate) async fn run<T: Testbed>(
     plan: &Scenario,
     testbed: &mut T,
     recorder: &mut Recorder,
@@ -231,7 +231,7 @@ struct Phases<'a, T> {
     reads_gently: bool,
 }
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     async fn run(&mut self) -> Result<Recovery, RunError> {
         let load = &self.plan.load;
         self.display.phase("set up");

@@ -36,7 +36,7 @@ use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::witness::{Crash, Seen};
 use crate::report::verdict::RunVerdict;
 use crate::run::interpreter::{Event, InterpretError, Recorder, Seeds, World, nanos};
-use crate::run::phases::{self, Observable, READY_LIMIT, Recorded, RunError, Testbed};
+use crate::run::phases::{self, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::systems::reference::{Directory, Ended, NETWORK, Simulated};
 use crate::trial::Scenario;
@@ -76,7 +76,7 @@ pub(crate) fn record(plan: &Scenario, recorder: Recorder) -> Recorded {
 
 fn record_on(
     plan: &Scenario,
-    testbed: &mut impl Observable,
+    testbed: &mut impl Testbed,
     mut recorder: Recorder,
     stop: &AtomicBool,
 ) -> Recorded {
@@ -211,13 +211,10 @@ impl VirtualTime {
 
 impl Testbed for VirtualTime {
     type World = Self;
+    type Backend = Rc<Nodes>;
 
     fn world(&mut self) -> &mut Self {
         self
-    }
-
-    fn names(&self) -> Vec<Arc<str>> {
-        self.nodes.names.clone()
     }
 
     async fn set_up(&mut self) -> Result<(), RunError> {
@@ -242,10 +239,6 @@ impl Testbed for VirtualTime {
     async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError> {
         Ok(self.nodes.cluster.borrow().node_states())
     }
-}
-
-impl Observable for VirtualTime {
-    type Backend = Rc<Nodes>;
 
     fn directory(&self) -> Arc<Directory> {
         Arc::clone(&self.nodes.cluster.borrow().directory)
@@ -257,10 +250,6 @@ impl Observable for VirtualTime {
 
     async fn statuses(&mut self) -> Option<Value> {
         self.nodes.cluster.borrow().observe()
-    }
-
-    fn reads_locally(&self, _: &str) -> bool {
-        true
     }
 
     async fn seen(&mut self) -> Seen {

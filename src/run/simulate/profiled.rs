@@ -20,7 +20,7 @@ use crate::hosts::{DbError, Equal, Node, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::witness::Seen;
 use crate::run::interpreter::{Event, InterpretError, World};
-use crate::run::phases::{Observable, RunError, Testbed};
+use crate::run::phases::{RunError, Testbed};
 use crate::run::runner::Deadline;
 use crate::systems::client::{Outcome, Reply};
 use crate::systems::routing::Directory;
@@ -203,13 +203,10 @@ impl World for Profiled {
 
 impl Testbed for Profiled {
     type World = Self;
+    type Backend = Rc<Cluster>;
 
     fn world(&mut self) -> &mut Self {
         self
-    }
-
-    fn names(&self) -> Vec<Arc<str>> {
-        self.inner.names()
     }
 
     async fn set_up(&mut self) -> Result<(), RunError> {
@@ -236,10 +233,6 @@ impl Testbed for Profiled {
     async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError> {
         Ok(Vec::new())
     }
-}
-
-impl Observable for Profiled {
-    type Backend = Rc<Cluster>;
 
     fn directory(&self) -> Arc<Directory> {
         self.inner.directory()
@@ -255,10 +248,6 @@ impl Observable for Profiled {
 
     async fn statuses(&mut self) -> Option<Value> {
         self.inner.statuses().await
-    }
-
-    fn reads_locally(&self, _: &str) -> bool {
-        true
     }
 
     fn steps(&self) -> Option<(&dyn Procedures, &[Node])> {

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::rest::PAUSE;
-use super::{Audit, Observable, Phases, RunError};
+use super::{Audit, Phases, RunError, Testbed};
 use crate::hosts::procedures::Act;
 use crate::nemesis::effects::Outage;
 use crate::nemesis::fault::Fault;
 use crate::trial::evidence::{FailingAction, Settling};
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// The first action that keeps failing. Actions can be slow, so they run only after restarts and procedures.
     pub(super) async fn failing_action(
         &mut self,

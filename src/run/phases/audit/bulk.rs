@@ -6,11 +6,11 @@ use checkers::history::{Kind, Op, Process, Value};
 use workloads::generator::Invocation;
 
 use super::reads::calls;
-use super::{Observable, Phases, RunError};
+use super::{Phases, RunError, Testbed};
 
 const KEYS: usize = 20;
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// The events of the reads that succeeded in this way.
     pub(super) async fn read_in_bulk(&mut self, reads: &[Invocation]) -> Result<Vec<Op>, RunError> {
         if !self.testbed.reads_many() || self.reads_gently || !self.plan.load.has_registers() {

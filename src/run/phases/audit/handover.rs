@@ -9,7 +9,7 @@ use checkers::history::Value;
 use workloads::generator::{from_fn, rate};
 
 use super::probes::Probe;
-use super::{Observable, Phases, RunError};
+use super::{Phases, RunError, Testbed};
 use crate::nemesis::rounds::{Aftermath, Ingredient, Round, Rounds, Source};
 use crate::nemesis::witness::Crash;
 use crate::run::interpreter::Recorder;
@@ -43,7 +43,7 @@ fn with_only_handover(plan: &Scenario) -> Scenario {
     plan
 }
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// The round stays out of the history, which is that of the cluster from which the backup came. Its writes have a key of their own.
     pub(super) async fn hand_over(&mut self, probe: &Probe) -> Result<Handover, RunError> {
         let (plan, origin) = (with_only_handover(self.plan), self.elapsed());

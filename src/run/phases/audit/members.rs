@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::rest::Goal;
-use super::{Aftermath, Audit, Observable, Phases, RunError};
+use super::{Aftermath, Audit, Phases, RunError, Testbed};
 use crate::hosts::Equal;
 use crate::hosts::health::{Condition, Health, Member};
 use crate::run::interpreter::nanos;
@@ -32,7 +32,7 @@ impl Members {
     }
 }
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// Before the load.
     pub(super) async fn has_equal_states(&mut self) -> bool {
         if self.plan.may_differ()

@@ -27,7 +27,7 @@ use workloads::generator::Generator;
 
 use self::rest::{Goal, Rest};
 use self::service::Service;
-use super::{Observable, Phases, RunError};
+use super::{Phases, RunError, Testbed};
 use crate::hosts::Equal;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
@@ -97,7 +97,7 @@ impl Scenario {
     }
 }
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     pub(super) async fn baseline(&mut self) -> Result<Baseline, RunError> {
         let mut baseline = Baseline {
             roles: self.first_roles().await,

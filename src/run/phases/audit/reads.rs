@@ -9,7 +9,7 @@ use workloads::generator::{self, Invocation};
 
 use super::rest::PAUSE;
 use super::silence::UntilSilent;
-use super::{Observable, Phases, RunError};
+use super::{Phases, RunError, Testbed};
 use crate::systems::description::FinalReads;
 use crate::systems::shards::first_key;
 use crate::trial::evidence::replicas::sorted;
@@ -23,7 +23,7 @@ const ATTEMPTS: usize = 8;
 /// How many reads an overloaded node gets at a time.
 const FEW: usize = 4;
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// All but the drains. Clients read the lists and the accounts, if something checks them in the end.
     pub(super) fn final_reads(&self, ledger: &Writes) -> Vec<Invocation> {
         let mut reads = finals::final_ops(self.recorder.finals().keys(), &self.finally_read());

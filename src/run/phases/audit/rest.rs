@@ -8,7 +8,7 @@ use workloads::generator::Invocation;
 
 use super::members::Members;
 use super::reads::attribute;
-use super::{Aftermath, Audit, Observable, Phases, RunError};
+use super::{Aftermath, Audit, Phases, RunError, Testbed};
 use crate::hosts::Equal;
 use crate::hosts::health::Member;
 use crate::systems::notebook::ms;
@@ -51,7 +51,7 @@ impl Rest {
     }
 }
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     pub(super) async fn await_rest(
         &mut self,
         audit: &Audit<'_>,

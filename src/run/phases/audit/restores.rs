@@ -4,7 +4,7 @@ use checkers::history::{Nanos, Op, Value};
 
 use super::probes::Probe;
 use super::rest::{Goal, Rest};
-use super::{Audit, Observable, Phases, RunError};
+use super::{Audit, Phases, RunError, Testbed};
 use crate::nemesis::rounds::{Backup, Breach, Condition, Flaw, Results};
 use crate::report::words::many;
 use crate::trial::evidence::snapshots::{Held, Write, Writes};
@@ -74,7 +74,7 @@ fn flaw(writes: &Writes, time: Nanos, held: &Held, source: &Held) -> Option<Fail
     })
 }
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// `source` has the final reads of the cluster that the backups are of.
     pub(super) async fn restore_all(
         &mut self,

@@ -7,7 +7,7 @@ use checkers::history::{Kind, Value};
 use workloads::generator::Invocation;
 
 use super::rest::PAUSE;
-use super::{Observable, Phases, RunError};
+use super::{Phases, RunError, Testbed};
 use crate::systems::clients::ANY_NODE;
 use crate::systems::description::FinalReads;
 use crate::trial::evidence::Settling;
@@ -15,7 +15,7 @@ use crate::trial::evidence::Settling;
 /// How long the nodes may take to say their roles for the first time.
 const FIRST_ROLES: Duration = Duration::from_secs(3);
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// The roles before the load, of a system that a file describes.
     pub(super) async fn first_roles(&mut self) -> Settling {
         if self.plan.system.described().is_none() {

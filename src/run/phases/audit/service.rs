@@ -13,7 +13,7 @@ use super::probes::{Probe, own_read};
 use super::reads::{TIMEOUT, calls};
 use super::rest::Rest;
 use super::writes::FIRST_WRITE;
-use super::{Observable, Phases, RunError};
+use super::{Phases, RunError, Testbed};
 use crate::nemesis::effects::Kind as Fault;
 use crate::run::interpreter::nanos;
 use crate::systems::error::ErrorKind;
@@ -101,7 +101,7 @@ impl Service {
     }
 }
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// What a healthy cluster may serve, each with whether its file says that it does.
     fn candidates(&self) -> Vec<(Service, bool)> {
         let (plan, layout, names) = (self.plan, self.layout(), self.testbed.names());

@@ -7,7 +7,7 @@ use checkers::calls::functions::Access;
 use checkers::history::{F, Kind, Nanos, Op, Value};
 use workloads::generator::{Context, Generator, Invocation, Next, from_fn, list, rate, time_limit};
 
-use super::{Observable, Phases, RunError};
+use super::{Phases, RunError, Testbed};
 use crate::systems::error::ErrorKind;
 use crate::systems::shards::pinned;
 use crate::trial::evidence::load::most_frequent;
@@ -22,7 +22,7 @@ const GRACE: Duration = Duration::from_secs(2);
 /// Writes that need no state, each with a key that no workload uses. Other workloads continue.
 const PLAIN: [(&str, &str); 3] = [("write", "r0"), ("add", "s0"), ("acquire", "l0")];
 
-impl<T: Observable> Phases<'_, T> {
+impl<T: Testbed> Phases<'_, T> {
     /// A new cluster may listen long before it can write.
     pub(super) async fn await_first_write(&mut self, roles: &Settling) -> Result<(), RunError> {
         if self.plan.audits_members() {
