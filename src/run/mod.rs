@@ -172,6 +172,7 @@ async fn record(
             let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.services()));
             let roles = Roles(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
             let mut testbed = HostTestbed {
+                plan,
                 directory: Arc::clone(&routes),
                 election: elections::Experiment::of(plan),
                 world: RealTime::new(clients.clone(), plan.load.clients, roles),
@@ -183,18 +184,7 @@ async fn record(
                 ready_at: None,
                 deadline: context.deadline,
                 is_in_place: false,
-                is_in_lab: plan.uses_lab(),
-                is_drill: plan.policy().measures_failover,
                 facts: BTreeMap::new(),
-                has_partitions: plan.has_fault(Kind::Partition),
-                has_disks: plan.needs_disks(),
-                keeps_tmp: plan.lab_disks,
-                has_hosts: !plan.has_only_endpoints() && !plan.in_docker(),
-                has_loss: plan.has_fault(Kind::Loss),
-                needs_agent: plan.needs_agent(),
-                watches_all_but: plan.watches_files().then(|| plan.files_without_data()),
-                is_untraced: plan.has_only_untraced_rounds(),
-                has_concurrent_faults: plan.has_concurrent_faults(),
             };
             routes.notebook.open(Opening {
                 at: testbed.world.begun,
@@ -318,7 +308,8 @@ impl Record {
 }
 
 /// The hosts of a run, their clients and their faults.
-struct HostTestbed {
+struct HostTestbed<'a> {
+    plan: &'a Scenario,
     world: RealTime<'static, Roles<OnHosts>>,
     cluster: Arc<Cluster>,
     clients: AnyConnect,
@@ -331,26 +322,11 @@ struct HostTestbed {
     deadline: Option<Instant>,
     /// Whether the hosts belong to this run. Until then they may be those of another one.
     is_in_place: bool,
-    /// A lab ends with schism.
-    is_in_lab: bool,
-    is_drill: bool,
     /// What the hosts run, by name.
     facts: BTreeMap<String, HostFacts>,
-    /// Whether the nodes are more than endpoints and containers.
-    has_hosts: bool,
-    has_partitions: bool,
-    has_loss: bool,
-    /// Whether hosts have disks, which can lose what was not synced.
-    has_disks: bool,
-    keeps_tmp: bool,
-    needs_agent: bool,
-    /// Set if file calls are traced: the files that are left out.
-    watches_all_but: Option<Vec<String>>,
-    is_untraced: bool,
-    has_concurrent_faults: bool,
 }
 
-impl Testbed for HostTestbed {
+impl Testbed for HostTestbed<'_> {
     type World = RealTime<'static, Roles<OnHosts>>;
     type Backend = OnHosts;
     const SHARES_CORES: bool = true;
@@ -364,38 +340,41 @@ impl Testbed for HostTestbed {
         let Cluster { nodes, db } = &*self.cluster;
         nodes.iter().for_each(|node| node.set_agent(None));
         db.begin().await?;
-        let is_new = self.tenure.is_new();
+        let (plan, is_new) = (self.plan, self.tenure.is_new());
+        let has_partitions = plan.has_fault(Kind::Partition);
         let logins = if is_new {
             self.run.occupy(nodes, &**db).await?
         } else {
             Vec::new()
         };
         self.is_in_place = true;
-        if is_new && !self.is_in_lab {
+        // A lab ends with schism.
+        if is_new && !plan.uses_lab() {
             self.run.leave_will(nodes, &**db).await?;
         }
-        if self.needs_agent {
+        if plan.needs_agent() {
             on_all(nodes, agent::install).await?;
         }
         if is_new && self.are_taken() {
             // Later episodes may have partitions.
             if let Some(gateway) = footprint::gateway(&logins)
-                .filter(|_| self.has_partitions || self.tenure == Tenure::First)
+                .filter(|_| has_partitions || self.tenure == Tenure::First)
             {
                 return Err(NemesisError::lockout(&nodes[gateway].name).into());
             }
             net::prove_open(&self.cluster).await?;
         }
-        if self.has_hosts {
+        if self.has_hosts() {
             self.facts = facts::of_all(nodes).await;
         }
-        if self.keeps_tmp {
+        if plan.lab_disks {
             let keep = Command::shell(disk::keep_tmp()).as_root();
             let kept = on_all(nodes, async |node| node.remote.run(&keep).await).await;
             kept.map_err(DbError::from)?;
         }
 
-        if let Some(ignored) = &self.watches_all_but {
+        if plan.watches_files() {
+            let ignored = plan.files_without_data();
             on_all(nodes, async |node| {
                 match !is_new && agent::files::is_watched(node).await? {
                     true => Ok(()),
@@ -404,28 +383,28 @@ impl Testbed for HostTestbed {
             })
             .await?;
         }
-        if is_new && self.is_untraced {
+        if is_new && plan.has_only_untraced_rounds() {
             on_all(nodes, agent::files::look_away).await?;
         }
         on_all(nodes, async |node| db.setup(node, nodes).await).await?;
         db.await_ready(nodes, READY_LIMIT).await?;
-        if is_new && self.watches_all_but.is_some() {
+        if is_new && plan.watches_files() {
             on_all(nodes, agent::files::settle).await?;
         }
-        if self.has_disks {
+        if plan.needs_disks() {
             // What was there before the load has long been on the disks.
             let sync = Command::args(["sync"]).as_root();
             let synced = on_all(nodes, async |node| node.remote.run(&sync).await).await;
             synced.map_err(DbError::from)?;
         }
-        if (self.has_partitions || self.has_loss) && !self.are_taken() {
+        if (has_partitions || plan.has_fault(Kind::Loss)) && !self.are_taken() {
             // In pods only the system itself listens. Containers get their sidecars.
             net::prove_open(&self.cluster).await?;
         }
-        if self.has_partitions {
+        if has_partitions {
             net::prove_direct(&self.cluster).await?;
         }
-        if self.has_concurrent_faults && self.has_hosts {
+        if plan.has_concurrent_faults() && self.has_hosts() {
             // A login would take longer than the fault that waits for it.
             let (sessions, hold) = (
                 Vec::from_iter(nodes.iter().flat_map(|node| [node; 5])),
@@ -454,7 +433,7 @@ impl Testbed for HostTestbed {
             return Ok(Value::Nil);
         }
         // Each fault has healed itself. Pods have no tools for probes unless a partition needs them.
-        let proof = match self.are_taken() || self.has_partitions {
+        let proof = match self.are_taken() || self.plan.has_fault(Kind::Partition) {
             true => net::prove_open(&self.cluster).await?,
             false => "the network was not changed".to_owned(),
         };
@@ -481,7 +460,7 @@ impl Testbed for HostTestbed {
 
     fn backend(&self) -> OnHosts {
         let mut hosts = OnHosts::new(Arc::clone(&self.cluster), Arc::clone(&self.witness));
-        hosts.is_drill = self.is_drill;
+        hosts.is_drill = self.plan.policy().measures_failover;
         hosts
     }
 
@@ -543,7 +522,12 @@ impl Testbed for HostTestbed {
     }
 }
 
-impl HostTestbed {
+impl HostTestbed<'_> {
+    /// Whether the nodes are more than endpoints and containers.
+    fn has_hosts(&self) -> bool {
+        !self.plan.has_only_endpoints() && !self.plan.in_docker()
+    }
+
     /// Whether the hosts are marked as those of the run.
     fn are_taken(&self) -> bool {
         self.cluster.db.takes_hosts() && self.cluster.nodes.iter().all(|node| node.is_taken)
@@ -551,10 +535,10 @@ impl HostTestbed {
 
     /// A missing log is only a warning.
     async fn collect(&self, directory: &Path) {
-        if !self.is_in_place || !self.has_hosts {
+        if !self.is_in_place || !self.has_hosts() {
             return;
         }
-        let fetched = on_all(&self.cluster.nodes, async |node| {
+        ask_all(&self.cluster.nodes, async |node| {
             let place = directory.join("nodes").join(&*node.name);
             if let Err(error) = std::fs::create_dir_all(&place) {
                 tracing::warn!("failed to make {}: {error}", place.display());
@@ -565,12 +549,8 @@ impl HostTestbed {
                     tracing::warn!("failed to {error}");
                 }
             }
-            Ok::<(), std::convert::Infallible>(())
-        });
-        match fetched.await {
-            Ok(_) => {}
-            Err(never) => match never {},
-        }
+        })
+        .await;
     }
 
     async fn tear_down(&self, directory: &Path) {
