@@ -60,24 +60,7 @@ fn are_linked(one: &Node, other: &Node) -> bool {
 }
 
 /// Has a node lose so many percent of the packets that come from the others, or from those that are named, until
-/// `limit`; proven by
-/// packets that another node sends.
-///
-/// # Errors
-///
-/// As [`cut`].
-pub async fn lose(
-    cluster: &Cluster,
-    node: usize,
-    percent: u64,
-    from: &[Arc<str>],
-    limit: Duration,
-) -> Result<String, NemesisError> {
-    let senders = start_loss(cluster, node, percent, from, limit).await?;
-    prove_loss(cluster, node, percent, &senders).await
-}
-
-/// Returns the nodes whose packets are lost.
+/// `limit`. Returns the nodes whose packets are lost.
 pub(super) async fn start_loss(
     cluster: &Cluster,
     node: usize,
@@ -146,7 +129,7 @@ pub(super) async fn prove_loss(
     Ok(format!("{} lost {lost} of {sent} packets", receiver.name))
 }
 
-/// Ends a [loss](lose).
+/// Ends a loss.
 ///
 /// # Errors
 ///

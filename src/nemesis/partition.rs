@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::effects::network::Direction;
-use super::target::Target;
 
 /// A grudge: for each node, by position, the nodes whose packets it drops.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,23 +12,12 @@ pub struct Grudge {
 }
 
 impl Grudge {
-    /// What a partition of a target means, once its nodes are `chosen`.
-    ///
-    /// # Panics
-    ///
-    /// If a one-way partition comes without its node.
-    #[must_use]
-    pub fn of(target: &Target, nodes: usize, chosen: &[usize]) -> Self {
-        match target {
-            Target::OneWay => Self::deafen(nodes, chosen[0]),
-            Target::Ring => Self::ring(chosen),
-            Target::Bridge => {
-                let (_, others) = chosen.split_first().expect("a bridge has nodes");
-                let (one, other) = others.split_at(others.len() / 2);
-                Self::apart(one, other)
-            }
-            _ => Self::split(nodes, chosen),
-        }
+    /// The first node reaches both halves of the others. Also returns the groups: the halves, and then that node.
+    pub(super) fn bridge(order: &[usize]) -> (Self, Vec<Vec<usize>>) {
+        let (bridge, others) = order.split_at(1);
+        let (one, other) = others.split_at(others.len() / 2);
+        let sides = vec![one.to_vec(), other.to_vec(), bridge.to_vec()];
+        (Self::apart(one, other), sides)
     }
 
     /// The nodes of each group drop the packets of the other group.
@@ -55,7 +43,7 @@ impl Grudge {
     }
 
     /// Each node receives its neighbours on a ring, as few as make a majority with itself.
-    fn ring(order: &[usize]) -> Self {
+    pub(super) fn ring(order: &[usize]) -> Self {
         let (count, near) = (order.len(), (order.len() / 2).div_ceil(2));
         let far = |at: usize| {
             let others = (near + 1)..(count - near).max(near + 1);
@@ -77,15 +65,6 @@ impl Grudge {
         Self::apart(&inside, &outside)
     }
 
-    /// The node drops the packets of all others, and they still receive its own.
-    #[must_use]
-    pub fn deafen(nodes: usize, deaf: usize) -> Self {
-        let others = (0..nodes).filter(|node| *node != deaf).collect();
-        Self {
-            drops: BTreeMap::from([(deaf, others)]),
-        }
-    }
-
     /// Whether packets from `from` still arrive at `to`.
     #[must_use]
     pub fn receives(&self, to: usize, from: usize) -> bool {
@@ -99,23 +78,6 @@ impl Grudge {
     #[must_use]
     pub fn connected(&self, one: usize, other: usize) -> bool {
         self.receives(one, other) && self.receives(other, one)
-    }
-}
-
-/// The groups of a partition. Of two, the second is the operator's.
-pub(crate) fn sides(target: &Target, nodes: usize, chosen: Vec<usize>) -> Vec<Vec<usize>> {
-    match target {
-        Target::Ring => vec![chosen],
-        Target::Bridge => {
-            let (bridge, others) = chosen.split_at(1);
-            let (one, other) = others.split_at(others.len() / 2);
-            vec![one.to_vec(), other.to_vec(), bridge.to_vec()]
-        }
-        _ => {
-            let others = (0..nodes).filter(|node| !chosen.contains(node));
-            let others = others.collect();
-            vec![chosen, others]
-        }
     }
 }
 
@@ -158,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_bridge_reaches_both_sides() {
-        let grudge = Grudge::of(&Target::Bridge, 5, &[3, 0, 4, 1, 2]);
+        let (grudge, _) = Grudge::bridge(&[3, 0, 4, 1, 2]);
         assert!((0..5).all(|other| grudge.connected(3, other)));
         assert!(grudge.connected(0, 4) && grudge.connected(1, 2));
         assert!(!grudge.connected(0, 1) && !grudge.connected(4, 2));
@@ -166,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_deaf_node_is_still_heard() {
-        let grudge = Grudge::deafen(3, 1);
+        let grudge = Grudge::split(3, &[1]).directed(Direction::In, &[1]);
         assert!(grudge.receives(0, 1) && !grudge.receives(1, 0) && !grudge.connected(0, 1));
         assert!(grudge.connected(0, 2));
     }

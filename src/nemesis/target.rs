@@ -8,7 +8,6 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use workloads::generator::Invocation;
 
 /// How a trial file names nodes.
 const NAMED: &str = "[\"n1\", …]";
@@ -147,24 +146,6 @@ impl Target {
             Self::Nodes(names) => list(names),
             Self::Zones(zones) => Value::List(zones.iter().map(list).collect()),
             other => Value::str(other.as_str()),
-        }
-    }
-
-    /// The target that an order of the schedule names.
-    ///
-    /// # Errors
-    ///
-    /// That there is none of that name, in words.
-    pub fn of(order: &Invocation) -> Result<Self, String> {
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let texts = |names: &[Value]| names.iter().map(text).collect();
-        match order.value.get("target") {
-            Some(Value::List(zones)) if zones.iter().any(|zone| zone.as_list().is_some()) => {
-                let zones = zones.iter().filter_map(Value::as_list);
-                Ok(Self::Zones(zones.map(texts).collect()))
-            }
-            Some(Value::List(names)) => Ok(Self::Nodes(texts(names))),
-            word => Written::Word(word.map(text).unwrap_or_default()).try_into(),
         }
     }
 
@@ -343,18 +324,6 @@ mod tests {
         };
         assert_eq!(draws(7), draws(7));
         assert_ne!(draws(7), draws(80));
-    }
-
-    #[test]
-    fn orders_read_back() {
-        let named = Target::Nodes(vec!["n2".into()]);
-        let zones = Target::Zones(vec![vec!["n2".into()], vec!["n1".into(), "n3".into()]]);
-        let lists = [named, zones];
-        for target in WORDS.map(|(_, target)| target).into_iter().chain(lists) {
-            let value = Value::map([("target", target.to_value())]);
-            let order = Invocation::new(checkers::history::F::new("kill"), None, value);
-            assert_eq!(Target::of(&order), Ok(target));
-        }
     }
 
     #[test]

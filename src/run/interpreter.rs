@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use checkers::calls::functions::Access;
-use checkers::faults::NO_TARGET;
 use checkers::history::{F, Kind, Nanos, Op, Process, Value};
 use rand::rngs::ChaCha8Rng;
 use workloads::generator::{Context, Generator, Invocation, Next};
@@ -378,12 +377,6 @@ impl<W: World> Turn<'_, W> {
         match result {
             Ok(value) => {
                 order.value = value;
-                self.record_order(order, None);
-                Ok(())
-            }
-            // Another one of its kind may find a node later; if none does, the run is not valid.
-            Err(NemesisError::NoTarget { cause, .. }) => {
-                order.value = Value::map([(NO_TARGET, Value::str(&cause))]);
                 self.record_order(order, None);
                 Ok(())
             }

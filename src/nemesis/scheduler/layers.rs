@@ -14,7 +14,7 @@ use crate::nemesis::board::{Layer, PROCESS, Role, Spot, Stage, State};
 use crate::nemesis::effects::network::{self, Direction};
 use crate::nemesis::effects::{Effect, Outage, Overlap};
 use crate::nemesis::fault::Trigger;
-use crate::nemesis::partition::{Grudge, sides};
+use crate::nemesis::partition::Grudge;
 use crate::nemesis::rounds::{Load, play_all};
 use crate::nemesis::servers::Servers;
 use crate::nemesis::target::Target;
@@ -307,7 +307,7 @@ impl<B: Backend> Life<'_, B> {
         }
     }
 
-    /// Which packets a partition drops, and its sides.
+    /// Which packets a partition drops, and its sides. Of two, the second is the operator's.
     fn grudge(
         &self,
         cut: &network::Partition,
@@ -315,11 +315,10 @@ impl<B: Backend> Life<'_, B> {
         chosen: Vec<usize>,
     ) -> (Grudge, Vec<Vec<usize>>) {
         let (layout, names) = (&self.shared.layout, self.backend.names());
-        if matches!(target, Target::Ring | Target::Bridge) {
-            return (
-                Grudge::of(target, names.len(), &chosen),
-                sides(target, names.len(), chosen),
-            );
+        match target {
+            Target::Ring => return (Grudge::ring(&chosen), vec![chosen]),
+            Target::Bridge => return Grudge::bridge(&chosen),
+            _ => {}
         }
         let mut others = Vec::from_iter((0..names.len()).filter(|node| !chosen.contains(node)));
         others.retain(|node| match cut.from.is_empty() {
