@@ -8,16 +8,12 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-
-/// How a trial file names nodes.
-const NAMED: &str = "[\"n1\", …]";
-
-/// How it names zones.
-const ZONES: &str = "[[\"n1\", …], …]";
+use strum::{EnumIter, IntoEnumIterator, IntoStaticStr};
 
 /// Whom a fault hits.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Written", into = "Written")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, EnumIter, IntoStaticStr)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Target {
     /// The node that leads when the fault is injected.
     Leader,
@@ -46,73 +42,28 @@ pub enum Target {
     /// Partitions only: two groups by chance, and one node that reaches both.
     Bridge,
     /// The nodes of these names.
+    #[serde(untagged)]
+    #[strum(serialize = "[\"n1\", …]")]
     Nodes(Vec<String>),
     /// All nodes of one of these zones, by chance.
-    Zones(Vec<Vec<String>>),
-}
-
-/// A target in a trial file, and in an order of the schedule.
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(untagged)]
-enum Written {
-    Word(String),
-    Nodes(Vec<String>),
+    #[serde(untagged)]
+    #[strum(serialize = "[[\"n1\", …], …]")]
     Zones(Vec<Vec<String>>),
 }
 
 /// The targets that are words.
-const WORDS: [(&str, Target); 13] = [
-    ("leader", Target::Leader),
-    ("follower", Target::Follower),
-    ("followers", Target::Followers),
-    ("ahead", Target::Ahead),
-    ("random", Target::Random),
-    ("in-turn", Target::InTurn),
-    ("minority", Target::Minority),
-    ("majority", Target::Majority),
-    ("all", Target::All),
-    ("halves", Target::Halves),
-    ("one-way", Target::OneWay),
-    ("ring", Target::Ring),
-    ("bridge", Target::Bridge),
-];
-
-impl TryFrom<Written> for Target {
-    type Error = String;
-
-    fn try_from(written: Written) -> Result<Self, String> {
-        let word = match written {
-            Written::Nodes(names) => return Ok(Self::Nodes(names)),
-            Written::Zones(zones) => return Ok(Self::Zones(zones)),
-            Written::Word(word) => word,
-        };
-        Self::named(&word).ok_or_else(|| {
-            let words = WORDS.map(|(name, _)| format!("`{name}`")).join(", ");
-            format!(
-                "unknown variant `{word}`, expected one of {words}; nodes stand in brackets, as in {NAMED}"
-            )
-        })
-    }
-}
-
-impl From<Target> for Written {
-    fn from(target: Target) -> Self {
-        match target {
-            Target::Nodes(names) => Self::Nodes(names),
-            Target::Zones(zones) => Self::Zones(zones),
-            other => Self::Word(other.as_str().to_owned()),
-        }
-    }
+fn plain() -> impl Iterator<Item = Target> {
+    Target::iter().filter(|target| !matches!(target, Target::Nodes(_) | Target::Zones(_)))
 }
 
 pub(super) fn words() -> impl Iterator<Item = &'static str> {
-    WORDS.into_iter().map(|(word, _)| word)
+    plain().map(|target| target.as_str())
 }
 
 /// The form of a target in the schema of trial files.
 pub(crate) fn schema(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "anyOf": [
-        { "type": "string", "enum": WORDS.map(|(name, _)| name) },
+        { "type": "string", "enum": Vec::from_iter(words()) },
         { "type": "array", "items": { "type": "string" }, "description": "The names of nodes." },
         { "type": "array", "items": { "type": "array", "items": { "type": "string" } },
           "description": "Zones, each with the names of its nodes: one of them is hit, at random." },
@@ -123,18 +74,13 @@ impl Target {
     /// That of a word.
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
-        let known = WORDS.into_iter().find(|(name, _)| *name == word);
-        known.map(|(_, target)| target)
+        plain().find(|target| target.as_str() == word)
     }
 
     /// The word that trial files use; of names and zones an example.
     #[must_use]
     pub fn as_str(&self) -> &'static str {
-        let word = WORDS.iter().find(|(_, target)| target == self);
-        match self {
-            Self::Zones(_) => ZONES,
-            _ => word.map_or(NAMED, |(word, _)| word),
-        }
+        self.into()
     }
 
     /// The target as an order of the schedule has it.
