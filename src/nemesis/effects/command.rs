@@ -109,8 +109,4 @@ impl Injection for Action {
             },
         )
     }
-
-    async fn heal(&self, _: &Site<'_>) -> Proof {
-        Ok(String::new())
-    }
 }

@@ -122,8 +122,4 @@ impl Injection for Failover {
             }
         }
     }
-
-    async fn heal(&self, _: &Site<'_>) -> Proof {
-        Ok(String::new())
-    }
 }

@@ -41,8 +41,11 @@ trait Injection: DeserializeOwned {
     /// Injects it on one node and proves it. Calls `site.spot.applied()` between the two.
     async fn inject(&self, site: &Site<'_>) -> Proof;
 
-    /// Undoes it in the same way. It is also called after an injection that failed half-way.
-    async fn heal(&self, site: &Site<'_>) -> Proof;
+    /// Undoes it in the same way. It is also called after an injection that failed half-way. The default suits a
+    /// fault that leaves nothing on a host.
+    async fn heal(&self, _: &Site<'_>) -> Proof {
+        Ok(String::new())
+    }
 }
 
 /// What the scheduler must know to run a fault beside others.

@@ -60,10 +60,6 @@ impl Injection for Partition {
     async fn inject(&self, _: &Site<'_>) -> Proof {
         Err("a partition is not a fault of one node".to_owned().into())
     }
-
-    async fn heal(&self, site: &Site<'_>) -> Proof {
-        self.inject(site).await
-    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,10 +74,6 @@ impl Injection for Repeat {
 
     async fn inject(&self, _: &Site<'_>) -> Proof {
         Err("this fault exists in the simulation only".to_owned().into())
-    }
-
-    async fn heal(&self, site: &Site<'_>) -> Proof {
-        self.inject(site).await
     }
 }
 

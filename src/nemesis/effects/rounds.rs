@@ -36,10 +36,6 @@ macro_rules! source {
             async fn inject(&self, _: &Site<'_>) -> Proof {
                 Err(format!("{} are not a fault of one node", $kind).into())
             }
-
-            async fn heal(&self, site: &Site<'_>) -> Proof {
-                self.inject(site).await
-            }
         }
     };
 }

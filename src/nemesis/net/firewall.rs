@@ -36,7 +36,9 @@ pub(super) trait Firewall: Send + Sync {
     fn remove<'a>(&'a self, table: &'a str) -> Pending<'a, Listing>;
 
     /// Whether its packets can reach another node without a fault.
-    fn has_route(&self, to: &Node) -> bool;
+    fn has_route(&self, _to: &Node) -> bool {
+        true
+    }
 
     fn probe_port(&self, to: &Node) -> u16;
 
@@ -50,7 +52,9 @@ pub(super) trait Firewall: Send + Sync {
     fn end_probes<'a>(&'a self, table: &'a str) -> Pending<'a, ()>;
 
     /// A peer that it reaches through a gateway, whose packets no rule can tell apart.
-    fn peer_behind_gateway(&self) -> Pending<'_, Option<SocketAddr>>;
+    fn peer_behind_gateway(&self) -> Pending<'_, Option<SocketAddr>> {
+        Box::pin(async { Ok(None) })
+    }
 }
 
 /// `fault` is for its errors.

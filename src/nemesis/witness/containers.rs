@@ -1,7 +1,6 @@
 //! Containers are observed through their engine, and nothing runs in them.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use super::observer::{Observer, Pending};
 use super::{Process, shortened};
@@ -11,10 +10,6 @@ use crate::hosts::sockets::Socket;
 pub(super) struct Engine<'c>(pub &'c Container);
 
 impl Observer for Engine<'_> {
-    fn discover(&self) -> Pending<'_, Vec<Process>> {
-        Box::pin(async { self.running().await.unwrap_or_default() })
-    }
-
     /// Its main process. A restart gives it another start time.
     fn running(&self) -> Pending<'_, Result<Vec<Process>, String>> {
         Box::pin(async {
@@ -41,11 +36,6 @@ impl Observer for Engine<'_> {
                 _ => format!("its container {how}"),
             }
         })
-    }
-
-    /// No fault sets off a restart policy.
-    fn supervised(&self) -> Pending<'_, Option<(u32, u64, Duration)>> {
-        Box::pin(async { None })
     }
 
     fn output(&self) -> Pending<'_, Result<String, String>> {

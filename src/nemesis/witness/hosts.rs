@@ -1,6 +1,5 @@
 //! Processes on hosts are observed in `/proc`.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::observer::{Observer, Pending};
@@ -139,9 +138,5 @@ impl Observer for Shell<'_> {
                 .unwrap_or_default();
             said.lines().filter_map(sockets::parse).collect()
         })
-    }
-
-    fn relay(&self) -> Option<SocketAddr> {
-        None
     }
 }

@@ -14,7 +14,9 @@ pub(super) type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 pub(super) trait Observer: Send + Sync {
     /// The processes that it has now, as far as they can be found.
-    fn discover(&self) -> Pending<'_, Vec<Process>>;
+    fn discover(&self) -> Pending<'_, Vec<Process>> {
+        Box::pin(async { self.running().await.unwrap_or_default() })
+    }
 
     /// At least those of its known processes that have not ended.
     fn running(&self) -> Pending<'_, Result<Vec<Process>, String>>;
@@ -22,8 +24,11 @@ pub(super) trait Observer: Send + Sync {
     /// How a process has ended, in words.
     fn ending<'a>(&'a self, process: &'a Process) -> Pending<'a, String>;
 
-    /// Its main process with its age, if a supervisor can have started that against a fault.
-    fn supervised(&self) -> Pending<'_, Option<(u32, u64, Duration)>>;
+    /// Its main process with its age, if a supervisor can have started that against a fault. No fault sets off the restart
+    /// policy of a container.
+    fn supervised(&self) -> Pending<'_, Option<(u32, u64, Duration)>> {
+        Box::pin(async { None })
+    }
 
     /// What it has printed outside its log files.
     fn output(&self) -> Pending<'_, Result<String, String>>;
@@ -35,7 +40,9 @@ pub(super) trait Observer: Send + Sync {
     fn sockets(&self) -> Pending<'_, Vec<Socket>>;
 
     /// Where this machine reaches its port, if not at the node's address.
-    fn relay(&self) -> Option<SocketAddr>;
+    fn relay(&self) -> Option<SocketAddr> {
+        None
+    }
 }
 
 impl Witness {

@@ -1,8 +1,5 @@
 //! Pods are observed through what their kubelet reports.
 
-use std::net::SocketAddr;
-use std::time::Duration;
-
 use super::observer::{Observer, Pending};
 use super::{Process, shortened};
 use crate::hosts::pods::Pod;
@@ -11,10 +8,6 @@ use crate::hosts::sockets::Socket;
 pub(super) struct Kubelet<'p>(pub &'p Pod);
 
 impl Observer for Kubelet<'_> {
-    fn discover(&self) -> Pending<'_, Vec<Process>> {
-        Box::pin(async { self.running().await.unwrap_or_default() })
-    }
-
     /// Its number of restarts stands for the id of a process.
     fn running(&self) -> Pending<'_, Result<Vec<Process>, String>> {
         Box::pin(async {
@@ -46,10 +39,6 @@ impl Observer for Kubelet<'_> {
         })
     }
 
-    fn supervised(&self) -> Pending<'_, Option<(u32, u64, Duration)>> {
-        Box::pin(async { None })
-    }
-
     fn output(&self) -> Pending<'_, Result<String, String>> {
         Box::pin(self.0.log(&[]))
     }
@@ -66,9 +55,5 @@ impl Observer for Kubelet<'_> {
 
     fn sockets(&self) -> Pending<'_, Vec<Socket>> {
         Box::pin(async { Vec::new() })
-    }
-
-    fn relay(&self) -> Option<SocketAddr> {
-        None
     }
 }

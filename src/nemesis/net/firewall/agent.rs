@@ -77,10 +77,6 @@ impl Firewall for Agent<'_> {
         self.count(table, true)
     }
 
-    fn has_route(&self, _: &Node) -> bool {
-        true
-    }
-
     /// sshd forks for each connection.
     fn probe_port(&self, to: &Node) -> u16 {
         if self.is_in_lab() {
@@ -107,9 +103,5 @@ impl Firewall for Agent<'_> {
 
     fn end_probes<'a>(&'a self, table: &'a str) -> Pending<'a, ()> {
         self.0.end_probes(table)
-    }
-
-    fn peer_behind_gateway(&self) -> Pending<'_, Option<SocketAddr>> {
-        self.0.peer_behind_gateway()
     }
 }

@@ -1,6 +1,6 @@
 //! The firewall of a host or a pod, by `nft` or `iptables`.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::{
@@ -90,10 +90,6 @@ impl Firewall for Shell<'_> {
         self.run(Command::shell(script).stdin(removed(table)), Listing::Text)
     }
 
-    fn has_route(&self, _: &Node) -> bool {
-        true
-    }
-
     fn probe_port(&self, to: &Node) -> u16 {
         to.ssh_port
     }
@@ -134,10 +130,6 @@ impl Firewall for Shell<'_> {
         // A pod has no SSH server, so its probes used the system's own port.
         let flush = format!("flush set {table} probes\n");
         self.run(Command::args(["nft", "-f", "-"]).stdin(flush), drop)
-    }
-
-    fn peer_behind_gateway(&self) -> Pending<'_, Option<SocketAddr>> {
-        Box::pin(async { Ok(None) })
     }
 }
 
