@@ -107,10 +107,7 @@ impl<B: Backend> Cluster<'_, B> {
     async fn play(&self, round: &Round) -> Result<(), End> {
         let _spread = round.spread.then(|| self.steering.request(Load::Spread));
         self.open(round).await?;
-        let is_early = !matches!(
-            round.moment,
-            Moment::InsideProcedure | Moment::AfterProcedure
-        );
+        let is_early = !round.moment.is_of_procedure();
         if is_early && !round.procedure.is_light() {
             self.proceed(round).await?;
         }

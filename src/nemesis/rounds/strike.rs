@@ -421,10 +421,7 @@ impl<'a, B: Backend> Cluster<'a, B> {
             self.played().fault = Fault::None;
         } else if deposes && self.await_writes(&[victim], None, limit).await {
             // A procedure may have deposed it already.
-            if !matches!(
-                round.moment,
-                Moment::InsideProcedure | Moment::AfterProcedure
-            ) {
+            if !round.moment.is_of_procedure() {
                 self.failover.set(Some(self.now() - begun));
             }
             // Leases and sessions get time to expire. A step only needs the failover.

@@ -252,6 +252,10 @@ impl Moment {
         to.collect_seq(all.iter().filter_map(word))
     }
 
+    pub(super) fn is_of_procedure(self) -> bool {
+        matches!(self, Self::InsideProcedure | Self::AfterProcedure)
+    }
+
     /// Returns the moment under which its crash points are counted. The calls of a procedure count like those of a compaction.
     pub(super) fn of_points(self) -> Self {
         match self {

@@ -227,45 +227,28 @@ pub(crate) struct Scheduler {
 
 impl Scheduler {
     pub(crate) fn new<B: Backend + Clone + 'static>(backend: B, schedule: Schedule) -> Self {
-        let Schedule {
-            faults,
-            seed,
-            rng,
-            origin,
-            load,
-            is_attached,
-            deadline,
-            replicas_agree,
-            warms_up,
-            survives_power_loss,
-            clock,
-            majority_bound,
-            ends_after_faults,
-            recovery,
-            timeout,
-            directory,
-            layout,
-        } = schedule;
-        let occurrences = timetable::occurrences(&faults, load, seed);
+        let (faults, origin, load) = (schedule.faults, schedule.origin, schedule.load);
+        let occurrences = timetable::occurrences(&faults, load, schedule.seed);
         let triggered: Vec<usize> = (0..faults.len())
             .filter(|entry| faults[*entry].trigger().is_some())
             .collect();
         let shared = Rc::new(Shared {
             board: Board::new(backend.names().len()),
-            layout,
+            layout: schedule.layout,
             origin: Cell::new(origin),
-            survives_power_loss,
-            clock,
-            majority_bound,
-            deadline,
+            survives_power_loss: schedule.survives_power_loss,
+            clock: schedule.clock,
+            majority_bound: schedule.majority_bound,
+            deadline: schedule.deadline,
             load,
-            replicas_agree,
-            may_overrun: B::IS_REAL_TIME && !is_attached,
-            ends_after_faults,
-            recovery,
-            timeout,
-            awaits_recovery: is_attached || timetable::is_sequential(&faults, &occurrences),
-            rng: RefCell::new(rng),
+            replicas_agree: schedule.replicas_agree,
+            may_overrun: B::IS_REAL_TIME && !schedule.is_attached,
+            ends_after_faults: schedule.ends_after_faults,
+            recovery: schedule.recovery,
+            timeout: schedule.timeout,
+            awaits_recovery: schedule.is_attached
+                || timetable::is_sequential(&faults, &occurrences),
+            rng: RefCell::new(schedule.rng),
             turn: Cell::default(),
             last_id: Cell::new(occurrences.len()),
             armed: Cell::new(triggered.len()),
@@ -274,7 +257,7 @@ impl Scheduler {
             healed: RefCell::default(),
             faults: [&faults[..], &rounds::templates(&faults, load + OVERRUN)].concat(),
             occurrences,
-            directory,
+            directory: schedule.directory,
             has_lost_node: Cell::default(),
         });
         let tasks = triggered.into_iter().map(|entry| -> Task {
@@ -284,7 +267,7 @@ impl Scheduler {
         Self {
             tasks: tasks.collect(),
             warm_up: (shared.occurrences.first())
-                .filter(|_| warms_up)
+                .filter(|_| schedule.warms_up)
                 .map(|first| WarmUp::new(origin, first.at)),
             names: backend.names().to_vec(),
             coming: shared.occurrences.iter().copied().collect(),

@@ -107,10 +107,7 @@ impl<B: Backend> Cluster<'_, B> {
             if round.moment == Moment::InsideProcedure && !self.has_landed.get() {
                 (played.fault, played.victim) = Default::default();
             }
-            if matches!(
-                round.moment,
-                Moment::InsideProcedure | Moment::AfterProcedure
-            ) {
+            if round.moment.is_of_procedure() {
                 played.moment = Moment::Steady;
             }
         }

@@ -55,10 +55,7 @@ impl Source for Random<'_> {
         self.begun += 1;
         if progress.is_short_of_time(settings) && !matches!(round.procedure, Procedure::Action(_)) {
             round.procedure = Procedure::None;
-            if matches!(
-                round.moment,
-                Moment::InsideProcedure | Moment::AfterProcedure
-            ) {
+            if round.moment.is_of_procedure() {
                 round.moment = Moment::Steady;
             }
         }
