@@ -233,10 +233,7 @@ impl Campaign<'_> {
     /// The trial of a run, which may have had a further seed.
     pub(crate) fn plan_of(&self, run: &RunVerdict) -> Option<Scenario> {
         let plan = self.plans.iter().find(|plan| plan.name == run.name)?;
-        Some(Scenario {
-            seed: run.seed,
-            ..plan.clone()
-        })
+        Some(plan.with_seed(run.seed))
     }
 
     /// The directory of a run; a single run lives in the campaign's.

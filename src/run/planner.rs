@@ -15,7 +15,7 @@ use super::order;
 use super::pace::{self, Pace};
 use super::recorder::Seeds;
 use super::reuse::{self, SlowSystems};
-use super::runner::{Cluster, Deadline, Done, Job, RunnerError, set_aside};
+use super::runner::{Deadline, Done, Job, RunnerError, set_aside};
 use crate::nemesis::effects::Effect;
 use crate::report::bugs::Bug;
 use crate::report::campaign::{Earlier, earlier};
@@ -257,10 +257,7 @@ impl<'a> Planner<'a> {
     fn reseeded(&self, at: usize) -> Option<Scenario> {
         let stride = self.campaign.budget.stride?;
         let last = self.alike(at).map(|other| self.plans[other].seed).max()?;
-        Some(Scenario {
-            seed: last.checked_add(stride)?,
-            ..self.plans[at].clone()
-        })
+        Some(self.plans[at].with_seed(last.checked_add(stride)?))
     }
 
     /// Whether a default run has had enough rounds of this plan's system.
@@ -312,7 +309,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Takes the next trial in the order. One that can continue the free cluster of a slow system may go first.
-    fn next_in_order(&mut self, cluster: &Cluster, now: Duration) -> Option<Begun> {
+    fn next_in_order(&mut self, cluster: &[Scenario], now: Duration) -> Option<Begun> {
         let ready = self.open.iter().copied().filter(|at| {
             let plan = &self.plans[*at];
             self.fits(*at, now)
@@ -351,7 +348,7 @@ impl<'a> Planner<'a> {
 
     pub(super) fn next(
         &mut self,
-        cluster: &Cluster,
+        cluster: &[Scenario],
         now: Duration,
     ) -> Result<Option<Job>, RunnerError> {
         let campaign = self.campaign;
@@ -377,8 +374,8 @@ impl<'a> Planner<'a> {
         }
         let is_alike = |first| reuse::is_alike(first, plan);
         let tenancy = match campaign.reuses_cluster && can_share_cluster(plan) {
-            _ if is_repeat => self.slow.tenancy(plan, &Cluster::default()),
-            true if cluster.past.first().is_some_and(is_alike) => Tenancy::Later,
+            _ if is_repeat => self.slow.tenancy(plan, &[]),
+            true if cluster.first().is_some_and(is_alike) => Tenancy::Later,
             true => Tenancy::First,
             false => self.slow.tenancy(plan, cluster),
         };
@@ -607,7 +604,7 @@ mod tests {
             let figures = serde_json::json!({"outcome": {"attempts": [first]}});
             second.figures = serde_json::from_value(figures).unwrap();
             for verdict in [run(Status::Held, "held"), second] {
-                let mut job = planner.next(&Cluster::default(), now).unwrap().unwrap();
+                let mut job = planner.next(&[], now).unwrap().unwrap();
                 job.deadline = Some(Deadline {
                     load: now,
                     audit: now,

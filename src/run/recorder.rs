@@ -42,7 +42,7 @@ impl Seeds {
 }
 
 /// Keeps the history: on disk if there is a journal, else in memory as columns.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Recorder {
     /// The entries that came after the last [`forget`](Self::forget).
     ops: Vec<Op>,
@@ -63,17 +63,10 @@ impl Recorder {
     /// Without a journal the history is kept in memory only.
     #[must_use]
     pub fn new(journal: Option<Journal>) -> Self {
-        let journal_open = journal.is_some();
         Self {
-            ops: Vec::new(),
-            forgotten: 0,
-            kept: 0,
-            columns: Columns::default(),
+            journal_open: journal.is_some(),
             journal,
-            journal_open,
-            finals: Finals::default(),
-            watch: None,
-            is_patient: false,
+            ..Self::default()
         }
     }
 

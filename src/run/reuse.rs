@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use super::episodes::Tenancy;
-use super::runner::Cluster;
 use crate::nemesis::effects::Kind;
 use crate::trial::Scenario;
 
@@ -25,8 +24,8 @@ impl SlowSystems {
         is_safe(plan) && self.0.iter().any(|slow| is_alike(slow, plan))
     }
 
-    pub(super) fn tenancy(&self, plan: &Scenario, cluster: &Cluster) -> Tenancy {
-        match cluster.past.first() {
+    pub(super) fn tenancy(&self, plan: &Scenario, cluster: &[Scenario]) -> Tenancy {
+        match cluster.first() {
             _ if !self.shares(plan) => Tenancy::Own,
             Some(first) if is_safe(first) && is_alike(first, plan) => Tenancy::Later,
             _ => Tenancy::First,
@@ -86,9 +85,7 @@ mod tests {
                 .map(|system| trial(system, "contention"))
                 .into(),
         );
-        let cluster = Cluster {
-            past: vec![trial("etcd", "contention")],
-        };
+        let cluster = [trial("etcd", "contention")];
         for (system, name, tenancy) in [
             ("etcd", "all-killed", Tenancy::Later),
             ("etcd", "clock-jumps", Tenancy::Own),

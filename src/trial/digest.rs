@@ -23,10 +23,7 @@ pub(crate) fn of(plans: &[Scenario], node: &Path, consent: Consent) -> String {
     let (mut digest, mut names, mut files) = (Sha256::new(), BTreeSet::new(), Vec::new());
     let mut images = BTreeSet::new();
     for plan in plans.iter().filter(|plan| names.insert(&plan.name)) {
-        let mut portable = Scenario {
-            seed: 0,
-            ..plan.clone()
-        };
+        let mut portable = plan.with_seed(0);
         portable
             .system
             .described_mut()

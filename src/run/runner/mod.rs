@@ -78,13 +78,6 @@ pub(crate) struct Job {
     pub deadline: Option<Deadline>,
 }
 
-/// The cluster that a free lab still runs.
-#[derive(Clone, Default)]
-pub(crate) struct Cluster {
-    /// Its episodes. Without any, there is no cluster.
-    pub past: Vec<Scenario>,
-}
-
 /// A job that has ended.
 pub(crate) struct Done {
     pub job: Job,
@@ -118,7 +111,8 @@ pub(crate) struct Settings<'a> {
 
 struct Slot {
     station: Station,
-    cluster: Cluster,
+    /// The episodes of the cluster that it still runs. Without any, there is no cluster.
+    cluster: Vec<Scenario>,
     running: Option<Running>,
 }
 
@@ -252,19 +246,16 @@ impl<'a> Runner<'a> {
     /// Starts what there is room for, and takes one event. False if nothing runs.
     fn advance(
         &mut self,
-        supply: &mut impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
+        supply: &mut impl FnMut(&[Scenario], Duration) -> Result<Option<Job>, RunnerError>,
     ) -> Result<bool, RunnerError> {
         while self.halt().is_none()
             && self.has_room()
             && !self.running().any(|running| running.is_alone)
         {
             let free = self.slots.iter().filter(|(_, slot)| slot.running.is_none());
-            let free = free.max_by_key(|(_, slot)| slot.cluster.past.len());
+            let free = free.max_by_key(|(_, slot)| slot.cluster.len());
             if self.waiting.is_empty() {
-                let job = supply(
-                    free.map_or(&Cluster::default(), |(_, slot)| &slot.cluster),
-                    self.now(),
-                )?;
+                let job = supply(free.map_or(&[][..], |(_, slot)| &slot.cluster), self.now())?;
                 self.waiting.extend(job);
             }
             let free = free.map(|(id, _)| *id);
@@ -316,7 +307,7 @@ impl<'a> Runner<'a> {
                     id,
                     Slot {
                         station,
-                        cluster: Cluster::default(),
+                        cluster: Vec::new(),
                         running: None,
                     },
                 )
@@ -327,11 +318,11 @@ impl<'a> Runner<'a> {
             self.slots.retain(|_, slot| slot.running.is_some());
         }
         let tenancy = match job.tenancy {
-            Tenancy::Later if slot.cluster.past.is_empty() => Tenancy::First,
+            Tenancy::Later if slot.cluster.is_empty() => Tenancy::First,
             tenancy => tenancy,
         };
         if tenancy != Tenancy::Later {
-            slot.cluster = Cluster::default();
+            slot.cluster.clear();
         }
 
         slot.station.begin(Work::Run {
@@ -451,8 +442,8 @@ impl<'a> Runner<'a> {
         let (took, audited) = (running.begun.elapsed(), running.audited());
         let Running { job, crowded, .. } = running;
         match has_cluster {
-            true => slot.cluster.past.push(job.plan.clone()),
-            false => slot.cluster.past.clear(),
+            true => slot.cluster.push(job.plan.clone()),
+            false => slot.cluster.clear(),
         }
         self.is_unsafe |= job.plan.is_attached() && !has_recovered(&verdict);
         let done = Done {
@@ -472,11 +463,11 @@ pub(crate) trait Labs {
     /// The time since they were opened.
     fn now(&self) -> Duration;
     fn halt(&self) -> Option<Halt>;
-    /// The next job that ends. `supply` is asked whenever there is room, with the cluster that the job could continue, and the time. None when
-    /// nothing runs and nothing is supplied.
+    /// The next job that ends. `supply` is asked whenever there is room, with the episodes of the cluster that the job could continue, and the
+    /// time. None when nothing runs and nothing is supplied.
     fn next(
         &mut self,
-        supply: impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
+        supply: impl FnMut(&[Scenario], Duration) -> Result<Option<Job>, RunnerError>,
     ) -> Result<Option<Done>, RunnerError>;
     /// No episode continues the cluster of this one.
     fn retire_cluster(&mut self, done: &Done);
@@ -498,7 +489,7 @@ impl Labs for Runner<'_> {
 
     fn next(
         &mut self,
-        mut supply: impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
+        mut supply: impl FnMut(&[Scenario], Duration) -> Result<Option<Job>, RunnerError>,
     ) -> Result<Option<Done>, RunnerError> {
         while self.done.is_empty()
             && self.deadline.is_none_or(|end| Instant::now() < end)
@@ -514,7 +505,7 @@ impl Labs for Runner<'_> {
             .get_mut(&done.slot)
             .filter(|slot| slot.running.is_none())
         {
-            slot.cluster = Cluster::default();
+            slot.cluster.clear();
         }
     }
 

@@ -273,31 +273,26 @@ fn serve(lab: Vec<Host>, mut context: Context, work: &mpsc::Receiver<Work>, tell
         Err(error) => return tell(Event::Ended(Err(error))),
     };
     for work in work {
-        let (plan, left, directory, tenancy) = match work {
+        tell(match work {
             Work::Run {
                 plan,
                 left,
                 directory,
                 tenancy,
-            } => (plan, left, directory, tenancy),
-            Work::Nothing => {
-                tell(Event::Met(None));
-                continue;
+            } => {
+                let ended = episodes.run(&plan, left, &directory, tenancy);
+                let has_cluster = episodes.has_cluster();
+                Event::Ended(ended.map(|(verdict, tested)| {
+                    Box::new(Ended {
+                        verdict,
+                        tested,
+                        has_cluster,
+                    })
+                }))
             }
-            Work::Meet(plan) => {
-                tell(Event::Met(episodes.meet(&plan)));
-                continue;
-            }
-        };
-        let ended = episodes.run(&plan, left, &directory, tenancy);
-        let has_cluster = episodes.has_cluster();
-        tell(Event::Ended(ended.map(|(verdict, tested)| {
-            Box::new(Ended {
-                verdict,
-                tested,
-                has_cluster,
-            })
-        })));
+            Work::Meet(plan) => Event::Met(episodes.meet(&plan)),
+            Work::Nothing => Event::Met(None),
+        });
     }
 }
 

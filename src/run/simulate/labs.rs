@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::profiled::{Profile, Profiled};
 use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::Recorder;
-use crate::run::runner::{Cluster, Deadline, Done, Halt, Job, Labs, RunnerError};
+use crate::run::runner::{Deadline, Done, Halt, Job, Labs, RunnerError};
 use crate::trial::Scenario;
 
 pub(crate) struct VirtualLabs {
@@ -75,10 +75,10 @@ impl Labs for VirtualLabs {
 
     fn next(
         &mut self,
-        mut supply: impl FnMut(&Cluster, Duration) -> Result<Option<Job>, RunnerError>,
+        mut supply: impl FnMut(&[Scenario], Duration) -> Result<Option<Job>, RunnerError>,
     ) -> Result<Option<Done>, RunnerError> {
         while self.running.len() < self.width
-            && let Some(job) = supply(&Cluster::default(), self.now)?
+            && let Some(job) = supply(&[], self.now)?
         {
             self.start(job);
         }
