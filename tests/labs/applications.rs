@@ -1,7 +1,7 @@
 //! The examples of applications, with their real libraries.
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::has;
 
 #[track_caller]
 fn run(example: &str, arguments: &str, code: i32, parts: &[&str]) -> String {
@@ -13,13 +13,7 @@ fn run(example: &str, arguments: &str, code: i32, parts: &[&str]) -> String {
             env!("CARGO_MANIFEST_DIR")
         ),
     );
-    let said = output(
-        code,
-        place
-            .command(&format!("run a.toml --follow-up 0s {arguments}"))
-            .envs(std::env::vars()),
-    );
-    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    let said = place.lab_says(code, &format!("run a.toml --follow-up 0s {arguments}"));
     has(&said, parts);
     said
 }

@@ -1,7 +1,7 @@
 //! What the audit and the checklist must find, and whom they must not accuse.
 
 use crate::defaults::{FORWARDS, IMPORTS, RAFT, RESTARTS, STORE, run};
-use crate::support::program::has;
+use crate::support::program::{has, unwrapped};
 
 const THREE: &str = "nodes = 3\nclient.forwards = true\nexplore.recovery = '4s'";
 const ONE: &str = "nodes = 1\nexplore.recovery = '3s'";
@@ -248,16 +248,11 @@ fn an_open_entry_exits_2_in_every_report_until_it_is_waived() {
         (0, "show latest"),
         (2, "merge runs/latest"),
     ] {
-        has(
-            &Vec::from_iter(place.run(code, command).split_whitespace()).join(" "),
-            &list,
-        );
+        has(&unwrapped(&place.run(code, command)), &list);
     }
-    let read =
-        |file: &str| std::fs::read_to_string(place.0.join("runs/latest").join(file)).unwrap();
-    has(&read("report.html"), &list);
+    has(&place.read("runs/latest/report.html"), &list);
     has(
-        &read("verdict.json"),
+        &place.read("runs/latest/verdict.json"),
         &[r#""name":"queue","state":"open""#, r#""exit-code":2"#],
     );
     run(

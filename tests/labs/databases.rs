@@ -1,24 +1,19 @@
 //! Databases under test. A problem of a host is reported in one sentence and is never a verdict. For each
 //! system with an image, the quickest finding must come out.
 
-use std::fs;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
 
 use crate::support::place::Place;
+use crate::support::program::{has, output, printed};
 
 const SCHISM: &str = env!("CARGO_BIN_EXE_schism");
 
-fn text(output: &Output) -> String {
-    let both = [output.stdout.as_slice(), output.stderr.as_slice()].concat();
-    String::from_utf8_lossy(&both).into_owned()
-}
-
-/// Prepares the hosts of a lab with `script`, and runs a trial on them.
-fn run_on_prepared(name: &str, script: &str, trial: &str) -> (Output, Option<serde_json::Value>) {
+/// Prepares the hosts of a lab with `script`, and runs a trial on them. It must be not valid, for that reason, with no
+/// claim judged.
+fn assert_refused(name: &str, script: &str, trial: &str, parts: &[&str]) {
     let place = Place::new(name);
     let trial = format!("name = \"trial\"\ninventory = \"INVENTORY\"\n{trial}");
-    fs::write(place.0.join("trial"), trial).unwrap();
+    place.file("trial", &trial);
     let here = place.0.display();
     let inside = format!(
         "for n in n1 n2 n3; do\n\
@@ -27,31 +22,13 @@ fn run_on_prepared(name: &str, script: &str, trial: &str) -> (Output, Option<ser
          sed \"s:INVENTORY:$SCHISM_LAB_INVENTORY:\" {here}/trial > {here}/trial.toml\n\
          exec {SCHISM} run {here}/trial.toml --runs {here}/runs"
     );
-    let output = Command::new(SCHISM)
-        .env("SCHISM_VERBOSE", "1")
-        .args(["lab", "exec", "--nodes", "3", "--", "sh", "-c", &inside])
-        .env("PREPARE", script)
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
-    let verdict = fs::read(place.0.join("runs/latest/verdict.json")).ok();
-    (
-        output,
-        verdict.map(|bytes| serde_json::from_slice(&bytes).unwrap()),
-    )
-}
-
-/// Not valid, for that reason, with no claim judged.
-fn assert_refused(name: &str, script: &str, trial: &str, parts: &[&str]) {
-    let (output, verdict) = run_on_prepared(name, script, trial);
-    assert_eq!(output.status.code(), Some(3), "{}", text(&output));
-    let verdict = verdict.expect("a run that proves nothing says so");
+    let mut lab = place.lab_command("lab exec --nodes 3 -- sh -c");
+    output(3, lab.arg(inside).env("PREPARE", script));
+    let verdict = place.json("runs/latest/verdict.json");
     assert_eq!(verdict["status"], "not-valid");
     assert_eq!(verdict["claims"], serde_json::json!([]));
     let why = verdict["why"].as_str().unwrap();
-    for part in parts {
-        assert!(why.contains(part), "{part:?} is not in {why:?}");
-    }
+    has(why, parts);
     assert!(!why.contains('\n'), "one sentence: {why:?}");
 }
 
@@ -114,15 +91,8 @@ fn assert_found_by(system: &str, finding: &str, attempts: &[&[&str]]) {
         .join("trials/findings")
         .join(finding);
     let run = |arguments: &[&str]| {
-        Command::new(SCHISM)
-            .env("SCHISM_VERBOSE", "1")
-            .arg("run")
-            .arg(&file)
-            .args(arguments)
-            .args(["--format", "json", "--runs"])
-            .arg(place.0.join("runs"))
-            .output()
-            .unwrap()
+        let mut run = place.lab_command("run --format json");
+        run.arg(&file).args(arguments).output().unwrap()
     };
     let (last, earlier) = attempts.split_last().unwrap();
     let found = earlier
@@ -130,12 +100,9 @@ fn assert_found_by(system: &str, finding: &str, attempts: &[&[&str]]) {
         .map(|arguments| run(arguments))
         .find(|output| output.status.success());
     let output = found.unwrap_or_else(|| run(last));
-    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    assert!(
-        !text(&output).contains("failed to find the shard"),
-        "{}",
-        text(&output)
-    );
+    let said = printed(&output);
+    assert_eq!(output.status.code(), Some(0), "{said}");
+    assert!(!said.contains("failed to find the shard"), "{said}");
     let verdict: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let environment = &verdict["environment"];
     assert_eq!(environment["system"], system);
@@ -157,14 +124,8 @@ fn etcd_keeps_its_watches_and_leases_when_a_follower_restarts() {
              load = {{ workload = '{workload}', rate = 100, time = '6s', timeout = '1s' }}\n\
              fault = [{{ kind = 'kill', target = 'follower', at = '1s', for = '1s' }}]"
         );
-        fs::write(place.0.join("t.toml"), trial).unwrap();
-        let output = Command::new(SCHISM)
-            .env("SCHISM_VERBOSE", "1")
-            .args(["run", "t.toml"])
-            .current_dir(&place.0)
-            .output()
-            .unwrap();
-        assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+        place.file("t.toml", &trial);
+        place.lab_run(0, "run t.toml");
     }
 }
 
@@ -192,15 +153,8 @@ fn flushed_replicas_of_redis_cluster_differ_from_their_own_primaries() {
         at = "3s"
         run = "redis-cli -h $ADDRESS config set replica-read-only no && redis-cli -e -h $ADDRESS flushall"
     "#;
-    fs::write(place.0.join("t.toml"), trial).unwrap();
-    let output = Command::new(SCHISM)
-        .env("SCHISM_VERBOSE", "1")
-        .args(["run", "t.toml"])
-        .current_dir(&place.0)
-        .output()
-        .unwrap();
-    let said = text(&output);
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    place.file("t.toml", trial);
+    let said = place.lab_run(0, "run t.toml");
     assert!(
         said.contains(" differs from n") && !said.contains(" and from "),
         "{said}"
@@ -242,14 +196,10 @@ fn servers_with_several_leaders_differ_once_a_clock_is_ahead() {
 #[test]
 fn repeatable_read_of_postgresql_is_snapshot_isolation() {
     let place = Place::new("levels");
-    let output = Command::new(SCHISM)
-        .env("SCHISM_VERBOSE", "1")
-        .args(["levels", "postgresql", "--seeds", "1..1", "--runs"])
-        .arg(place.0.join("runs"))
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    let all = text(&output);
+    let mut levels = place.lab_command("levels postgresql --seeds 1..1");
+    let output = levels.output().unwrap();
+    let all = printed(&output);
+    assert_eq!(output.status.code(), Some(0), "{all}");
     assert!(
         all.contains("OBSERVED") && !all.contains("VIOLATED"),
         "{all}"

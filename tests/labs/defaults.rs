@@ -1,7 +1,7 @@
 //! Bugs that need the default run's pace, loads and clocks. Each store also runs without its bug.
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::has;
 
 pub(crate) const STORE: (&str, &str) = (
     include_str!("crashes/store.py"),
@@ -40,13 +40,8 @@ pub(crate) fn run(
     }
     place.file("store.py", &texts[0]);
     place.file("system.toml", &texts[1]);
-    let said = output(
-        code,
-        place
-            .command(&format!("run system.toml {arguments}"))
-            .envs(std::env::vars()),
-    );
-    has(&Vec::from_iter(said.split_whitespace()).join(" "), parts);
+    let said = place.lab_says(code, &format!("run system.toml {arguments}"));
+    has(&said, parts);
     place
 }
 
@@ -139,7 +134,7 @@ fn large_values_reach_a_compaction_and_a_pass_says_if_none_came() {
         0,
         &["No file was ever replaced"],
     );
-    let page = std::fs::read_to_string(place.0.join("runs/latest/report.html")).unwrap();
+    let page = place.read("runs/latest/report.html");
     has(&page, &["fsync wal", "survived"]);
 }
 
@@ -228,8 +223,10 @@ fn a_search_waits_until_a_new_cluster_can_write() {
         .replacen("with lock:", slow, 1);
     place.file("store.py", &store);
     place.file("system.toml", STORE.1);
-    let mut search = place.command("run system.toml --time 25s --skip pause -j1");
-    has(&output(0, search.envs(std::env::vars())), &["HELD"]);
+    has(
+        &place.lab_run(0, "run system.toml --time 25s --skip pause -j1"),
+        &["HELD"],
+    );
 }
 
 #[test]
@@ -273,9 +270,8 @@ fn cuts_of_elections_are_proven() {
         .replace("\"75s\"", "\"20s\"")
         .replace("\"200s\"", "\"20s\"");
     let place = run(RAFT, &[], "--only interrupted-elections --plan", 0, &[]);
-    let mut command = place.command(&format!("run {}", place.file("short.toml", &trial)));
-    let said = output(0, command.envs(std::env::vars()));
-    let said = Vec::from_iter(said.split_whitespace()).join(" ");
+    place.file("short.toml", &trial);
+    let said = place.lab_says(0, "run short.toml");
     has(&said, &["HELD", "interrupted election"]);
 }
 

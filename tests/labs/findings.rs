@@ -1,8 +1,5 @@
 //! From a violation to its cause, its report and the test of its fix.
 
-use std::fs;
-use std::process::Command;
-
 use crate::defaults::{STORE, run};
 use crate::support::program::{has, output};
 
@@ -23,13 +20,8 @@ fn a_loss_is_measured_packed_booted_and_shown_to_be_fixed() {
     );
     place.run(0, "pack latest --out a.tgz");
     let unpack = "mkdir away && tar xf a.tgz -C away --strip-components 1 && rm -r runs store.py system.toml";
-    output(
-        0,
-        Command::new("sh")
-            .args(["-c", unpack])
-            .current_dir(&place.0),
-    );
-    let report = fs::read_to_string(place.0.join("away/REPORT.md")).unwrap();
+    output(0, &mut place.shell(unpack));
+    let report = place.read("away/REPORT.md");
     has(
         &report,
         &[
@@ -50,12 +42,7 @@ fn a_loss_is_measured_packed_booted_and_shown_to_be_fixed() {
         ("--against bug=none --time 1ms", 125, "CANNOT TELL"),
     ] {
         has(
-            &output(
-                code,
-                place
-                    .command(&format!("run away --yes {flags}"))
-                    .envs(std::env::vars()),
-            ),
+            &place.lab_run(code, &format!("run away --yes {flags}")),
             &[part],
         );
     }
@@ -82,18 +69,15 @@ fn a_stuck_node_is_diagnosed_and_the_printed_command_finds_its_secret() {
         1,
         &["No write succeeded"],
     );
-    let read = |file| fs::read_to_string(place.0.join("runs/latest").join(file)).unwrap();
-    has(&read("diagnosis/n1.txt"), &["python3: ", "stuck with ***"]);
-    assert!(!read("plan.toml").contains("sesame"));
-    let verdict: serde_json::Value = serde_json::from_str(&read("verdict.json")).unwrap();
+    has(
+        &place.read("runs/latest/diagnosis/n1.txt"),
+        &["python3: ", "stuck with ***"],
+    );
+    assert!(!place.read("runs/latest/plan.toml").contains("sesame"));
+    let verdict = place.json("runs/latest/verdict.json");
     let again = format!(
         "mkdir away && cd away && {}",
         verdict["reproduce"][1].as_str().unwrap()
     );
-    output(
-        1,
-        Command::new("sh")
-            .args(["-c", &again])
-            .current_dir(&place.0),
-    );
+    output(1, &mut place.shell(&again));
 }

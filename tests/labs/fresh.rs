@@ -3,23 +3,7 @@
 use std::process::Command;
 
 use crate::support::place::Place;
-
-/// The exit code and the output of a script, which has schism in `$0`.
-fn run(shell: &mut Command, place: &Place, script: &str) -> (Option<i32>, String) {
-    let output = shell
-        .args([
-            "-ec",
-            &format!("exec 2>&1\n{script}"),
-            env!("CARGO_BIN_EXE_schism"),
-        ])
-        .current_dir(&place.0)
-        .output()
-        .expect("there is a shell");
-    (
-        output.status.code(),
-        String::from_utf8_lossy(&output.stdout).into_owned(),
-    )
-}
+use crate::support::program::{ended, has, output};
 
 #[test]
 #[ignore = "needs root"]
@@ -31,12 +15,9 @@ fn postgresql_runs_on_a_machine_without_its_user_and_group() {
             "load = { workload = 'set', time = '2s', rate = 100, timeout = '10s' }" "expect.no-lost-writes = 'held'" >t.toml
         "$0" run t.toml
         grep -E '"version": ?"[0-9]+\.[0-9]+' runs/latest/verdict.json"#;
-    let (code, said) = run(
-        Command::new("unshare").args(["--mount", "sh"]),
-        &place,
-        script,
-    );
-    assert_eq!(code, Some(0), "{said}");
+    let mut unshare = Command::new("unshare");
+    unshare.args(["--mount", "sh", "-ec", script, env!("CARGO_BIN_EXE_schism")]);
+    output(0, unshare.current_dir(&place.0));
 }
 
 #[test]
@@ -44,13 +25,13 @@ fn doctor_says_how_a_database_gets_its_tools() {
     let place = Place::new("doctor");
     let doctor = |before: &str, name: &str| {
         let script = format!("{before}\nPATH=$PWD SCHISM_IMAGES=images \"$0\" doctor {name}");
-        run(&mut Command::new("sh"), &place, &script)
+        ended(&mut place.shell(&script))
     };
     let (code, said) = doctor("", "mongodb");
-    assert_eq!(code, Some(3), "{said}");
-    assert!(
-        said.contains("micromamba, conda or pip not found") && said.contains("install python3-pip"),
-        "{said}"
+    assert_eq!(code, 3, "{said}");
+    has(
+        &said,
+        &["micromamba, conda or pip not found", "install python3-pip"],
     );
     let (_, said) = doctor("ln -s /bin/true conda", "mongodb");
     assert!(said.contains("conda will fetch micromamba"), "{said}");
@@ -74,11 +55,7 @@ fn a_dead_source_of_apt_matters_only_if_a_package_is_missing() {
             printf '%s\n' "name = 't'" "system = 'raft'" "lab.image.packages = ['$package']" >t.toml
             APT_CONFIG=$PWD/apt.conf "$0" image --images images build t.toml
         done"#;
-    let (code, said) = run(&mut Command::new("sh"), &place, script);
-    assert_eq!(code, Some(3), "{said}");
+    let said = output(3, &mut place.shell(script));
     assert!(said.contains("1 images are there"), "{said}");
-    assert!(
-        said.contains("schism-absent; it also failed to fetch"),
-        "{said}"
-    );
+    has(&said, &["schism-absent; it also failed to fetch"]);
 }

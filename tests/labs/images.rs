@@ -43,10 +43,8 @@ pub(crate) fn system(keys: &str) -> String {
 }
 
 fn schism(place: &Place, words: &str) -> Command {
-    let mut command = place.command(words);
-    command
-        .envs(std::env::vars())
-        .env("SCHISM_IMAGES", place.0.join("cache"));
+    let mut command = place.lab_command(words);
+    command.env("SCHISM_IMAGES", place.0.join("cache"));
     command
 }
 

@@ -1,19 +1,14 @@
 //! schism as it is installed: one file, and no checkout.
 
-use std::process::Command;
-
 use crate::support::place::Place;
 use crate::support::program::{has, output};
 
 /// Runs shell commands in the directory, with a copy of the program alone in the path.
 #[track_caller]
 fn shell(place: &Place, script: &str) -> String {
-    let mut command = Command::new("sh");
     let script = format!("mkdir -p bin; cp \"$0\" bin; PATH=$PWD/bin:$PATH\n{script}");
-    command
-        .args(["-ec", &script, env!("CARGO_BIN_EXE_schism")])
-        .env("SCHISM_VERBOSE", "1")
-        .current_dir(&place.0);
+    let mut command = place.shell(&script);
+    command.env("SCHISM_VERBOSE", "1");
     output(
         0,
         command.env("KV", concat!(env!("CARGO_MANIFEST_DIR"), "/examples/kv")),

@@ -6,8 +6,13 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::support::place::Place;
+use crate::support::program::{ended, has, output, printed};
 
 /// Ahead of scripts that run on the control side: `on NODE SCRIPT`.
 const ON: &str =
@@ -28,23 +33,6 @@ fn exec(options: &[&str], script: &str) -> Command {
         .args(options)
         .args(["--", "sh", "-c", &format!("{ON}{script}")]);
     command
-}
-
-fn text(output: &Output) -> String {
-    let both = [output.stdout.as_slice(), output.stderr.as_slice()].concat();
-    String::from_utf8_lossy(&both).into_owned()
-}
-
-/// Runs it to its end; fails loudly, because a machine that cannot run labs cannot pass.
-fn run(command: &mut Command) -> String {
-    let output = command.output().unwrap();
-    assert!(
-        output.status.success(),
-        "{:?}: {}",
-        output.status,
-        text(&output)
-    );
-    text(&output)
 }
 
 fn is_root() -> bool {
@@ -106,7 +94,7 @@ struct Machine {
 
 impl Machine {
     fn now() -> Self {
-        let ip = |what: &str| run(Command::new("ip").args(["-o", what]));
+        let ip = |what: &str| output(0, Command::new("ip").args(["-o", what]));
         // Lifetimes of addresses count down by themselves.
         let addresses = ip("addr")
             .split_whitespace()
@@ -175,9 +163,9 @@ fn stderr_of(child: &mut Child) -> Box<dyn Read> {
     Box::new(child.stderr.take().unwrap())
 }
 
-fn send(child: &Child, signal: rustix::process::Signal) {
-    let pid = rustix::process::Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap();
-    rustix::process::kill_process(pid, signal).unwrap();
+fn send(pid: u32, signal: Signal) {
+    let pid = Pid::from_raw(i32::try_from(pid).unwrap()).unwrap();
+    kill_process(pid, signal).unwrap();
 }
 
 #[test]
@@ -190,11 +178,13 @@ fn five_hosts_differ_in_all_that_makes_a_host() {
         done
         on n1 'pkill -9 sleep'
         for n in 1 2; do on n$n 'echo n'$n' has $(pgrep -c -x sleep) left'; done";
-    let said = run(&mut exec(&[], script));
+    let said = output(0, &mut exec(&[], script));
     println!("lab and script took {:?}", start.elapsed());
     for node in 1..=5 {
-        let part = format!("n{node}\n10.77.0.{node} \n/root\nn{node}\n1\n");
-        assert!(said.contains(&part), "{said:?} should say {part:?}");
+        has(
+            &said,
+            &[&format!("n{node}\n10.77.0.{node} \n/root\nn{node}\n1\n")],
+        );
     }
     assert!(said.ends_with("n1 has 0 left\nn2 has 1 left\n"), "{said}");
 }
@@ -238,10 +228,10 @@ fn a_node_cannot_touch_the_machine_or_the_lab() {
              (echo KEY=$KEY; cat) <<'END' | ssh -F \"${{KEY%/keys/login}}/ssh_config\" n1 sh\n\
              {tests}echo tried all\nEND"
         );
-        let said = run(&mut exec(
-            &["--nodes", "1", "--user-namespace", mode],
-            &script,
-        ));
+        let said = output(
+            0,
+            &mut exec(&["--nodes", "1", "--user-namespace", mode], &script),
+        );
         assert!(
             said.contains("tried all") && !said.contains("DID"),
             "{mode}: {said}"
@@ -253,8 +243,7 @@ fn a_node_cannot_touch_the_machine_or_the_lab() {
 #[test]
 #[ignore = "needs root"]
 fn a_lab_outlives_the_installation_of_a_package() {
-    let place = std::env::temp_dir().join(format!("lab-etc-{}", std::process::id()));
-    fs::create_dir(&place).unwrap();
+    let place = Place::new("etc");
     // On a copy of /etc that no other process sees. The lab takes it for the machine's.
     let script = r#"
         cp -a /etc "$PLACE/etc"
@@ -273,13 +262,12 @@ fn a_lab_outlives_the_installation_of_a_package() {
         done
         touch "$PLACE/installed"
         wait $!"#;
-    let output = Command::new("unshare")
-        .args(["--mount", "sh", "-ec", script])
-        .env("PLACE", &place)
-        .env("SCHISM", env!("CARGO_BIN_EXE_schism"))
-        .output();
-    fs::remove_dir_all(&place).unwrap();
-    let said = text(&output.unwrap());
+    let (_, said) = ended(
+        Command::new("unshare")
+            .args(["--mount", "sh", "-ec", script])
+            .env("PLACE", &place.0)
+            .env("SCHISM", env!("CARGO_BIN_EXE_schism")),
+    );
     assert_eq!(said, "root\nn1\n1\n/etc/os-release\n");
 }
 
@@ -299,47 +287,30 @@ fn a_firewall_table_is_its_nodes_own() {
         said,
         "n3-1\nn2-3\ntable inet t\nn2-1\n",
         "{}",
-        text(&output)
+        printed(&output)
     );
 }
 
 #[test]
 fn the_commands_end_is_the_labs_end() {
-    assert_eq!(
-        exec(&["--nodes", "1"], "exit 17").status().unwrap().code(),
-        Some(17)
+    output(17, &mut exec(&["--nodes", "1"], "exit 17"));
+    output(137, &mut exec(&["--nodes", "1"], "kill -9 $$"));
+    let mut missing = schism(&["lab", "exec", "--nodes", "1", "--", "/no/such"]);
+    has(
+        &output(3, &mut missing),
+        &["failed to run /no/such: No such file"],
     );
-    assert_eq!(
-        exec(&["--nodes", "1"], "kill -9 $$")
-            .status()
-            .unwrap()
-            .code(),
-        Some(137)
+    output(
+        64,
+        &mut schism(&["lab", "exec", "--nodes", "0", "--", "true"]),
     );
-    let output = schism(&["lab", "exec", "--nodes", "1", "--", "/no/such"])
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(3));
-    assert!(
-        text(&output).contains("failed to run /no/such: No such file"),
-        "{}",
-        text(&output)
-    );
-    let output = schism(&["lab", "exec", "--nodes", "0", "--", "true"])
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(64), "{}", text(&output));
 }
 
 #[test]
 fn files_of_the_machine_can_be_written_from_the_control_side() {
-    let place = std::env::temp_dir().join(format!("lab-test-{}", std::process::id()));
-    fs::create_dir(&place).unwrap();
-    let file = place.join("run");
-    run(exec(&["--nodes", "1"], "pwd >run").current_dir(&place));
-    let written = fs::read_to_string(&file).unwrap();
-    fs::remove_dir_all(&place).unwrap();
-    assert_eq!(Path::new(written.trim()), place);
+    let place = Place::new("written");
+    output(0, exec(&["--nodes", "1"], "pwd >run").current_dir(&place.0));
+    assert_eq!(Path::new(place.read("run").trim()), place.0);
 }
 
 #[test]
@@ -372,16 +343,13 @@ fn the_keepers_death_is_the_labs() {
     let keeper = processes
         .iter()
         .find(|(pid, _)| stat(*pid).is_some_and(|s| s.0 == child.id()));
-    let keeper = i32::try_from(keeper.unwrap().0).unwrap();
-    let keeper = rustix::process::Pid::from_raw(keeper).unwrap();
-    rustix::process::kill_process(keeper, rustix::process::Signal::KILL).unwrap();
+    send(keeper.unwrap().0, Signal::KILL);
     assert_eq!(child.wait().unwrap().code(), Some(137));
     wait_until_gone(&processes);
 }
 
 #[test]
 fn signals_reach_the_program_and_end_the_lab() {
-    use rustix::process::Signal;
     // The program decides: it may finish first and choose its code.
     for (signal, trap, code) in [
         (Signal::TERM, "trap 'exit 5' TERM", 5),
@@ -392,7 +360,7 @@ fn signals_reach_the_program_and_end_the_lab() {
         let script = format!("{trap}; echo up; while :; do sleep 0.05; done");
         let mut child = start_until(&mut exec(&["--nodes", "1"], &script), "up", stdout_of);
         let processes = tree(child.id());
-        send(&child, signal);
+        send(child.id(), signal);
         assert_eq!(
             child.wait().unwrap().code(),
             Some(code),
@@ -404,7 +372,7 @@ fn signals_reach_the_program_and_end_the_lab() {
     let mut command = exec(&["--nodes", "1", "--halt-at", "nodes"], "true");
     let mut child = start_until(&mut command, "halted at", stderr_of);
     let processes = tree(child.id());
-    send(&child, Signal::INT);
+    send(child.id(), Signal::INT);
     assert_eq!(child.wait().unwrap().code(), Some(130));
     wait_until_gone(&processes);
 }
@@ -449,30 +417,27 @@ fn a_background_lab_is_one_and_goes_without_a_trace() {
         command.args(&action[1..]);
         command
     };
-    let said = run(&mut lab(&["up", "--nodes", "2"]));
+    let said = output(0, &mut lab(&["up", "--nodes", "2"]));
     println!("{said}");
     let down = format!("schism lab down --name {name}\n");
-    for part in [
+    let parts = [
         "n1 10.77.0.1  ready   ssh ",
         "   root   ",
         "2 nodes ready in ",
         "writable   /root /home /var/tmp /var/lib /var/log,",
         &down,
-    ] {
-        assert!(said.contains(part), "{said}");
-    }
-    let again = lab(&["up"]).output().unwrap();
-    assert_eq!(again.status.code(), Some(3));
+    ];
+    has(&said, &parts);
     let already = format!("already running; end it with: {down}");
-    assert!(text(&again).contains(&already), "{}", text(&again));
+    has(&output(3, &mut lab(&["up"])), &[&already]);
 
     let script = format!("{ON}on n2 hostname; pwd; exit 4");
-    let output = lab(&["exec", "--running", "--", "sh", "-c", &script])
-        .output()
-        .unwrap();
+    let said = output(
+        4,
+        &mut lab(&["exec", "--running", "--", "sh", "-c", &script]),
+    );
     let here = std::env::current_dir().unwrap();
-    assert_eq!(text(&output), format!("n2\n{}\n", here.display()));
-    assert_eq!(output.status.code(), Some(4));
+    assert_eq!(said, format!("n2\n{}\n", here.display()));
     let mut shell = lab(&["shell", "n1"]);
     let mut shell = shell
         .stdin(Stdio::piped())
@@ -480,23 +445,21 @@ fn a_background_lab_is_one_and_goes_without_a_trace() {
         .spawn()
         .unwrap();
     std::io::Write::write_all(&mut shell.stdin.take().unwrap(), b"hostname\n").unwrap();
-    assert!(text(&shell.wait_with_output().unwrap()).contains("n1"));
+    assert!(printed(&shell.wait_with_output().unwrap()).contains("n1"));
 
     let mut guest = lab(&["exec", "--running", "--", "sh", "-c", "echo up; sleep 1000"]);
     let mut guest = start_until(&mut guest, "up", stdout_of);
-    assert!(run(&mut lab(&["down"])).contains("2 nodes are gone"));
+    assert!(output(0, &mut lab(&["down"])).contains("2 nodes are gone"));
     assert_eq!(guest.wait().unwrap().code(), Some(137));
-    let none = lab(&["down"]).output().unwrap();
-    assert!(text(&none).contains("schism lab up"), "{}", text(&none));
+    has(&ended(&mut lab(&["down"])).1, &["schism lab up"]);
 
     // Killed outright it leaves nothing either, and its name is free at once.
     for _ in 0..2 {
-        run(&mut lab(&["up", "--nodes", "1"]));
+        output(0, &mut lab(&["up", "--nodes", "1"]));
         let outer = outer_process(&name);
         let processes = tree(outer);
         assert!(processes.len() >= 4, "{processes:?}");
-        let outer = rustix::process::Pid::from_raw(i32::try_from(outer).unwrap()).unwrap();
-        rustix::process::kill_process(outer, rustix::process::Signal::KILL).unwrap();
+        send(outer, Signal::KILL);
         wait_until_gone(&processes);
     }
     assert_eq!(Machine::now(), before);
@@ -517,7 +480,7 @@ fn outer_process(name: &str) -> u32 {
 }
 
 /// Runs a script with those files put over the machine's, for its eyes only.
-pub(crate) fn with_files(files: &[(&str, &str)], script: &str) -> Command {
+fn with_files(files: &[(&str, &str)], script: &str) -> Command {
     let mut command = Command::new("unshare");
     let binds: String = files
         .iter()
@@ -551,15 +514,19 @@ pub(crate) fn with_files(files: &[(&str, &str)], script: &str) -> Command {
     command
 }
 
-/// The users and ids of a machine with an ordinary user `lab-test` (uid 4242).
-pub(crate) fn ordinary_user(ranges: &'static str) -> Vec<(&'static str, String)> {
+/// Subordinate ids that are enough for a lab of `lab-test`.
+pub(crate) const RANGES: &str = "lab-test:700000:65536\n";
+
+/// Runs a script on a machine with an ordinary user `lab-test` (uid 4242), and these ranges of subordinate ids.
+pub(crate) fn with_user(ranges: &str, script: &str) -> Command {
     let passwd = fs::read_to_string("/etc/passwd").unwrap();
     let passwd = format!("{passwd}lab-test:x:4242:4242::/tmp:/bin/sh\n");
-    vec![
-        ("/etc/passwd", passwd),
-        ("/etc/subuid", ranges.to_owned()),
-        ("/etc/subgid", ranges.to_owned()),
-    ]
+    let files = [
+        ("/etc/passwd", passwd.as_str()),
+        ("/etc/subuid", ranges),
+        ("/etc/subgid", ranges),
+    ];
+    with_files(&files, script)
 }
 
 pub(crate) const AS_USER: &str = "cp $SCHISM /tmp/schism; cd /tmp; \
@@ -568,77 +535,49 @@ pub(crate) const AS_USER: &str = "cp $SCHISM /tmp/schism; cd /tmp; \
 #[test]
 #[ignore = "needs root"]
 fn an_ordinary_user_has_the_same_lab() {
-    let files = ordinary_user("lab-test:700000:65536\n");
-    let files: Vec<(&str, &str)> = files.iter().map(|(p, t)| (*p, t.as_str())).collect();
     let script = format!(
         "{AS_USER} /tmp/schism lab exec --nodes 3 -- sh -c '{ON}
          on n1 \"hostname; id -u; nft add table inet t && echo nft; touch /root/x /var/lib/x\"
          on n3 \"hostname; ls /root; touch /etc/x; date -s 2030-01-01; mount -o remount,rw /; true\"
          touch /tmp/written; ls -n /tmp/written'"
     );
-    let said = run(&mut with_files(&files, &script));
+    let said = output(0, &mut with_user(RANGES, &script));
     assert!(said.contains("n1\n0\nnft\nn3\n"), "{said}");
-    assert!(
-        said.contains("Read-only") && said.contains("cannot set date"),
-        "{said}"
-    );
+    has(&said, &["Read-only", "cannot set date"]);
 }
 
 #[test]
 #[ignore = "needs root"]
 fn an_ordinary_user_without_rights_is_told_the_remedy() {
-    let printed = |ranges: &'static str, before: &str, run: &str| {
-        let files = ordinary_user(ranges);
-        let files: Vec<(&str, &str)> = files.iter().map(|(p, t)| (*p, t.as_str())).collect();
-        let output = with_files(&files, &format!("{before}{run}"))
-            .output()
-            .unwrap();
-        assert_eq!(output.status.code(), Some(3), "{}", text(&output));
-        text(&output)
+    let refusal = |ranges: &str, before: &str, command: &str| {
+        output(3, &mut with_user(ranges, &format!("{before}{command}")))
     };
     let lab = "/tmp/schism lab exec --nodes 1 -- true";
-    let said = printed("eve:1:10\n", AS_USER, lab);
+    let said = refusal("eve:1:10\n", AS_USER, lab);
     assert!(said.contains("usermod --add-subuids"), "{said}");
     // A user namespace in which there can be no others.
     let nested = "cp $SCHISM /tmp/schism; cd /tmp; setpriv --reuid 4242 --regid 4242 \
                   --clear-groups unshare --user --map-auto --map-root-user sh -c '
                   echo 0 >/proc/sys/user/max_user_namespaces
                   exec setpriv --reuid 9 --regid 9 --clear-groups ";
-    let said = printed("lab-test:700000:65536\n", nested, &format!("{lab}'"));
-    assert!(
-        said.contains("make a user namespace") && said.contains("sysctl -w"),
-        "{said}"
-    );
+    let said = refusal(RANGES, nested, &format!("{lab}'"));
+    has(&said, &["make a user namespace", "sysctl -w"]);
 }
 
 #[test]
 #[ignore = "needs root"]
 fn what_is_missing_is_named_with_its_remedy() {
     let without_sshd: &[(&str, &str)] = &[("/usr/sbin/sshd", "")];
-    let output = with_files(without_sshd, "exec $SCHISM lab exec -- true")
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(3));
-    assert!(
-        text(&output).contains("apt-get install openssh-server"),
-        "{}",
-        text(&output)
-    );
-    let output = with_files(without_sshd, "exec $SCHISM doctor")
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(3));
-    let said = text(&output);
+    let mut lab = with_files(without_sshd, "exec $SCHISM lab exec -- true");
+    has(&output(3, &mut lab), &["apt-get install openssh-server"]);
+    let said = output(3, &mut with_files(without_sshd, "exec $SCHISM doctor"));
     assert!(said.contains("fail  sshd: not found"), "{said}");
-    assert!(
-        said.contains("fix: run as root: apt-get install openssh-server"),
-        "{said}"
-    );
+    has(&said, &["fix: run as root: apt-get install openssh-server"]);
 }
 
 #[test]
 fn doctor_prints_one_check_or_all_for_people_or_programs() {
-    let all = run(&mut schism(&["doctor", "--format", "json"]));
+    let all = output(0, &mut schism(&["doctor", "--format", "json"]));
     let all: serde_json::Value = serde_json::from_str(&all).unwrap();
     assert_eq!(all["v"], 1);
     assert!(
@@ -648,31 +587,21 @@ fn doctor_prints_one_check_or_all_for_people_or_programs() {
             .iter()
             .any(|one| one["id"] == "nft")
     );
-    let one = run(&mut schism(&["doctor", "nft"]));
+    let one = output(0, &mut schism(&["doctor", "nft"]));
     assert_eq!(
         one,
         "  ok    nft: a partition dropped packets, and healed\nNo problems.\n"
     );
-    let none = schism(&["doctor", "nfft"]).output().unwrap();
-    assert!(
-        text(&none).contains("find the check `nfft`; there are: sshd, "),
-        "{}",
-        text(&none)
-    );
-    let bad = schism(&["doctor", "--inventory", "/no/such"])
-        .output()
-        .unwrap();
-    assert!(
-        text(&bad).contains("failed to read /no/such"),
-        "{}",
-        text(&bad)
-    );
+    let (_, none) = ended(&mut schism(&["doctor", "nfft"]));
+    has(&none, &["find the check `nfft`; there are: sshd, "]);
+    let (_, bad) = ended(&mut schism(&["doctor", "--inventory", "/no/such"]));
+    has(&bad, &["failed to read /no/such"]);
 }
 
 #[test]
 fn the_package_script_does_nothing_or_names_what_it_cannot_install() {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/setup");
-    let said = run(&mut Command::new(&script));
+    let said = output(0, &mut Command::new(&script));
     assert_eq!(said, "setup: all there, nothing to do\n");
 }
 
@@ -681,16 +610,10 @@ fn the_package_script_does_nothing_or_names_what_it_cannot_install() {
 fn the_package_script_names_what_it_cannot_install() {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/setup");
     let hidden: &[(&str, &str)] = &[("/usr/sbin/nft", ""), ("/usr/bin/apt-get", "")];
-    let output = with_files(hidden, &format!("exec {}", script.display()))
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(3));
-    let said = text(&output);
+    let mut setup = with_files(hidden, &format!("exec {}", script.display()));
+    let said = output(3, &mut setup);
     assert!(said.contains("missing: nftables"), "{said}");
-    assert!(
-        said.contains("apt-get install --no-install-recommends nftables"),
-        "{said}"
-    );
+    has(&said, &["apt-get install --no-install-recommends nftables"]);
 }
 
 #[test]
@@ -713,11 +636,8 @@ fn the_package_script_installs_what_is_missing_and_starts_nothing() {
          {} && cat /tmp/asked && test ! -e /usr/sbin/policy-rc.d",
         script.display()
     );
-    let said = run(&mut with_files(&[("/usr/bin/apt-get", apt)], &steps));
-    assert!(
-        said.contains("setup: installing nftables") && said.contains("setup: done"),
-        "{said}"
-    );
+    let said = output(0, &mut with_files(&[("/usr/bin/apt-get", apt)], &steps));
+    has(&said, &["setup: installing nftables", "setup: done"]);
     let asked: Vec<&str> = said
         .lines()
         .filter(|line| line.starts_with("apt-get "))
@@ -750,10 +670,10 @@ fn a_parent_that_ignores_dead_children_does_no_harm() {
 fn only_the_hosts_cap_the_backoff_of_tcp() {
     let setting = "/proc/sys/net/ipv4/tcp_rto_max_ms";
     let before = fs::read_to_string(setting).unwrap();
-    let said = run(&mut exec(
-        &["--nodes", "1"],
-        &format!("on n1 'cat {setting}'"),
-    ));
+    let said = output(
+        0,
+        &mut exec(&["--nodes", "1"], &format!("on n1 'cat {setting}'")),
+    );
     assert!(said.lines().any(|line| line == "2000"), "{said}");
     assert_eq!(fs::read_to_string(setting).unwrap(), before);
 }

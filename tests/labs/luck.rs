@@ -14,8 +14,8 @@ expect.no-lost-writes = "held"
 
 fn run(place: &Place, code: i32, trial: &str) -> String {
     place.file("trial.toml", trial);
-    let mut command = place.command("run trial.toml");
-    output(code, command.envs(std::env::vars()).env_remove("COLUMNS"))
+    let mut command = place.lab_command("run trial.toml");
+    output(code, command.env_remove("COLUMNS"))
 }
 
 #[test]

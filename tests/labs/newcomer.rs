@@ -1,9 +1,7 @@
 //! Servers as strangers write them.
 
-use std::fs;
-
 use crate::support::place::Place;
-use crate::support::program::{has, output, trial};
+use crate::support::program::{has, output, trial, unwrapped};
 
 const RAFT: &str = include_str!("../../track-record/power/stores/raft.py");
 const CLIENT: &str = r#"
@@ -32,13 +30,7 @@ fn raft(changes: &[(&str, &str)], keys: &str) -> Place {
 
 #[track_caller]
 fn schism(place: &Place, code: i32, arguments: &str) -> String {
-    output(
-        code,
-        place
-            .command(arguments)
-            .envs(std::env::vars())
-            .env_remove("COLUMNS"),
-    )
+    output(code, place.lab_command(arguments).env_remove("COLUMNS"))
 }
 
 #[test]
@@ -87,7 +79,7 @@ fn a_refusal_that_looks_like_success_gets_its_rule() {
         &schism(&place, 3, "run system.toml"),
         &["Either the client or the server", "200 {\"Nope\":1}", rule],
     );
-    let file = fs::read_to_string(place.0.join("system.toml")).expect("it was written");
+    let file = place.read("system.toml");
     place.file("system.toml", &(file + rule));
     has(
         &schism(&place, 0, "probe system.toml --quick"),
@@ -108,7 +100,7 @@ fn followers_that_forward_writes_and_refuse_reads_need_no_key() {
         &[("with lock: status", forwards)],
         &format!("{PEERS}{LEADS}"),
     );
-    let file = fs::read_to_string(place.0.join("system.toml")).expect("it was written");
+    let file = place.read("system.toml");
     place.file("system.toml", &(file + rule));
     has(
         &schism(&place, 0, "run system.toml --only all-killed"),
@@ -247,6 +239,6 @@ fn a_server_that_does_not_start_without_a_damaged_peer_is_not_accused() {
         place.file("t.toml", &trial(load, &faults));
         let mut text = schism(&place, code, "run t.toml");
         text.extend((code == 1).then(|| schism(&place, 0, "show latest F2")));
-        has(&Vec::from_iter(text.split_whitespace()).join(" "), &[said]);
+        has(&unwrapped(&text), &[said]);
     }
 }

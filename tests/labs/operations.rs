@@ -1,6 +1,7 @@
 //! An operator's procedures: each with a planted bug, without it, and with a step that does nothing.
 
 use crate::defaults::{IMPORTS, RAFT, STORE, finds, run};
+use crate::support::program::{has, output, trial};
 
 fn with(keys: &str) -> String {
     format!("nodes = 1\n{keys}")
@@ -38,14 +39,14 @@ fn the_report_of_a_backup_has_its_steps() {
     place.run(0, "pack latest --out a.tgz");
     let mut tar = std::process::Command::new("tar");
     tar.args(["xOf", "a.tgz", "--wildcards", "*/REPORT.md"]);
-    let report = crate::support::program::output(0, tar.current_dir(&place.0));
+    let report = output(0, tar.current_dir(&place.0));
     let parts = [
         "## The procedures",
         "n1 ran the step backup",
         "head -n -9 wal",
         "cp $BACKUP/* .",
     ];
-    crate::support::program::has(&report, &parts);
+    has(&report, &parts);
 }
 
 #[test]
@@ -214,14 +215,9 @@ fn a_kill_of_all_members_is_one_of_all_nodes_while_a_node_has_left() {
     // The store also forgets after a kill of one node, which its file does not allow.
     let settings = "system = 'system.toml'\npurpose = 'standard'\nexpect.no-lost-writes = 'held'\nload = { workload = 'register', rate = 60, writes-per-key = 2, time = '5m', until-recovered = true }";
     let fault = "kind = 'operations', target = 'random', at = '1s', procedures = ['replace'], under = ['outage'], quorum = false, time = '1s'";
-    place.file(
-        "t.toml",
-        &crate::support::program::trial(settings, &[fault]),
-    );
-    let said =
-        crate::support::program::output(0, place.command("run t.toml").envs(std::env::vars()));
-    let said = Vec::from_iter(said.split_whitespace()).join(" ");
-    crate::support::program::has(&said, &["OBSERVED", "after a kill of all nodes"]);
+    place.file("t.toml", &trial(settings, &[fault]));
+    let said = place.lab_says(0, "run t.toml");
+    has(&said, &["OBSERVED", "after a kill of all nodes"]);
 }
 
 #[test]
@@ -298,14 +294,8 @@ fn a_link_that_holds_data_stops_commits_until_it_is_healed() {
         (", pass-bytes = 999999999", 3, "got no data to hold"),
     ] {
         let settings = "system = 'system.toml'\nload = { workload = 'register', time = '9s', rate = 30, timeout = '1s' }";
-        place.file(
-            "t.toml",
-            &crate::support::program::trial(settings, &[&format!("{fault}{more}")]),
-        );
-        let said = crate::support::program::output(
-            code,
-            place.command("run t.toml").envs(std::env::vars()),
-        );
+        place.file("t.toml", &trial(settings, &[&format!("{fault}{more}")]));
+        let said = place.lab_run(code, "run t.toml");
         assert!(said.contains(part), "{said}");
         // No write can commit while both followers get no data.
         assert!(code != 0 || said.contains("answered     in "), "{said}");

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{has, output, unwrapped};
 
 const SCHISM: &str = env!("CARGO_BIN_EXE_schism");
 
@@ -78,21 +78,15 @@ fn passes_probe(language: &str, client: &str, build: &str) {
 "{build}; cp ../kv/{client} ../kv/kvd.py ../kv/trial.toml .; {build}
         {{ echo \"probe.outage = '1s'\"; sed '/^.client/,$d' ../kv/kv.toml; sed -n '/^.client/,$p' system.toml; }} >kv.toml
         '{SCHISM}' probe kv.toml");
-    let said = output(
-        0,
-        Command::new("sh")
-            .args(["-ec", &script])
-            .current_dir(place.0.join("db")),
-    );
+    let said = output(0, place.shell(&script).current_dir(place.0.join("db")));
     has(&said, &["each takes effect once: write, cas"]);
     run_example(&place, &place.0.join("db/trial.toml"));
     has_raw_responses(&place);
 }
 
 fn has_raw_responses(place: &Place) {
-    let responses = std::fs::read_to_string(place.0.join("runs/latest/responses.json"));
     has(
-        &responses.expect("the run has findings"),
+        &place.read("runs/latest/responses.json"),
         &[r#"{\"value\":"#],
     );
 }
@@ -196,14 +190,12 @@ fn a_client_that_breaks_a_rule_ends_the_run_without_a_verdict() {
         );
     }
     place.file("all.sh", &script);
-    let mut lab = Command::new(SCHISM);
-    lab.env("SCHISM_VERBOSE", "1")
-        .args(["lab", "exec", "--nodes", "2", "--", "sh"]);
+    let mut lab = place.lab_command("lab exec --nodes 2 -- sh");
     lab.arg(place.0.join("all.sh")).arg(&place.0);
     let said = output(0, &mut lab);
     for (number, (wrong, sentence)) in BROKEN.iter().enumerate() {
         let part = said.split("== ").nth(number + 1).unwrap_or_default();
-        let part = part.split_whitespace().collect::<Vec<_>>().join(" ");
+        let part = unwrapped(part);
         assert!(
             part.contains(sentence),
             "{wrong}: {sentence:?} is missing in\n{part}"
@@ -249,7 +241,7 @@ fn nothing_happens_to_an_attached_system_without_its_owner_s_word() {
 fn pods_are_nodes() {
     let place = Place::new("own-containers");
     copy_kv(&place);
-    let system = std::fs::read_to_string(place.0.join("kv/kv.toml")).expect("the example has it");
+    let system = place.read("kv/kv.toml");
     let fault = |kind: &str, at: &str| {
         format!("[[fault]]\nkind = {kind:?}\ntarget = \"follower\"\nat = {at:?}\nfor = \"500ms\"\n")
     };
@@ -286,9 +278,7 @@ fn pods_are_nodes() {
         script += &format!("{SCHISM} run {engine}.toml --progress none; echo \"== exit $?\"\n");
     }
     place.file("all.sh", &script);
-    let mut lab = Command::new(SCHISM);
-    lab.env("SCHISM_VERBOSE", "1")
-        .args(["lab", "exec", "--nodes", "3", "--", "bash"]);
+    let mut lab = place.lab_command("lab exec --nodes 3 -- bash");
     lab.arg(place.0.join("all.sh")).arg(&place.0);
     let said = output(0, &mut lab);
     let parts: Vec<&str> = said.split("== exit ").collect();
@@ -304,12 +294,11 @@ fn a_full_disk_that_the_system_does_not_use_is_not_valid() {
     copy_kv(&place);
     let trial = "name = 't'\nsystem = 'kv.toml'\nlab.nodes = 2\nload = { workload = 'register', rate = 50 }\n\
                  fault = [{ kind = 'disk-full', target = 'all', at = '3s', for = '1s' }]";
-    let mut command = Command::new(SCHISM);
-    command
-        .env("SCHISM_VERBOSE", "1")
-        .args(["run", place.file("kv/t.toml", trial)])
-        .current_dir(&place.0);
-    has(&output(3, &mut command), &["has no file on that disk"]);
+    place.file("kv/t.toml", trial);
+    has(
+        &place.lab_run(3, "run kv/t.toml"),
+        &["has no file on that disk"],
+    );
 }
 
 #[test]
@@ -354,14 +343,6 @@ fn an_endless_http_response_has_an_unknown_outcome() {
         "system.toml",
         &format!("name = 'mine'\nport = {port}\nhost = [{{ name = 'n1', via = 'local', address = '127.0.0.1' }}]\n{client}"),
     );
-    let said = output(
-        1,
-        place
-            .command("probe system.toml --quick --direct")
-            .envs(std::env::vars()),
-    );
-    has(
-        &Vec::from_iter(said.split_whitespace()).join(" "),
-        &["info, \"the response is longer than 16 MiB"],
-    );
+    let said = place.lab_says(1, "probe system.toml --quick --direct");
+    has(&said, &["info, \"the response is longer than 16 MiB"]);
 }

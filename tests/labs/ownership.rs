@@ -1,9 +1,9 @@
 //! On a user's hosts, schism touches only what it created.
 
 use std::fs;
-use std::process::{Command, Stdio};
 
 use crate::support::place::Place;
+use crate::support::program::output;
 
 #[test]
 fn a_run_spares_the_processes_and_the_data_of_others() {
@@ -13,14 +13,11 @@ fn a_run_spares_the_processes_and_the_data_of_others() {
         let name = file.rsplit('/').next().unwrap();
         fs::copy(format!("{here}/{file}"), place.0.join(name)).unwrap();
     }
-    let output = Command::new(env!("CARGO_BIN_EXE_schism"))
-        .args(["lab", "exec", "--nodes", "1", "--", "sh"])
-        .arg(format!("{here}/ownership/strangers.sh"))
-        .arg(env!("CARGO_BIN_EXE_schism"))
-        .current_dir(&place.0)
-        .stdin(Stdio::null())
-        .output()
-        .unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}");
+    let mut lab = place.lab_command("lab exec --nodes 1 -- sh");
+    lab.arg(format!("{here}/ownership/strangers.sh"));
+    output(
+        0,
+        lab.arg(env!("CARGO_BIN_EXE_schism"))
+            .env_remove("SCHISM_VERBOSE"),
+    );
 }

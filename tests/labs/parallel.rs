@@ -1,6 +1,5 @@
 //! Campaigns in several labs at once.
 
-use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
 
@@ -20,13 +19,8 @@ fn the_first_failure_ends_the_other_labs_and_has_a_command_of_its_own() {
     trial(&place, "long", "1h", "");
     trial(&place, "skipped", "1h", "");
     trial(&place, "fails", "1s", "expect.linearizable = 'violated'");
-    let mut run = place.command(
-        "run long.toml skipped.toml fails.toml --skip skipped --jobs 2 --fail-fast --seed 7",
-    );
-    has(
-        &output(1, run.envs(std::env::vars())),
-        &["run fails.toml --seed 7\n"],
-    );
+    let run = "run long.toml skipped.toml fails.toml --skip skipped --jobs 2 --fail-fast --seed 7";
+    has(&place.lab_run(1, run), &["run fails.toml --seed 7\n"]);
     assert!(!place.0.join("runs/latest/long-s7").exists());
     has(
         &place.run(64, "run long.toml --skip lng"),
@@ -39,9 +33,8 @@ fn a_signal_ends_all_labs() {
     for (signal, code) in [("-INT", Some(130)), ("-KILL", None)] {
         let place = Place::new("signal");
         trial(&place, "long", "1h", "");
-        let mut run = place.command("run long.toml --seeds 1..3 --jobs 2");
+        let mut run = place.lab_command("run long.toml --seeds 1..3 --jobs 2");
         let mut child = run
-            .envs(std::env::vars())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             .spawn()
@@ -60,14 +53,8 @@ fn a_signal_ends_all_labs() {
         assert_eq!(child.wait().unwrap().code(), code);
         // Each lab's first process holds this pipe, and the kernel ends the others with that one.
         said.read_to_end(&mut Vec::new()).unwrap();
-        let has_history = |seed| {
-            fs::exists(
-                place
-                    .0
-                    .join(format!("runs/latest/long-s{seed}/history.jsonl.zst")),
-            )
-            .unwrap()
-        };
+        let history = |seed| format!("runs/latest/long-s{seed}/history.jsonl.zst");
+        let has_history = |seed| place.0.join(history(seed)).exists();
         assert_eq!([1, 2, 3].map(has_history), [true, true, false]);
     }
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::lab::{ordinary_user, with_files};
+use crate::lab::{RANGES, with_user};
 use crate::support::program::{has, output};
 
 /// `user COMMAND` runs it without root. `system LINES` writes a system with a store in Python, and its trial `t.toml`.
@@ -20,12 +20,10 @@ hide() { for tool; do mount --bind /dev/null $tool; done; }
 /// Runs a script with mounts of its own.
 #[track_caller]
 fn run(code: i32, script: &str) -> String {
-    let files = ordinary_user("lab-test:700000:65536\n");
-    let files = Vec::from_iter(files.iter().map(|(path, text)| (*path, text.as_str())));
     let store = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/labs/crashes");
     output(
         code,
-        with_files(&files, &format!("{PRELUDE}{script}")).env("STORE", store),
+        with_user(RANGES, &format!("{PRELUDE}{script}")).env("STORE", store),
     )
 }
 

@@ -1,16 +1,12 @@
 //! `matrix --lab` and `selftest --lab`, which run the reference nodes on hosts.
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
-
-fn run(place: &Place, arguments: &str) -> String {
-    output(0, place.command(arguments).envs(std::env::vars()))
-}
+use crate::support::program::has;
 
 #[test]
 fn a_cell_of_the_matrix_runs_on_hosts() {
     let place = Place::new("matrix-lab");
-    let said = run(&place, "matrix --lab --only async-leader-killed --into m");
+    let said = place.lab_run(0, "matrix --lab --only async-leader-killed --into m");
     has(&said, &["async", "lost"]);
     assert!(place.0.join("m/async-leader-killed-s1/nodes/n1").is_dir());
 }
@@ -18,7 +14,7 @@ fn a_cell_of_the_matrix_runs_on_hosts() {
 #[test]
 fn a_deliberate_bug_is_found_on_hosts_and_not_without_it() {
     let place = Place::new("selftest-lab");
-    let said = run(&place, "selftest --lab --only quorum-off-by-one");
+    let said = place.lab_run(0, "selftest --lab --only quorum-off-by-one");
     has(&said, &["quorum-off-by-one"]);
     has(&place.run(0, "check latest"), &["2 runs, 2 as expected"]);
 }
@@ -31,9 +27,8 @@ fn a_region_is_far_away_and_is_cut_off_with_its_clients() {
     // A further delay must work beside the regions. It also brings the agent, which then proves the partition.
     let slow = "[[fault]]\nkind = 'slow'\ntarget = 'us'\nfrom = 'asia'\nup-to-ms = 20\nat = '8s'\nfor = '1s'";
     place.file("t.toml", &format!("purpose = 'comparison'{trial}{slow}"));
-    run(&place, "run t.toml");
-    let verdict = std::fs::read(place.0.join("runs/latest/verdict.json")).unwrap();
-    let figures = &serde_json::from_slice::<serde_json::Value>(&verdict).unwrap()["figures"];
+    place.lab_run(0, "run t.toml");
+    let figures = &place.json("runs/latest/verdict.json")["figures"];
     // No write can commit before the nearest other region has answered, however fast the machine is.
     assert!(figures["availability"]["write_p50_us"].as_u64() >= Some(40_000));
     let [majority, minority] = [0, 1].map(|side| &figures["sides"]["writes"][side]);
@@ -44,7 +39,7 @@ fn a_region_is_far_away_and_is_cut_off_with_its_clients() {
 #[test]
 fn last_write_wins_loses_the_increments_that_merging_keeps() {
     let place = Place::new("modes-counters");
-    let said = run(&place, "run multi-leader --modes lww,merge --skip kill");
+    let said = place.lab_run(0, "run multi-leader --modes lww,merge --skip kill");
     let rows = Vec::from_iter(
         said.lines()
             .filter(|line| line.contains("node partitioned")),
@@ -54,7 +49,7 @@ fn last_write_wins_loses_the_increments_that_merging_keeps() {
         [false, true],
         "{said}"
     );
-    let page = std::fs::read_to_string(place.0.join("runs/latest/report.html")).unwrap();
+    let page = place.read("runs/latest/report.html");
     has(
         &page,
         &["on counters", "Anomalies of lww", "latency of merge"],

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{ended, has, output, unwrapped};
 
 /// The store of the crash tests, in which this line of Python precedes each request.
 fn store(line: &str) -> Place {
@@ -24,12 +24,6 @@ fn store(line: &str) -> Place {
     place
 }
 
-fn schism(place: &Place, arguments: &str) -> Command {
-    let mut command = place.command(arguments);
-    command.envs(std::env::vars());
-    command
-}
-
 #[test]
 fn a_resume_keeps_the_violation_of_a_killed_command_and_refuses_beside_a_living_one() {
     // The store forgets its data only while the variable says so, so the second attempt is clean.
@@ -41,28 +35,21 @@ fn a_resume_keeps_the_violation_of_a_killed_command_and_refuses_beside_a_living_
         &format!("{system}headers.Forgets = '{{env.FORGETS}}'"),
     );
     let resume = "run t.toml --into c";
-    let mut first = schism(&place, resume)
+    let mut first = place
+        .lab_command(resume)
         .env("FORGETS", "sometimes")
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
     let mut said = BufReader::new(first.stderr.take().unwrap()).lines();
     said.find(|line| line.as_ref().unwrap() == "[t] load");
-    let is_violated = |_| {
-        place
-            .command("check c/t-s1")
-            .output()
-            .unwrap()
-            .status
-            .code()
-            == Some(1)
-    };
+    let is_violated = |_| ended(&mut place.command("check c/t-s1")).0 == 1;
     assert!((0..500).any(is_violated));
     output(
         0,
         Command::new("kill").args(["-STOP", &first.id().to_string()]),
     );
-    let refusal = output(3, schism(&place, resume).env("FORGETS", "never"));
+    let refusal = output(3, place.lab_command(resume).env("FORGETS", "never"));
     first.kill().unwrap();
     first.wait().unwrap();
     // The pipe closes when the lab has ended too.
@@ -72,7 +59,7 @@ fn a_resume_keeps_the_violation_of_a_killed_command_and_refuses_beside_a_living_
     drop(fs::remove_file(place.0.join("c/t-s1/verdict.json")));
     has(&place.run(3, "ci c"), &["it has no readable verdict.json"]);
     has(
-        &output(1, schism(&place, resume).env("FORGETS", "never")),
+        &output(1, place.lab_command(resume).env("FORGETS", "never")),
         &["in attempt 1"],
     );
     place.run(1, "ci c");
@@ -83,8 +70,8 @@ fn a_long_log_keeps_its_start_and_its_end() {
     let place = store(
         "data or print('first', *['x' * 999] * 40_000, 'last', sep='\\n', flush=True) or data.update(x=1)",
     );
-    output(0, &mut schism(&place, "run t.toml"));
-    let log = fs::read_to_string(place.0.join("runs/latest/nodes/n1/output.log")).unwrap();
+    place.lab_run(0, "run t.toml");
+    let log = place.read("runs/latest/nodes/n1/output.log");
     assert!(log.len() < 33 << 20);
     let lines = Vec::from_iter(log.lines().filter(|line| !line.starts_with("xxx")));
     has(&lines.join("\n"), &["first\n[schism left out", "]\nlast"]);
@@ -98,7 +85,9 @@ fn a_full_lab_is_not_valid_and_accuses_no_server() {
     );
     let said = output(
         3,
-        schism(&place, "run t.toml").env("SCHISM_LAB_MEMORY_MB", "128"),
+        place
+            .lab_command("run t.toml")
+            .env("SCHISM_LAB_MEMORY_MB", "128"),
     );
     has(&said, &["memory limit of 128 MB"]);
     place.run(3, "check runs/latest");
@@ -113,11 +102,7 @@ fn a_lack_of_file_descriptors_is_not_blamed_on_the_server() {
     );
     let run = |code, limit: &str| {
         let script = format!("ulimit {limit} 64; exec \"$0\" run t.toml");
-        let mut shell = Command::new("sh");
-        shell
-            .args(["-c", &script, env!("CARGO_BIN_EXE_schism")])
-            .env("SCHISM_VERBOSE", "1");
-        output(code, shell.current_dir(&place.0))
+        output(code, place.shell(&script).env("SCHISM_VERBOSE", "1"))
     };
     run(0, "-Sn");
     has(&run(3, "-n"), &["limit of open files"]);
@@ -128,19 +113,13 @@ fn a_crash_counts_however_often_it_is_logged() {
     let place = store(
         "data or self.command == 'GET' or print('panic: again\\n' * 6_000_000, flush=True) or data.update(x=1)",
     );
-    has(
-        &output(1, &mut schism(&place, "run t.toml")),
-        &["panic: again"],
-    );
+    has(&place.lab_run(1, "run t.toml"), &["panic: again"]);
 }
 
 #[test]
 fn an_expected_claim_gets_its_checker() {
     let place = store("pass");
-    let said = output(
-        0,
-        &mut schism(&place, "run t.toml --expect read-after-write"),
-    );
+    let said = place.lab_run(0, "run t.toml --expect read-after-write");
     has(&said, &["read-after-write"]);
     place.run(2, "ci --expect causal");
     place.run(0, "check latest --expect causal");
@@ -159,10 +138,10 @@ fn hung(recovery: &str) -> Place {
 #[test]
 fn the_time_limit_ends_the_wait_for_a_hung_server_and_says_what_was_awaited() {
     let place = hung("1h");
-    let said = output(2, &mut schism(&place, "run t.toml --time 10s"));
+    let said = place.lab_run(2, "run t.toml --time 10s");
     let awaited = ["the time ran out while schism waited for the nodes to answer the final reads"];
     for said in [said, place.run(2, "check latest")] {
-        has(&Vec::from_iter(said.split_whitespace()).join(" "), &awaited);
+        has(&unwrapped(&said), &awaited);
     }
 }
 
@@ -172,7 +151,7 @@ fn sigterm_leaves_a_result_although_a_step_hangs() {
     let system = include_str!("crashes/system.toml");
     let step = "steps.before-final-reads = { here = true, run = 'touch hangs; sleep 3600', timeout = '1h' }";
     place.file("system.toml", &format!("{step}\n{system}"));
-    let mut run = schism(&place, "run t.toml").spawn().unwrap();
+    let mut run = place.lab_command("run t.toml").spawn().unwrap();
     let hangs = |_| {
         std::thread::sleep(std::time::Duration::from_millis(100));
         place.0.join("hangs").exists()

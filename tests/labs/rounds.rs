@@ -2,7 +2,7 @@
 
 use crate::defaults::{RAFT, STORE, finds, run};
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::has;
 
 #[test]
 fn a_round_finds_what_needs_all_its_ingredients() {
@@ -25,13 +25,8 @@ fn a_round_finds_what_needs_all_its_ingredients() {
             &format!("name = 't'\nsystem = 'system.toml'\nload = {{ workload = 'register', clients = 4, rate = 100, writes-per-key = 2, time = '2m', until-recovered = true }}\n\
                       fault = [{{ kind = 'rounds', target = 'random', at = '1s', round = [{{ load = 'quiet', procedure.action = 'tidy', {round} }}] }}]"),
         );
-        let said = output(
-            code,
-            place
-                .command("run t.toml --follow-up 0s")
-                .envs(std::env::vars()),
-        );
-        has(&Vec::from_iter(said.split_whitespace()).join(" "), &[part]);
+        let said = place.lab_says(code, "run t.toml --follow-up 0s");
+        has(&said, &[part]);
     }
 }
 
@@ -46,12 +41,8 @@ fn a_bug_gets_a_trial_of_its_round_which_says_when_it_does_not_recur() {
         load = { workload = 'register', clients = 4, rate = 100, writes-per-key = 2, revisit-percent = 10, time = '3m', until-recovered = true }\n\
         fault = [{ kind = 'rounds', target = 'random', at = '1s', patience = '4s', round = [{ fault = 'pause' }, { procedure.action = 'tidy', aftermath = 'stop-all' }] }]");
     let summary = |code, arguments: &str| {
-        let mut command = place.command(arguments);
-        let done = command
-            .envs(std::env::vars())
-            .env_remove("SCHISM_VERBOSE")
-            .output()
-            .unwrap();
+        let mut command = place.lab_command(arguments);
+        let done = command.env_remove("SCHISM_VERBOSE").output().unwrap();
         let text = String::from_utf8(done.stdout).unwrap();
         assert_eq!(done.status.code(), Some(code), "{text}");
         text
@@ -85,15 +76,8 @@ fn a_round_kills_the_leader_as_a_follower_catches_up() {
     let place = run(RAFT, &[], "--plan --only rounds", 0, &[]);
     place.file("t.toml", "name = 't'\nsystem = 'system.toml'\nload = { workload = 'register', clients = 6, rate = 50, time = '2m', until-recovered = true }\n\
          fault = [{ kind = 'rounds', target = 'random', at = '1s', round = [{ victim = 'leader', missed = 'writes', fault = 'kill', moment = 'peer-catch-up' }] }]");
-    output(
-        0,
-        place
-            .command("run t.toml --into out")
-            .envs(std::env::vars()),
-    );
-    let verdict: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(place.0.join("out/t-s1/verdict.json")).unwrap())
-            .unwrap();
+    place.lab_run(0, "run t.toml --into out");
+    let verdict = place.json("out/t-s1/verdict.json");
     let hit = |fault: &str| {
         let mut all = verdict["faults"].as_array().unwrap().iter();
         all.find(|one| one["fault"] == fault).unwrap()["done"].clone()
@@ -111,15 +95,8 @@ fn a_round_cuts_a_transfer_follows_refusals_with_a_crash_and_lets_its_victim_lea
     let place = Place::new("rounds");
     place.file("t.toml", &format!("name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nload = {{ workload = 'register', clients = 6, rate = 50, time = '3m', until-recovered = true }}\n\
          fault = [{{ kind = 'rounds', target = 'random', at = '1s', patience = '20s', {rounds} }}]"));
-    output(
-        0,
-        place
-            .command("run t.toml --into out")
-            .envs(std::env::vars()),
-    );
-    let verdict: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(place.0.join("out/t-s1/verdict.json")).unwrap())
-            .unwrap();
+    place.lab_run(0, "run t.toml --into out");
+    let verdict = place.json("out/t-s1/verdict.json");
     // The record of a round loses each value that did not take effect.
     let played = &verdict["figures"]["exposure"]["played"]["rounds"];
     assert_eq!(
@@ -145,14 +122,8 @@ fn a_round_kills_the_leader_that_its_action_has_made() {
     let place = Place::new("rounds");
     place.file("t.toml", "name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nload = { workload = 'register', clients = 6, rate = 50, time = '2m', until-recovered = true }\n\
          fault = [{ kind = 'rounds', target = 'random', at = '1s', round = [{ procedure.action = 'move-leader', on = 'follower', victim = 'leader', fault = 'kill' }] }]");
-    output(
-        0,
-        place
-            .command("run t.toml --into out")
-            .envs(std::env::vars()),
-    );
-    let file = std::fs::File::open(place.0.join("out/t-s1/history.jsonl.zst")).unwrap();
-    let history = String::from_utf8(zstd::decode_all(file).unwrap()).unwrap();
+    place.lab_run(0, "run t.toml --into out");
+    let history = place.history("out/t-s1");
     let node = |words| &history[history.find(words).unwrap() - 2..][..2];
     assert_eq!(node(" ran the action move-leader"), node(" was killed"));
 }
@@ -183,10 +154,7 @@ fn an_upgrade_before_the_rounds_takes_effect() {
     let place = run(STORE, &[], "--plan --only rounds", 0, &[]);
     place.file("t.toml", "name = 't'\nsystem = 'system.toml'\nload = { workload = 'register', clients = 4, rate = 100, time = '2m', until-recovered = true }\n\
          fault = [{ kind = 'rounds', target = 'random', at = '1s', procedures = ['rolling-upgrade'], old.bug = 'old', round = [{ fault = 'kill' }] }]");
-    has(
-        &output(0, place.command("run t.toml").envs(std::env::vars())),
-        &["n1 ran", "then"],
-    );
+    has(&place.lab_run(0, "run t.toml"), &["n1 ran", "then"]);
 }
 
 #[test]
@@ -194,14 +162,8 @@ fn a_round_kills_the_leader_inside_each_step_of_a_replacement() {
     let place = Place::new("rounds");
     place.file("t.toml", "name = 't'\nsystem = 'etcd'\nlab.nodes = 3\nload = { workload = 'register', clients = 6, rate = 50, time = '3m', until-recovered = true }\n\
          fault = [{ kind = 'rounds', target = 'random', at = '1s', round = [{ procedure = 'replace', victim = 'leader', fault = 'kill', moment = 'inside-procedure' }] }]");
-    output(
-        0,
-        place
-            .command("run t.toml --into out")
-            .envs(std::env::vars()),
-    );
-    let verdict = std::fs::read(place.0.join("out/t-s1/verdict.json")).unwrap();
-    let verdict: serde_json::Value = serde_json::from_slice(&verdict).unwrap();
+    place.lab_run(0, "run t.toml --into out");
+    let verdict = place.json("out/t-s1/verdict.json");
     let faults = verdict["faults"].as_array().unwrap().iter();
     assert!(
         faults.filter(|one| one["fault"] == "kill").count() >= 2,

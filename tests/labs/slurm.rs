@@ -3,28 +3,19 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 
 use crate::support::place::Place;
+use crate::support::program::{output, printed};
 
 const SCHISM: &str = env!("CARGO_BIN_EXE_schism");
-
-fn words(output: &Output) -> String {
-    let text = [&output.stdout[..], &output.stderr[..]].concat();
-    String::from_utf8_lossy(&text).into_owned()
-}
 
 /// The directory with the files of Slurm; its packages are downloaded the first time.
 fn layer(root: &Path) -> PathBuf {
     let images = root.join("target/tmp/slurm");
     let mut build = Command::new(SCHISM);
     build.args(["image", "build", "tests/slurm/image.toml"]);
-    let built = build
-        .current_dir(root)
-        .env("SCHISM_IMAGES", &images)
-        .output();
-    let built = built.expect("the program starts");
-    assert!(built.status.success(), "{}", words(&built));
+    output(0, build.current_dir(root).env("SCHISM_IMAGES", &images));
     let layers = fs::read_dir(&images).expect("the image is there").flatten();
     let mut layers = layers.map(|entry| entry.path().join("files"));
     layers.find(|files| files.is_dir()).expect("it has files")
@@ -50,6 +41,6 @@ fn the_same_line_finishes_a_campaign_whose_part_was_killed() {
         .output();
     let done = done.expect("a cluster starts");
     let log = fs::read_to_string(place.join("campaign/merge.log")).unwrap_or_default();
-    assert!(done.status.success(), "{}\n{log}", words(&done));
-    assert!(words(&done).contains("4 runs, 4 as expected"), "{log}");
+    assert!(done.status.success(), "{}\n{log}", printed(&done));
+    assert!(printed(&done).contains("4 runs, 4 as expected"), "{log}");
 }

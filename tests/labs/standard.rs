@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::has;
 
 const SYSTEM: &str = r#"name = "mine"
 port = 7000
@@ -31,9 +31,8 @@ fn reads_at_a_deposed_leader_are_found_without_a_trial() {
         ("", 0, ["HELD", "had acknowledged a write"]),
     ] {
         place.file("system.toml", &SYSTEM.replace("FLAGS", flags));
-        let mut run = place.command("run system.toml --only deposed-leader --seed 1");
-        let said = output(code, run.envs(std::env::vars()));
-        has(&Vec::from_iter(said.split_whitespace()).join(" "), &parts);
+        let said = place.lab_says(code, "run system.toml --only deposed-leader --seed 1");
+        has(&said, &parts);
     }
 }
 
@@ -66,7 +65,6 @@ fn a_store_whose_writes_outlast_the_timeout_gets_a_longer_one() {
          process.run = 'python3 store.py'\n[client.http]\nbase = 'http://{address}:{port}'\n\
          read = { path = '/{key}', value = '' }\nwrite = { method = 'PUT', path = '/{key}', body = '{value}' }\n",
     );
-    let mut run = place.command("run system.toml --only contention");
-    let said = output(0, run.envs(std::env::vars()));
+    let said = place.lab_run(0, "run system.toml --only contention");
     has(&said, &["takes 2 writes a second", "HELD"]);
 }

@@ -1,7 +1,6 @@
 //! The examples for users' own test suites, each under its own runner.
 
 use std::path::Path;
-use std::process::Command;
 
 use crate::support::place::Place;
 use crate::support::program::{has, output};
@@ -43,16 +42,7 @@ fn each_example_passes_and_shows_a_violation() {
             ("random", failure, &["VIOLATED", "Stale read"]),
         ] {
             place.file("system.toml", &TRIAL.replace("ASK", ask));
-            has(
-                &output(
-                    code,
-                    Command::new("sh")
-                        .args(["-c", runner])
-                        .current_dir(&place.0)
-                        .env("PATH", &path),
-                ),
-                parts,
-            );
+            has(&output(code, place.shell(runner).env("PATH", &path)), parts);
         }
     }
 }

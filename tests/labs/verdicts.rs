@@ -1,7 +1,7 @@
 //! What passes and what does not, on a store of one node with planted defects. `tests/quick/stored.rs` has the same runs.
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::has;
 use crate::support::stored;
 
 const NO_SYNC: (&str, &str) = ("bug != \"does-not-sync\"", "False");
@@ -34,9 +34,8 @@ fn assert_run(trial: &str, keys: &str, changes: &[(&str, &str)], code: i32, part
     }
     place.file("store.py", &texts[0]);
     place.file("system.toml", &texts[1]);
-    let mut run = place.command(&format!("run system.toml --only {trial}"));
-    let said = output(code, run.envs(std::env::vars()));
-    has(&Vec::from_iter(said.split_whitespace()).join(" "), parts);
+    let said = place.lab_says(code, &format!("run system.toml --only {trial}"));
+    has(&said, parts);
     stored::keep(&place, code, parts);
 }
 

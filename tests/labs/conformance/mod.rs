@@ -1,7 +1,7 @@
 //! `probe`, searches and the measurements, against a store whose behaviour is known.
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::has;
 
 mod search;
 
@@ -15,25 +15,11 @@ fn store(name: &str, system: &str) -> Place {
     place
 }
 
-#[track_caller]
-fn schism(place: &Place, code: i32, arguments: &str) -> String {
-    let said = output(code, place.command(arguments).envs(std::env::vars()));
-    Vec::from_iter(said.split_whitespace()).join(" ")
-}
-
-fn json(place: &Place, file: &str) -> serde_json::Value {
-    serde_json::from_slice(&std::fs::read(place.0.join(file)).expect(file)).expect(file)
-}
-
 #[test]
 fn a_right_client_passes_every_check() {
     // Its followers forward reads.
     let system = format!("client.final-reads = 'leader'\n{SYSTEM}");
-    let said = schism(
-        &store("conform-right", &system),
-        0,
-        "probe system.toml --strict",
-    );
+    let said = store("conform-right", &system).lab_says(0, "probe system.toml --strict");
     has(
         &said,
         &[
@@ -48,11 +34,8 @@ fn a_right_client_passes_every_check() {
 
 #[test]
 fn each_mistake_of_a_client_is_found() {
-    let said = schism(
-        &store("conform-wrong", &SYSTEM.replace("Right", "Wrong")),
-        1,
-        "probe system.toml --strict",
-    );
+    let said = store("conform-wrong", &SYSTEM.replace("Right", "Wrong"))
+        .lab_says(1, "probe system.toml --strict");
     has(
         &said,
         &[
@@ -79,7 +62,7 @@ fn a_setting_that_the_server_lacks_is_not_valid() {
         &SYSTEM.replace("bug=$BUG", "bug=forgets"),
     );
     has(
-        &schism(&place, 3, "probe system.toml"),
+        &place.lab_says(3, "probe system.toml"),
         &["reports bug=forgets, and the trial chose none"],
     );
     place.file(
@@ -101,7 +84,7 @@ fn a_store_that_refuses_a_right_cas_is_not_linearizable() {
         load = { workload = 'register', cas-percent = 50, rate = 100, time = '2s' }",
     );
     has(
-        &schism(&place, 1, "run t.toml"),
+        &place.lab_says(1, "run t.toml"),
         &["classed the error \"mismatch\" of a cas as fail"],
     );
 }
@@ -116,8 +99,8 @@ fn a_silent_node_does_not_keep_clients_from_the_others() {
     place.file("t.toml", &format!(
         "name = 't'\nsystem = 'system.toml'\nlab.nodes = 3\nload = {{ {load} }}\nfault = [{{ kind = 'pause', target = ['n3'], at = '1s', for = '18s' }}]"
     ));
-    schism(&place, 0, "run t.toml");
-    let figures = &json(&place, "runs/latest/verdict.json")["figures"]["availability"];
+    place.lab_says(0, "run t.toml");
+    let figures = &place.json("runs/latest/verdict.json")["figures"]["availability"];
     assert!(
         figures["writable_during_permille"].as_u64() >= Some(950),
         "{figures}"
@@ -151,7 +134,7 @@ fn only_the_step_state_compares_replicas_that_forward_reads() {
             "name = 't'\nsystem = 'system.toml'\nexpect.convergence = 'held'\nlab.nodes = 2\n\
             load = { workload = 'set', rate = 100, time = '2s', recovery = '3s' }",
         );
-        has(&schism(&place, code, "run t.toml"), &[verdict]);
+        has(&place.lab_says(code, "run t.toml"), &[verdict]);
     }
 }
 
@@ -167,7 +150,7 @@ fn a_refused_cas_that_the_client_acknowledges_accuses_no_server() {
         (3, "run system.toml --only all-killed"),
     ] {
         has(
-            &schism(&place, code, command),
+            &place.lab_says(code, command),
             &["holds 7. It changed nothing."],
         );
     }
@@ -185,7 +168,7 @@ fn probe_names_its_relay_and_a_costly_step() {
     );
     place.file("client.py", &client);
     has(
-        &schism(&place, 1, "probe system.toml --quick"),
+        &place.lab_says(1, "probe system.toml --quick"),
         &["fails only through the relay", "the step leads takes"],
     );
 }

@@ -37,19 +37,9 @@ fn walstore(bug: &str) -> Place {
 
 #[track_caller]
 fn run(place: &Place, code: i32, arguments: &str) -> String {
-    let said = output(
-        code,
-        place
-            .command(&format!("run {arguments}"))
-            .envs(std::env::vars()),
-    );
+    let said = place.lab_says(code, &format!("run {arguments}"));
     place.run(code, "check latest");
-    Vec::from_iter(said.split_whitespace()).join(" ")
-}
-
-fn verdict(place: &Place) -> serde_json::Value {
-    let text = std::fs::read_to_string(place.0.join("runs/latest/verdict.json"));
-    serde_json::from_str(&text.expect("a verdict")).expect("JSON")
+    said
 }
 
 /// A trial with that fault, and a load that reads back what it wrote.
@@ -84,14 +74,9 @@ fn a_loss_between_two_calls_is_found_and_its_trial_repeats_it() {
     let entry =
         |print| format!("[[known]]\nfingerprint = '{print}'\nowner = 'me'\nexpires = 2999-01-01\n");
     place.file("known.toml", &String::from_iter(prints.map(entry)));
-    let mut again = place.command("run --known known.toml");
+    let mut again = place.lab_command("run --known known.toml");
     has(
-        &output(
-            0,
-            again
-                .arg(found.join("at-point.toml"))
-                .envs(std::env::vars()),
-        ),
+        &output(0, again.arg(found.join("at-point.toml"))),
         &["OBSERVED"],
     );
 }
@@ -123,7 +108,7 @@ fn a_missing_sync_fails_a_run_only_if_power_loss_is_promised() {
     );
     let place = store("promises.survives = []");
     has(
-        &output(0, place.command("plan system.toml").envs(std::env::vars())),
+        &place.lab_run(0, "plan system.toml"),
         &["does not name power-loss"],
     );
 }
@@ -189,7 +174,7 @@ fn a_node_far_behind_crashes_at_each_point_of_one_catch_up() {
     let place = walstore("");
     crashes(&place, "during = ['catch-up'], behind = 600, time = '1ms'");
     has(&run(&place, 0, "t.toml"), &["HELD", "in 2 rounds"]);
-    let hit = &verdict(&place)["figures"]["exposure"]["coverage"]["hit"];
+    let hit = &place.json("runs/latest/verdict.json")["figures"]["exposure"]["coverage"]["hit"];
     assert!(hit.as_array().unwrap().len() >= 3, "{hit}");
 }
 
@@ -201,8 +186,7 @@ fn both_a_leader_and_a_follower_get_traps_in_their_starts() {
         "during = ['recovery'], time = '1ms', longest = '90s'",
     );
     has(&run(&place, 0, "t.toml"), &["HELD"]);
-    let history = std::fs::read(place.0.join("runs/latest/history.jsonl.zst")).unwrap();
-    let history = String::from_utf8(zstd::decode_all(&history[..]).unwrap()).unwrap();
+    let history = place.history("runs/latest");
     let evidence = history.lines().rfind(|line| line.contains("at-points"));
     let evidence: serde_json::Value = serde_json::from_str(evidence.unwrap()).unwrap();
     let crashes = &evidence["value"]["seen"]["at-points"]["crashes"];
@@ -240,7 +224,7 @@ fn leaderless() -> Place {
 fn a_server_that_waits_for_silent_peers_gets_its_quorums_and_a_crash_in_a_rollback() {
     let place = leaderless();
     run(&place, 0, "t.toml");
-    let verdict = verdict(&place);
+    let verdict = place.json("runs/latest/verdict.json");
     assert!(verdict["faults"].to_string().contains("with a TCP reset"));
     let coverage = &verdict["figures"]["exposure"]["coverage"];
     assert!(

@@ -68,10 +68,8 @@ fn a_container_observes_what_it_does_under_crun() {
     place.file("probes.sh", include_str!("probes.sh"));
     shell("touch usual confined; chmod 644 probes.sh usual confined; mkdir logs");
 
-    let mut schism = place.command("run compose.yaml --plan");
-    schism
-        .envs(std::env::vars())
-        .env("SCHISM_COMPOSE_ON", "lab");
+    let mut schism = place.lab_command("run compose.yaml --plan");
+    schism.env("SCHISM_COMPOSE_ON", "lab");
     schism
         .env("SCHISM_IMAGES", place.0.join("cache"))
         .env("TMPDIR", place.0.join("logs"));

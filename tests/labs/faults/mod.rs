@@ -1,12 +1,11 @@
 //! Whole runs in a lab. `subject.py` logs what it felt, which schism does not read.
 
 use std::collections::BTreeSet;
-use std::fs;
 
 use serde_json::{Value, json};
 
 use crate::support::place::Place;
-use crate::support::program::{has, output, trial};
+use crate::support::program::{has, trial};
 
 const SUBJECT: &str = concat!(
     "system = '",
@@ -31,26 +30,19 @@ impl Run {
     fn new(name: &str, code: i32, settings: &str, faults: &[&str]) -> Self {
         let place = Place::new(name);
         place.file("t.toml", &trial(settings, faults));
-        let said = output(code, place.command("run t.toml").envs(std::env::vars_os()));
+        let said = place.lab_says(code, "run t.toml");
         place.run(code, "check runs/latest");
-        Self {
-            place,
-            said: said.split_whitespace().collect::<Vec<_>>().join(" "),
-        }
-    }
-
-    fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.place.0.join("runs/latest").join(file)).expect("the run has it")
+        Self { place, said }
     }
 
     fn logged(&self, event: &str) -> Vec<Value> {
-        let log = self.read("nodes/n1/subject");
+        let log = self.place.read("runs/latest/nodes/n1/subject");
         let lines = log.lines().flat_map(serde_json::from_str::<Value>);
         lines.filter(|line| line["event"] == event).collect()
     }
 
     fn proofs(&self, name: &str) -> Vec<String> {
-        let verdict: Value = serde_json::from_str(&self.read("verdict.json")).expect("a verdict");
+        let verdict = self.place.json("runs/latest/verdict.json");
         let faults = verdict["faults"]
             .as_array()
             .into_iter()
@@ -127,7 +119,7 @@ fn a_slow_disk_and_a_wrong_clock_outlast_a_pause_and_a_restart() {
             "name = 'k', kind = 'kill', target = 'all', when.end-of = 'p', for = '300ms'",
         ],
     );
-    let log = run.read("nodes/n1/subject");
+    let log = run.place.read("runs/latest/nodes/n1/subject");
     let after_restart = log.rsplit("recovering").next().unwrap().lines();
     let mut samples: Vec<Value> = after_restart.flat_map(serde_json::from_str).collect();
     assert_eq!(samples.last().unwrap()["traced"], false);

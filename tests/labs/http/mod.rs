@@ -1,7 +1,7 @@
 //! Transactions, transfers, logs and queues of `[client.http]`.
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::has;
 
 /// The claim holds on the store, and is violated if that forgets changes.
 fn decides(workload: &str, claim: &str, requests: &str) {
@@ -10,16 +10,15 @@ fn decides(workload: &str, claim: &str, requests: &str) {
     place.file("system.toml", &format!(
 "name = 'store'\nport = 7000\nnodes = 1\nimage.program = 'server'\nprocess.run = 'server'\noptions.forgets = [false, true]\n\
              [client.http]\nbase = 'http://{{address}}:{{port}}/'\nmethod = 'POST'\n{requests}"));
-    let run = |code, arguments| output(code, place.command(arguments).envs(std::env::vars()));
     has(
-        &run(0, "probe system.toml --quick"),
+        &place.lab_run(0, "probe system.toml --quick"),
         &["each takes effect once"],
     );
     for forgets in [false, true] {
         place.file("t.toml", &format!(
 "name = 't'\nsystem = 'system.toml'\noptions.forgets = {forgets}\nexpect.{claim} = 'held'\n\
                  load = {{ workload = '{workload}', clients = 4, keys = 2, rate = 80, time = '3s', timeout = '3s' }}"));
-        has(&run(forgets.into(), "run t.toml"), &[claim]);
+        has(&place.lab_run(forgets.into(), "run t.toml"), &[claim]);
     }
 }
 

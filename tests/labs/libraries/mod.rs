@@ -54,12 +54,7 @@ fn conforms(language: &str, (file, source): (&str, &str), build: &str, command: 
     outer.run(0, &format!("init db --client {language}"));
     let place = Place(outer.0.join("db"));
     place.file(file, source);
-    output(
-        0,
-        Command::new("sh")
-            .args(["-ec", build])
-            .current_dir(&place.0),
-    );
+    output(0, &mut place.shell(build));
     let mut client = Client::start(&place, command);
     // It holds up neither other clients nor the end.
     client.invoke(1, "read", "hang", "n1");
@@ -112,17 +107,13 @@ fn conforms(language: &str, (file, source): (&str, &str), build: &str, command: 
 fn finds_driver(language: &str, drivers: &str, (file, import): (&str, &str)) {
     let place = Place::new("driver");
     place.run(0, &format!("init db --client {language}"));
-    let read = |file| std::fs::read_to_string(place.0.join(file)).expect("init wrote it");
-    place.file(file, &format!("{import}\n{}", read(file)));
-    let system = read("db/system.toml");
+    place.file(file, &format!("{import}\n{}", place.read(file)));
+    let system = place.read("db/system.toml");
     let (_, client) = system.split_once("\n[client]").expect("it has one");
     let system = format!("name = 'db'\nport = 7000\nprocess.run = 'server'\n[client]{client}\n");
     for (drivers, code) in [("", 3), (drivers, 0)] {
         place.file("db/system.toml", &format!("{system}{drivers}"));
-        output(
-            code,
-            place.command("plan db/system.toml").envs(std::env::vars()),
-        );
+        place.lab_run(code, "plan db/system.toml");
     }
 }
 

@@ -12,9 +12,9 @@ use std::sync::Mutex;
 
 use case::{Case, Mistake};
 use deployed::Deployed;
-use serde_json::Value;
 
 use crate::support::place::Place;
+use crate::support::program::{has, unwrapped};
 
 const SCHISM: &str = env!("CARGO_BIN_EXE_schism");
 
@@ -63,7 +63,7 @@ fn run(system: &str, trial: &str) -> Outcome {
         ("trial", trial),
     ];
     for (name, text) in files {
-        fs::write(place.0.join(name), text).unwrap();
+        place.file(name, text);
     }
     let schism = |arguments: &[&str]| {
         Command::new(SCHISM)
@@ -89,7 +89,7 @@ fn run(system: &str, trial: &str) -> Outcome {
             "{again}: {said}"
         );
     }
-    let verdict: Value = serde_json::from_str(&read("runs/latest/verdict.json")).unwrap();
+    let verdict = place.json("runs/latest/verdict.json");
     Outcome {
         code,
         said,
@@ -178,15 +178,8 @@ fn verdicts_agree_with_the_ledger() {
 #[track_caller]
 fn assert_says(system: &str, trial: &str, code: i32, parts: &[&str]) {
     let outcome = run(system, trial);
-    let said = outcome
-        .said
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ");
     assert_eq!(outcome.code, code, "{}", outcome.said);
-    for part in parts {
-        assert!(said.contains(part), "{part:?} is not in\n{}", outcome.said);
-    }
+    has(&unwrapped(&outcome.said), parts);
     crate::support::stored::keep(&outcome.place, code, parts);
 }
 
@@ -316,8 +309,7 @@ fn replicas_whose_states_never_become_equal_are_watched_until_they_are_stuck() {
     assert!(case.system().contains("\nstate = "));
     let trial = calm(&case).replace("'8s'", "'10s'") + "read-percent = 0";
     let outcome = run(&case.system(), &trial);
-    let verdict = fs::read_to_string(outcome.place.0.join("runs/latest/verdict.json")).unwrap();
-    let verdict: Value = serde_json::from_str(&verdict).unwrap();
+    let verdict = outcome.place.json("runs/latest/verdict.json");
     let stuck = verdict["figures"]["evidence"]["stuck"].as_bool();
     assert_eq!((outcome.code, stuck), (1, Some(true)), "{}", outcome.said);
 }
@@ -366,14 +358,9 @@ fn more_time_is_not_advised_where_it_cannot_help() {
             "each say that they lead",
         ),
     ] {
-        let Outcome {
-            code,
-            said,
-            place: _kept,
-            ..
-        } = run(&system, &trial);
-        let said = Vec::from_iter(said.split_whitespace()).join(" ");
-        assert!(code == 2 && said.contains(remedy), "{said}");
+        let outcome = run(&system, &trial);
+        let said = unwrapped(&outcome.said);
+        assert!(outcome.code == 2 && said.contains(remedy), "{said}");
         assert!(
             !said.contains("load.recovery") && !said.contains("did not recover"),
             "{said}"

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::case::{Case, DEFECTS, Mistake};
 use super::shows_defect;
 use crate::support::place::Place;
+use crate::support::program::ended;
 
 /// Whether the ledger of this run, or of an earlier attempt, shows a defect.
 fn is_defective(run: &Path) -> bool {
@@ -39,13 +40,9 @@ fn standard_trials_agree_with_the_ledger() {
             "system.toml",
             &format!("explore = {{ recovery = '8s', failover-within = '6s' }}\nnodes = 3{system}"),
         );
-        let mut run = place.command(&format!("run system.toml --only {trial}"));
-        let done = run.envs(std::env::vars()).output().unwrap();
-        let (code, said) = (
-            done.status.code().unwrap(),
-            String::from_utf8_lossy(&done.stdout),
-        );
-        assert!(code <= 2, "{defect}: {done:?}");
+        let mut run = place.lab_command(&format!("run system.toml --only {trial}"));
+        let (code, said) = ended(&mut run);
+        assert!((0..=2).contains(&code), "{defect}: exit {code}\n{said}");
         match is_defective(&place.0.join("runs/latest")) {
             true => assert!(code != 0 && defect != "none", "{defect}: {said}"),
             // A key that lost a write can be written again, which the ledger cannot tell.

@@ -1,17 +1,9 @@
 //! A system's own load generator, invariants and assertions.
 
-use std::process::Command;
-
 use crate::support::place::Place;
 use crate::support::program::{has, output};
 
 const KILL: &str = "fault = [{ kind = 'kill', target = 'all', at = '2s', for = '300ms' }]\nload.until-recovered = true\nload.time = '1m'\n";
-
-#[track_caller]
-fn schism(place: &Place, code: i32, arguments: &str) -> String {
-    let said = output(code, place.command(arguments).envs(std::env::vars()));
-    Vec::from_iter(said.split_whitespace()).join(" ")
-}
 
 #[test]
 fn pgbench_keeps_its_invariant_until_the_transfer_is_split() {
@@ -21,9 +13,9 @@ fn pgbench_keeps_its_invariant_until_the_transfer_is_split() {
         env!("CARGO_MANIFEST_DIR"),
         "/examples/pgbench/system.toml --only all-killed"
     );
-    has(&schism(&place, 0, run), &["HELD"]);
+    has(&place.lab_says(0, run), &["HELD"]);
     has(
-        &schism(&place, 1, &format!("{run} --options script=split")),
+        &place.lab_says(1, &format!("{run} --options script=split")),
         &["The invariant total did not hold on n1", ", not 1000"],
     );
 }
@@ -82,7 +74,7 @@ fn a_broken_invariant_is_told_from_one_that_could_not_be_asked() {
             &format!("{KILL}load.recovery = '5s'\nexpect.no-crash = 'held'"),
         );
         for command in ["run t.toml", "check runs/latest"] {
-            let said = schism(&place, code, command);
+            let said = place.lab_says(code, command);
             has(&said, &[words]);
             assert!(!said.contains("rule itself"), "{said}");
         }
@@ -120,7 +112,7 @@ fn commands_that_show_nothing_are_refused_before_any_fault() {
         ("load.run = 'sleep 60'", "make it a batch"),
     ] {
         has(
-            &schism(&files("own-refused", line, KILL), 3, "run t.toml"),
+            &files("own-refused", line, KILL).lab_says(3, "run t.toml"),
             &[words],
         );
     }
@@ -145,18 +137,13 @@ fn a_generator_beside_a_client_must_work_too() {
             "system.toml",
             &(own + include_str!("../../releases/f815ff6/systems/in-place/system.toml")),
         );
-        has(&schism(&place, code, "run t.toml"), &[words, "invariants"]);
+        has(&place.lab_says(code, "run t.toml"), &[words, "invariants"]);
     }
 }
 
 /// `build` makes the program `server`, whose assertion fails only before its first restart.
 fn assertions_count(place: &Place, build: &str, source: &str) {
-    output(
-        0,
-        Command::new("sh")
-            .args(["-ec", build])
-            .current_dir(&place.0),
-    );
+    output(0, &mut place.shell(build));
     place.file(
         "t.toml",
         &format!(
@@ -172,7 +159,7 @@ fn assertions_count(place: &Place, build: &str, source: &str) {
 "name = 'asserting'\nport = 7000\nnodes = 1\nimage.program = 'server'\nprocess.user = 'nobody'\nload.run = 'curl -fsS $ADDRESS:$PORT'\n\
              process.run = 'most={most}; mkdir started || most=1000000; sync .; exec server $ADDRESS:$PORT $most'"));
         has(
-            &schism(place, code, "run t.toml"),
+            &place.lab_says(code, "run t.toml"),
             &[&words, "Assertions not reached: \"overflow\"."],
         );
     }
@@ -207,7 +194,7 @@ fn assertions_of_the_python_sdk_count_in_a_load_generator() {
     let load = "client.drivers.wheels = ['antithesis[]==0.4.0']\nload.copies = 1\nload.run = 'curl -fsS $ADDRESS:$PORT/starts; python3 load.py'";
     let place = files("own-python-sdk", load, KILL);
     place.file("load.py", "import os\nfrom antithesis.assertions import always\nalways(False, 'names match', {'name': os.fsdecode(b'\\xff')})");
-    let said = schism(&place, 1, "run t.toml");
+    let said = place.lab_says(1, "run t.toml");
     has(
         &said,
         &["\"names match\" failed on the control node, in load.py:3"],

@@ -5,10 +5,10 @@ mod keys;
 
 use std::fs;
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{files_below, has, output};
 
 /// "canary", also in each alignment of Base64.
 const CANARY: [&str; 4] = ["canary", "Y2FuYXJ5", "NhbmFye", "jYW5hcn"];
@@ -21,16 +21,11 @@ const VARIABLES: [(&str, &str); 4] = [
 
 /// The files below a path that have a secret, however they are compressed.
 fn leaks(path: &Path) -> Vec<String> {
-    match fs::read_dir(path) {
-        Ok(entries) => entries
-            .flatten()
-            .flat_map(|entry| leaks(&entry.path()))
-            .collect(),
-        Err(_) => leaks_in(
-            &path.to_string_lossy(),
-            &fs::read(path).expect("it is a file"),
-        ),
-    }
+    let leaks_of = |file: PathBuf| {
+        let bytes = fs::read(&file).expect("it is a file");
+        leaks_in(&file.to_string_lossy(), &bytes)
+    };
+    files_below(path).into_iter().flat_map(leaks_of).collect()
 }
 
 fn leaks_in(name: &str, bytes: &[u8]) -> Vec<String> {
@@ -60,8 +55,8 @@ fn leaks_in(name: &str, bytes: &[u8]) -> Vec<String> {
 
 #[track_caller]
 fn schism(place: &Place, code: i32, arguments: &str) -> String {
-    let mut command = place.command(arguments);
-    command.envs(std::env::vars()).envs(VARIABLES);
+    let mut command = place.lab_command(arguments);
+    command.envs(VARIABLES);
     let said = output(code, command.env("SCHISM_IMAGES", place.0.join("cache")));
     assert_eq!(leaks_in("its output", said.as_bytes()), [""; 0]);
     said
@@ -114,10 +109,7 @@ fn another_panic_fails_the_build_and_no_output_has_a_secret() {
         said.contains("the term went back") && !said.contains(print),
         "{said}"
     );
-    has(
-        &fs::read_to_string(place.0.join("runs/latest/summary.md")).unwrap(),
-        &["known until"],
-    );
+    has(&place.read("runs/latest/summary.md"), &["known until"]);
     assert_eq!(leaks(&place.0.join("runs")), [""; 0]);
 }
 

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use crate::lab::{AS_USER, ordinary_user, with_files};
+use crate::lab::{AS_USER, RANGES, with_user};
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{has, output, unwrapped};
 
 const SERVER: &str = "server --id $INDEX --listen $ADDRESS:$PORT --peers $ENDPOINTS";
 const LEADS: &str = "steps.leads = '[ $INDEX = 1 ]'\n";
@@ -42,25 +42,15 @@ fn system(name: &str, command: &str, more: &str, faults: &str) -> Place {
     place
 }
 
-#[track_caller]
-fn schism(place: &Place, code: i32, arguments: &str) -> String {
-    let said = output(code, place.command(arguments).envs(std::env::vars()));
-    Vec::from_iter(said.split_whitespace()).join(" ")
-}
-
-fn kept(place: &Place, file: &str) -> String {
-    fs::read_to_string(place.0.join("runs/latest").join(file)).expect(file)
-}
-
 #[test]
 fn data_and_output_survive_a_kill_and_a_stop_reaches_the_server() {
     let faults = "{ kind = 'kill', target = 'leader', at = '1s', for = '1s' },\
                   { kind = 'stop', target = 'leader', at = '6s', for = '1s' }";
     let place = system("server-kill", SERVER, &[LEADS, AT_LEADER].concat(), faults);
-    let said = schism(&place, 0, "run trial.toml");
+    let said = place.lab_says(0, "run trial.toml");
     has(&said, &["HELD"]);
     assert!(!said.contains("convergence"), "{said}");
-    let log = kept(&place, "nodes/n1/output.log");
+    let log = place.read("runs/latest/nodes/n1/output.log");
     let start = "starting with peers 10.77.0.1:7000,10.77.0.2:7000\n";
     assert_eq!(log.matches(start).count(), 3, "{log}");
     assert_eq!(log.matches("shutting down").count(), 1, "{log}");
@@ -69,8 +59,6 @@ fn data_and_output_survive_a_kill_and_a_stop_reaches_the_server() {
 #[test]
 #[ignore = "needs root"]
 fn an_ordinary_user_finds_a_missing_fsync() {
-    let files = ordinary_user("lab-test:700000:65536\n");
-    let files = Vec::from_iter(files.iter().map(|(path, text)| (*path, text.as_str())));
     let fault = "{ kind = 'power-loss', target = ['n1'], at = '2s', for = '300ms' }";
     for (flag, code, verdict) in [("", 1, "VIOLATED"), ("--syncs", 0, "HELD")] {
         let place = system(
@@ -84,7 +72,7 @@ fn an_ordinary_user_finds_a_missing_fsync() {
              {AS_USER} /tmp/schism run trial.toml"
         );
         has(
-            &output(code, with_files(&files, &script).current_dir(&place.0)),
+            &output(code, with_user(RANGES, &script).current_dir(&place.0)),
             &[verdict],
         );
     }
@@ -97,8 +85,12 @@ fn signals_reach_an_upload_that_left_its_parent_and_runs_as_another_user() {
     let faults = "{ kind = 'pause', target = ['n1'], at = '1s', for = '1s' },\
                   { kind = 'kill', target = ['n1'], at = '5s', for = '1s' }";
     let place = system("server-orphan", &command, &more, faults);
-    has(&schism(&place, 0, "run trial.toml"), &["HELD"]);
-    assert!(kept(&place, "nodes/n1/output.log").starts_with("app\n"));
+    has(&place.lab_says(0, "run trial.toml"), &["HELD"]);
+    assert!(
+        place
+            .read("runs/latest/nodes/n1/output.log")
+            .starts_with("app\n")
+    );
 }
 
 #[test]
@@ -121,7 +113,7 @@ fn a_server_that_does_not_serve_gets_its_reason_and_its_output() {
         ),
     ] {
         let place = system("server-fails", command, "", "");
-        has(&schism(&place, 3, "run trial.toml"), &parts);
+        has(&place.lab_says(3, "run trial.toml"), &parts);
     }
 }
 
@@ -129,7 +121,7 @@ fn a_server_that_does_not_serve_gets_its_reason_and_its_output() {
 fn probe_refuses_final_reads_that_followers_refuse_or_forward() {
     let remedy = "client.final-reads = \"leader\"";
     let place = system("server-refuses", SERVER, LEADS, "");
-    let said = schism(&place, 1, "probe db/system.toml --quick");
+    let said = place.lab_says(1, "probe db/system.toml --quick");
     has(
         &said,
         &["all 2 nodes", "a final read at n2 gave fail", remedy],
@@ -141,7 +133,7 @@ fn probe_refuses_final_reads_that_followers_refuse_or_forward() {
         LEADS,
         "",
     );
-    let said = schism(&place, 1, "probe db/system.toml");
+    let said = place.lab_says(1, "probe db/system.toml");
     has(&said, &["so it needs other nodes", remedy]);
 
     let place = system(
@@ -150,11 +142,11 @@ fn probe_refuses_final_reads_that_followers_refuse_or_forward() {
         LEADS,
         "",
     );
-    let said = schism(&place, 0, "probe db/system.toml");
+    let said = place.lab_says(0, "probe db/system.toml");
     has(&said, &["at a partitioned follower lacks a new write"]);
 
     let place = system("server-leader", SERVER, &[LEADS, AT_LEADER].concat(), "");
-    let said = schism(&place, 0, "probe db/system.toml --quick");
+    let said = place.lab_says(0, "probe db/system.toml --quick");
     has(&said, &["each takes effect once: write, create, cas"]);
 }
 
@@ -167,7 +159,7 @@ fn a_server_that_ignores_the_version_is_violated() {
         "name = 't'\nsystem = 'db/system.toml'\n[load]\nworkload = 'register'\nclients = 8\nkeys = 1\n\
          read-percent = 30\ncas-percent = 70\ntime = '5s'\ntimeout = '2s'\n",
     );
-    has(&schism(&place, 1, "run trial.toml"), &["linearizable"]);
+    has(&place.lab_says(1, "run trial.toml"), &["linearizable"]);
 }
 
 #[test]
@@ -177,14 +169,14 @@ fn the_file_of_init_runs_a_server_beside_it() {
         &place.run(0, "init db --client http"),
         &["run db/system.toml"],
     );
-    let file = fs::read_to_string(place.0.join("db/system.toml")).expect("init writes it");
+    let file = place.read("db/system.toml");
     place.file(
         "db/system.toml",
         &file.replace("# final-reads", "final-reads"),
     );
     place.file("db/server", include_str!("store.py"));
     has(
-        &schism(&place, 0, "probe db/system.toml --quick"),
+        &place.lab_says(0, "probe db/system.toml --quick"),
         &["all 3 nodes"],
     );
     place.file(
@@ -192,7 +184,7 @@ fn the_file_of_init_runs_a_server_beside_it() {
         "name = 't'\nsystem = 'db/system.toml'\nload = { workload = 'register', cas-percent = 20 }",
     );
     has(
-        &schism(&place, 64, "run t.toml"),
+        &place.lab_says(64, "run t.toml"),
         &["set load.cas-percent = 0"],
     );
 }
@@ -203,9 +195,9 @@ fn the_seed_decides_the_keys_and_a_reused_cluster_gets_new_ones() {
         "{LEADS}{AT_LEADER}steps.before-load = {{ here = true, run = 'echo $PREFIX >>prefixes' }}\n"
     );
     let place = system("server-keys", SERVER, &more, "");
-    schism(&place, 0, "run trial.toml --seed 7");
-    schism(&place, 0, "run trial.toml --seeds 7..8 --reuse-cluster");
-    let prefixes = fs::read_to_string(place.0.join("db/prefixes")).expect("the step writes it");
+    place.lab_says(0, "run trial.toml --seed 7");
+    place.lab_says(0, "run trial.toml --seeds 7..8 --reuse-cluster");
+    let prefixes = place.read("db/prefixes");
     let [first, again, other] = Vec::from_iter(prefixes.lines())[..] else {
         panic!("{prefixes}");
     };
@@ -218,18 +210,15 @@ fn data_outside_the_directory_is_not_blamed_on_the_server() {
     let place = system("server-outside", &command, &[LEADS, AT_LEADER].concat(), "");
     let twice = "{ echo \"inventory = '$SCHISM_LAB_INVENTORY'\"; cat trial.toml; } >t.toml\n\
                  \"$0\" run t.toml || exit 99; \"$0\" run t.toml";
-    let system = fs::read_to_string(place.0.join("db/system.toml")).expect("it was written");
+    let system = place.read("db/system.toml");
     place.file(
         "db/system.toml",
         &system.replace("image.program", "upload.server"),
     );
-    let mut lab = place.command("lab exec --nodes 2 -- sh -c");
+    let mut lab = place.lab_command("lab exec --nodes 2 -- sh -c");
     lab.args([twice, env!("CARGO_BIN_EXE_schism")]);
-    let said = output(3, lab.envs(std::env::vars()));
-    has(
-        &Vec::from_iter(said.split_whitespace()).join(" "),
-        &["it has data of an earlier run"],
-    );
+    let said = output(3, &mut lab);
+    has(&unwrapped(&said), &["it has data of an earlier run"]);
 }
 
 #[test]
@@ -240,12 +229,9 @@ fn a_host_removes_its_server_after_schism_was_killed() {
     );
     let place = crate::defaults::run(crate::defaults::STORE, &[steps], "--plan", 0, &[]);
     place.file("kill.sh", include_str!("kill.sh"));
-    let mut lab = place.command("lab exec --nodes 1 -- sh kill.sh");
+    let mut lab = place.lab_command("lab exec --nodes 1 -- sh kill.sh");
     has(
-        &output(
-            0,
-            lab.arg(env!("CARGO_BIN_EXE_schism")).envs(std::env::vars()),
-        ),
+        &output(0, lab.arg(env!("CARGO_BIN_EXE_schism"))),
         &["nothing is left"],
     );
 }

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{has, output, unwrapped};
 
 /// Every start also runs a tool with AddressSanitizer.
 fn store() -> Place {
@@ -14,27 +14,19 @@ fn store() -> Place {
         "tool.c",
         "int main(int count, char **_) { int two[2] = {0}; return two[count]; }",
     );
-    output(
-        0,
-        Command::new("cc")
-            .args(["-fsanitize=address", "-o", "tool", "tool.c"])
-            .current_dir(&place.0),
-    );
+    output(0, &mut place.shell("cc -fsanitize=address -o tool tool.c"));
     place
 }
 
 fn command(place: &Place, trial: &str, habit: &str) -> Command {
-    let mut command = place.command(&format!(
+    place.lab_command(&format!(
         "run system.toml --only {trial} --options habit={habit}"
-    ));
-    command.envs(std::env::vars());
-    command
+    ))
 }
 
 #[track_caller]
 fn run(code: i32, trial: &str, habit: &str) -> String {
-    let said = output(code, &mut command(&store(), trial, habit));
-    Vec::from_iter(said.split_whitespace()).join(" ")
+    unwrapped(&output(code, &mut command(&store(), trial, habit)))
 }
 
 #[test]
@@ -81,8 +73,7 @@ fn a_loss_on_real_disks_keeps_them_in_its_trial_and_its_control_run() {
         &mut command(&place, "power-loss", "needs-uring+never-syncs"),
     );
     has(&said, &["OBSERVED"]);
-    let read =
-        |name: &str| std::fs::read_to_string(place.0.join("runs/latest").join(name)).unwrap();
+    let read = |name: &str| place.read(&format!("runs/latest/{name}"));
     assert_eq!(
         ["attempts/1", ".", "control"]
             .map(|run| read(&format!("{run}/plan.toml")).contains("disks = true")),
@@ -104,7 +95,7 @@ fn without_real_disks_the_limit_is_named() {
         .args(run.get_args());
     let said = output(2, command.current_dir(&place.0));
     has(
-        &Vec::from_iter(said.split_whitespace()).join(" "),
+        &unwrapped(&said),
         &["NOT TESTED", LIMIT, "cannot be repeated on real disks"],
     );
 }
