@@ -5,6 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::support::program::files_below;
+
 const CRATES: [&str; 4] = ["checkers", "workloads", "fixtures", "schism"];
 
 /// The folders and files below `src`, each of which imports only those before it, so that no
@@ -36,15 +38,11 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-fn rust_files(directory: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(directory).expect("the directory can be read") {
-        let path = entry.expect("and its entries").path();
-        if path.is_dir() {
-            rust_files(&path, found);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
-        }
-    }
+/// The sources below a directory of the checkout.
+fn rust_files(directory: &str) -> Vec<PathBuf> {
+    let mut files = files_below(&root().join(directory));
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "rs"));
+    files
 }
 
 /// The code without comments and doc comments; words in strings do no harm here.
@@ -115,8 +113,7 @@ fn crates_import_one_way() {
         ("fixtures", &["checkers"][..]),
     ]);
     for (name, allowed) in allowed {
-        let mut files = Vec::new();
-        rust_files(&root().join(name).join("src"), &mut files);
+        let files = rust_files(&format!("{name}/src"));
         assert!(
             files.len() > 3,
             "{name} has its sources where this test looks"
@@ -140,9 +137,7 @@ fn crates_import_one_way() {
             }
         }
     }
-    let mut files = Vec::new();
-    rust_files(&root().join("fixtures/src"), &mut files);
-    for file in files {
+    for file in rust_files("fixtures/src") {
         for import in named(&code(&file), "checkers", 1) {
             assert_eq!(
                 import,
@@ -157,9 +152,7 @@ fn crates_import_one_way() {
 #[test]
 fn no_circle_of_imports_crosses_a_folder_of_the_control_program() {
     let place = |module: &str| MODULES.iter().position(|name| *name == module);
-    let mut files = Vec::new();
-    rust_files(&root().join("src"), &mut files);
-    for file in files {
+    for file in rust_files("src") {
         let below = file.strip_prefix(root().join("src")).unwrap();
         let module = below.iter().next().unwrap().to_str().unwrap();
         let module = module.trim_end_matches(".rs");
@@ -190,9 +183,8 @@ fn no_code_names_a_shipped_database() {
     let names =
         Vec::from_iter(entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()));
     assert!(names.len() > 10, "{names:?}");
-    let (mut files, mut found) = (Vec::new(), Vec::new());
-    rust_files(&root().join("src"), &mut files);
-    for file in files {
+    let mut found = Vec::new();
+    for file in rust_files("src") {
         let module = file
             .strip_prefix(root().join("src"))
             .unwrap()
@@ -228,8 +220,7 @@ fn no_code_names_a_shipped_database() {
 /// What a certificate proves must not be verified by the code that wrote it.
 #[test]
 fn the_verifier_of_certificates_uses_no_checker() {
-    let mut files = Vec::new();
-    rust_files(&root().join("src/judge/verify"), &mut files);
+    let files = rust_files("src/judge/verify");
     assert!(!files.is_empty());
     for file in files {
         let imports = named(&code(&file), "checkers", 1);
@@ -309,8 +300,7 @@ fn licences_permit_ours() {
 
 #[test]
 fn only_the_question_and_what_comes_with_schism_give_consent() {
-    let mut files = Vec::new();
-    rust_files(&root().join("src"), &mut files);
+    let mut files = rust_files("src");
     files.retain(|file| {
         let text = fs::read_to_string(file).expect("the file can be read");
         let code = text
@@ -334,7 +324,7 @@ fn only_the_question_and_what_comes_with_schism_give_consent() {
 fn verdicts_and_accounts_import_no_renderer() {
     let mut files = vec![root().join("src/report/verdict.rs")];
     for folder in ["verdict", "account"] {
-        rust_files(&root().join("src/report").join(folder), &mut files);
+        files.extend(rust_files(&format!("src/report/{folder}")));
     }
     for file in files {
         let text = code(&file);
@@ -348,9 +338,7 @@ fn verdicts_and_accounts_import_no_renderer() {
 
 #[test]
 fn no_function_of_the_rounds_exceeds_70_lines_and_no_source_touches_a_host() {
-    let mut files = Vec::new();
-    rust_files(&root().join("src/nemesis/rounds"), &mut files);
-    for file in files {
+    for file in rust_files("src/nemesis/rounds") {
         let text = fs::read_to_string(&file).unwrap();
         let lines = Vec::from_iter(text.lines());
         let is_head = |line: &str| line.split(' ').any(|word| word == "fn") && !line.ends_with(';');

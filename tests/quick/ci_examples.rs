@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use crate::support::place::Place;
+use crate::support::program::printed;
 use crate::support::runs;
 
 fn here(path: &str) -> PathBuf {
@@ -68,10 +69,8 @@ fn bash(place: &Place, script: &str, variables: &[(&str, &str)]) -> Output {
 }
 
 fn assert_reported(place: &Place, run: &str, output: &Output) {
-    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-    let stderr = String::from_utf8_lossy(&output.stderr);
     // Everything that the simulated run violates is what its plan expects.
-    assert!(output.status.success(), "{stdout}{stderr}");
+    assert!(output.status.success(), "{}", printed(output));
     let run = place.0.join(run);
     assert!(run.join("junit.xml").exists() && run.join("summary.md").exists());
 }
@@ -89,7 +88,7 @@ fn the_composite_action_does_what_it_says() {
         &[("TRIALS", "a.toml b.toml"), ("PARTITION", "1/2")],
     );
     assert!(run.status.success(), "the next step reports a violation");
-    let ran = fs::read_to_string(place.0.join("ran")).expect("it was called");
+    let ran = place.read("ran");
     assert_eq!(ran.trim(), "run --progress plain --part 1/2 a.toml b.toml");
     bash(
         &place,
@@ -100,7 +99,7 @@ fn the_composite_action_does_what_it_says() {
             ("BUDGET", "40m"),
         ],
     );
-    let ran = fs::read_to_string(place.0.join("ran")).expect("it was called");
+    let ran = place.read("ran");
     assert!(ran.ends_with("plain --time 40m a.toml\n"), "{ran}");
     let report = bash(&place, &scripts[1], &[("KNOWN", ""), ("EXPECT", "")]);
     assert_reported(&place, "runs/latest", &report);
@@ -134,7 +133,7 @@ fn the_gitlab_template_does_what_it_says() {
         &script,
         &[("SCHISM_TRIALS", "t.toml"), ("SCHISM_TIME", "40m")],
     );
-    let ran = fs::read_to_string(place.0.join("ran")).expect("it was called");
+    let ran = place.read("ran");
     assert_eq!(ran.trim(), "run --progress plain --time 40m t.toml");
     assert_reported(&place, "schism-run", &output);
     assert_no_older_run(&place, &script);
@@ -161,11 +160,7 @@ fn the_queries_of_the_documentation_run() {
     let python = duckdb().expect("`scripts/setup tests` installs DuckDB");
     let place = stage("duckdb");
     let output = bash(&place, "schism export latest --out .", &[]);
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
+    assert!(output.status.success(), "{}", printed(&output));
     for query in queries {
         let ask = "import duckdb, sys\nfor row in duckdb.sql(sys.argv[1]).fetchall(): print(row)";
         let output = Command::new(&python)

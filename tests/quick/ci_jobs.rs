@@ -8,7 +8,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::support::place::Place;
-use crate::support::program::has;
+use crate::support::program::{has, output, printed};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const GIT: &str = "git() { command git -c user.name=test -c user.email=test@localhost \"$@\"; }";
@@ -70,7 +70,7 @@ fn copy(patterns: &str, from: &Path, to: &Path) -> bool {
 fn sh(place: &Place, script: &str) -> String {
     let mut bash = Command::new("bash");
     bash.args(["-ec", &format!("{GIT}\n{script}")]);
-    crate::support::program::output(0, bash.current_dir(&place.0).env("ROOT", ROOT))
+    output(0, bash.current_dir(&place.0).env("ROOT", ROOT))
 }
 
 impl Job {
@@ -104,7 +104,7 @@ impl Job {
             .envs(variables)
             .output()
             .unwrap();
-        self.log += &String::from_utf8_lossy(&[output.stdout, output.stderr].concat());
+        self.log += &printed(&output);
         self.code = output.status.code().unwrap();
     }
 

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use schism::report::verdict::{RunVerdict, Status};
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{ended, has, output};
 
 const GOOD: &str = r#"{"index":0,"time":1,"process":0,"type":"invoke","f":"write","key":"r1","value":7}
 {"index":1,"time":2,"process":0,"type":"ok","f":"write","key":"r1","value":7}
@@ -116,8 +116,7 @@ fn text_from_a_history_is_no_command_to_a_terminal_or_a_build_server() {
         .into_iter()
         .chain([named])
     {
-        let output = command.output().expect("it starts");
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let (_, text) = ended(&mut command);
         let hidden = |c: char| (c.is_control() && !"\r\n".contains(c)) || c == '\u{202e}';
         assert!(!text.contains(hidden), "{command:?}: {text:?}");
         let is_command = |line: &str| line.trim_start().starts_with("::") || line.contains("##[");
@@ -261,7 +260,7 @@ fn a_history_is_the_same_in_every_format() {
     }
     // The format follows from the name; if it does not, the flag is required.
     place.run(0, "convert h.jsonl other.edn");
-    let edn = fs::read_to_string(place.0.join("other.edn")).expect("it was written");
+    let edn = place.read("other.edn");
     assert!(edn.starts_with('{'), "{edn}");
     has(&place.run(64, "convert h.jsonl other"), &["--format"]);
     let text = place.run(64, "convert h.jsonl other --format jsnl");
@@ -463,7 +462,7 @@ fn a_history_has_a_page() {
     place.file("good.jsonl", GOOD);
     place.file("bad.jsonl", &reading("8"));
     place.run(1, "check bad.jsonl --page bad.html");
-    let page = fs::read_to_string(place.0.join("bad.html")).expect("it is written");
+    let page = place.read("bad.html");
     has(
         &page,
         &[
@@ -506,15 +505,10 @@ fn a_spent_budget_leaves_it_undecided() {
     add(1000, 0, "invoke", "read", "null");
     add(1001, 0, "ok", "read", "22");
     place.file("wide.jsonl", &text);
-    let output = place
-        .command("check wide.jsonl --memory 1M --time 5s")
-        .output();
-    let output = output.expect("it starts");
-    let text = String::from_utf8_lossy(&output.stdout);
-    match output.status.code() {
-        Some(0) => {}
-        Some(2) => has(&text, &["budget was spent"]),
-        code => panic!("{code:?}: {text}"),
+    match ended(&mut place.command("check wide.jsonl --memory 1M --time 5s")) {
+        (0, _) => {}
+        (2, text) => has(&text, &["budget was spent"]),
+        (code, text) => panic!("{code}: {text}"),
     }
 }
 

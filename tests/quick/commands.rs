@@ -20,10 +20,6 @@ fn with_run(name: &str) -> Place {
     place
 }
 
-fn read(place: &Place, file: &str) -> String {
-    fs::read_to_string(place.0.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
-}
-
 /// As after a run whose memory ended while it was judged.
 #[test]
 fn a_run_without_a_result_can_still_be_judged() {
@@ -82,21 +78,16 @@ fn a_run_and_a_finding_are_shown_in_few_lines() {
 #[test]
 fn a_packed_run_can_be_checked_elsewhere() {
     let place = with_run("pack");
-    let smallest = read(&place, &format!("runs/{ID}/plan.toml"));
+    let smallest = place.read(&format!("runs/{ID}/plan.toml"));
     place.file(&format!("runs/{ID}/min-schedule.toml"), &smallest);
     // These come before the history in the order of names.
     for number in 0..600 {
         place.file(&format!("runs/{ID}/extra-{number}.txt"), "");
     }
     place.run(0, &format!("pack {ID}"));
-    let mut tar = Command::new("tar");
-    output(
-        0,
-        tar.current_dir(&place.0)
-            .args(["-xzf", &format!("{ID}.tar.gz")]),
-    );
+    output(0, &mut place.shell(&format!("tar -xzf {ID}.tar.gz")));
     let unpacked = Place(place.0.join(ID));
-    let readme = read(&unpacked, "README.txt");
+    let readme = unpacked.read("README.txt");
     has(&readme, &["lost", "acknowledged writes", "smallest trial"]);
     let commands = readme
         .lines()
@@ -120,7 +111,7 @@ fn a_packed_run_can_be_checked_elsewhere() {
     has(&unpacked.run(0, "verify . certificate"), &["PROVEN"]);
     let sender = place.0.display().to_string();
     for file in ["README.txt", "report.html", "verdict.json"] {
-        assert!(!read(&unpacked, file).contains(&sender), "{file}");
+        assert!(!unpacked.read(file).contains(&sender), "{file}");
     }
 }
 
@@ -178,10 +169,7 @@ fn the_first_commands_after_a_campaign_work() {
     place.run(0, "export latest");
     place.run(0, "export latest --out csv");
     for directory in ["runs/latest", "csv"] {
-        read(
-            &place,
-            &format!("{directory}/async-leader-killed-s2/findings.csv"),
-        );
+        place.read(&format!("{directory}/async-leader-killed-s2/findings.csv"));
     }
     has(
         &place.run(0, "diff latest"),
@@ -211,7 +199,7 @@ fn no_file_outside_of_a_run_is_written_or_shown() {
     for arguments in ["report run", "ci run", "export run"] {
         place.run(0, arguments);
     }
-    assert_eq!(read(&place, "victim"), "SECRET");
+    assert_eq!(place.read("victim"), "SECRET");
     for name in outputs {
         let about = run.join(name).symlink_metadata().expect("it was written");
         assert!(about.is_file(), "{name} is a file of the run's own");
@@ -219,7 +207,7 @@ fn no_file_outside_of_a_run_is_written_or_shown() {
     fs::remove_file(run.join("plan.toml")).expect("it is there");
     link(Path::new("plan.toml")).expect("a link can be made");
     place.run(0, "report run");
-    let page = read(&place, "run/report.html");
+    let page = place.read("run/report.html");
     assert!(!page.contains("SECRET") && page.contains("links are not followed"));
 }
 
@@ -251,7 +239,9 @@ fn a_name_in_a_verdict_is_no_path() {
     let place = Place::new("names");
     runs::simulated(&place.0.join("run"), 1);
     let name = "\"name\":\"async-leader-killed\"";
-    let text = read(&place, "run/verdict.json").replace(name, "\"name\":\"../../x\"");
+    let text = place
+        .read("run/verdict.json")
+        .replace(name, "\"name\":\"../../x\"");
     place.file("run/verdict.json", &text);
     place.run(0, "merge run");
     assert!(!place.0.join("x-s1").exists());
@@ -337,7 +327,7 @@ fn a_build_server_gets_a_report() {
     let place = Place::new("ci");
     runs::simulated(&place.0.join("run"), 1);
     // Without expectations in the verdict every violation fails.
-    let text = read(&place, "run/verdict.json");
+    let text = place.read("run/verdict.json");
     let text = text.replace("\"expected\":\"any\",", "");
     place.file(
         "run/verdict.json",
@@ -351,17 +341,17 @@ fn a_build_server_gets_a_report() {
     };
     has(&ci(1, ""), &["::error title="]);
     has(
-        &read(&place, "run/junit.xml"),
+        &place.read("run/junit.xml"),
         &["<failure ", " type=\"lost-"],
     );
-    let summary = read(&place, "summary");
-    assert_eq!(summary, read(&place, "run/summary.md"));
+    let summary = place.read("summary");
+    assert_eq!(summary, place.read("run/summary.md"));
     assert!(summary.starts_with("## ✗ VIOLATED"), "{summary}");
     // The text is that of the terminal.
     let id = summary.split_once("<summary>").unwrap().1.split(' ').next();
     let shown = place.run(0, &format!("show run {}", id.unwrap()));
     has(&summary, &[shown.lines().next().expect("a line")]);
-    let outputs = read(&place, "output");
+    let outputs = place.read("output");
     assert!(
         outputs.starts_with("verdict=violated\nexit-code=1\n"),
         "{outputs}"
@@ -395,11 +385,11 @@ fn two_runs_are_compared() {
     runs::simulated(&place.0.join("a"), 1);
     runs::simulated(&place.0.join("b"), 2);
     has(&place.run(0, "diff a b"), &["ongoing"]);
-    let text = read(&place, "b/verdict.json").replace("\"lost-", "\"odd-");
+    let text = place.read("b/verdict.json").replace("\"lost-", "\"odd-");
     place.file("b/verdict.json", &text);
     let text = place.run(0, "diff a b --page d.html");
     has(&text, &["new", "resolved", "seed", "no-lost-writes"]);
-    has(&read(&place, "d.html"), &["odd write"]);
+    has(&place.read("d.html"), &["odd write"]);
 }
 
 #[test]
@@ -432,7 +422,7 @@ fn counts_of_simulated_parts_are_added_up() {
     place.run(0, &format!("{other} other"));
     place.file(
         "parts/sim-1-of-3.json",
-        &read(&place, "other/sim-1-of-3.json"),
+        &place.read("other/sim-1-of-3.json"),
     );
     has(&place.run(64, "merge parts"), &["is of another campaign"]);
 }
@@ -448,7 +438,7 @@ fn parts_of_a_campaign_are_merged() {
         "leader killed",
         "href=\"./async-leader-killed-s1/report.html\"",
     ];
-    has(&read(&place, "runs/latest/report.html"), &parts);
+    has(&place.read("runs/latest/report.html"), &parts);
     let history = "runs/latest/async-leader-killed-s2/history.jsonl.zst";
     assert!(place.0.join(history).exists());
     place.run(0, "ci latest");
@@ -463,11 +453,11 @@ fn histories_and_findings_are_exported_as_csv() {
     let place = Place::new("csv");
     runs::hostile(&place.0.join("run"));
     place.run(0, "export run");
-    let history = read(&place, "run/history.csv");
+    let history = place.read("run/history.csv");
     assert!(history.starts_with("index,time_ns,process,type,f,key,value,node,error\n"));
     let quoted = format!("\"{}\"", HOSTILE.replace('"', "\"\""));
     assert!(history.contains(&quoted), "quotes are doubled");
-    let findings = read(&place, "run/findings.csv");
+    let findings = place.read("run/findings.csv");
     assert!(
         findings.lines().any(|line| line.starts_with("F2,")),
         "{findings}"
@@ -528,10 +518,7 @@ fn nothing_outside_of_the_runs_can_be_reached() {
         assert!(get(&format!("/run/{ID}")).contains("302 Found"));
         assert!(get(&format!("/run/{ID}/verdict.json")).contains("application/json"));
         let log = get(&format!("/run/{ID}/nodes/n1/node.log"));
-        assert!(
-            log.contains("text/plain") && log.contains("sandbox"),
-            "{log}"
-        );
+        has(&log, &["text/plain", "sandbox"]);
         for path in [
             "/secret",
             "/run/",
@@ -608,7 +595,7 @@ fn events_are_lines_of_json() {
         "{text}"
     );
     has(
-        &read(&place, "runs/latest/report.html"),
+        &place.read("runs/latest/report.html"),
         &["This run proves nothing."],
     );
 }
@@ -619,7 +606,8 @@ fn the_smallest_schedule_of_a_run_still_shows_the_violation() {
     let text = place.run(0, &format!("shrink {ID} --claim linearizable --tries 20"));
     has(&text, &["linearizable was violated with seed"]);
     let clients = |file: &str| {
-        let plan: toml::Table = read(&place, &format!("runs/{ID}/{file}"))
+        let plan: toml::Table = place
+            .read(&format!("runs/{ID}/{file}"))
             .parse()
             .expect("TOML");
         plan["load"]["clients"].as_integer()
@@ -636,7 +624,7 @@ fn the_smallest_schedule_of_a_run_still_shows_the_violation() {
     has(&place.run(0, again), &["1 of 1"]);
     place.run(0, &format!("report {ID}"));
     has(
-        &read(&place, &format!("runs/{ID}/report.html")),
+        &place.read(&format!("runs/{ID}/report.html")),
         &["min-schedule.toml"],
     );
     // A campaign has several runs; one of them must be named.

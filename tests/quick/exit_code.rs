@@ -9,7 +9,7 @@ use schism::run::simulate::in_memory;
 use schism::trial::Scenario;
 
 use crate::support::place::{Place, leave};
-use crate::support::program::{has, output};
+use crate::support::program::{has, output, unwrapped};
 
 const LOAD: &str = "load = { time = '1s', rate = 300, clients = 4 }\n";
 const LOSSY: &str = "leader-follower = { ack = 'async', ship-interval-ms = 100 }\n\
@@ -27,9 +27,9 @@ fn a_summary_names_the_violation_that_did_not_show() {
     place.file("t.toml", &trial("safe", &safe));
     place.run(1, "sim t.toml --seeds 1..1 --keep k");
     let said = place.run(0, "show k/safe");
-    assert!(
-        said.contains("no-lost-writes held, and the trial expects a violation."),
-        "{said}"
+    has(
+        &said,
+        &["no-lost-writes held, and the trial expects a violation."],
     );
 }
 
@@ -92,8 +92,7 @@ fn check_changed(name: &str, more: &str, change: fn(&mut Vec<Op>), code: i32) ->
     let mut ops = in_memory(&Scenario::parse(&text, Path::new("t.toml")).unwrap()).ops();
     change(&mut ops);
     leave(&place.0.join("run"), &text, &ops, "{}");
-    let said = place.run(code, "check run");
-    said.split_whitespace().collect::<Vec<_>>().join(" ")
+    unwrapped(&place.run(code, "check run"))
 }
 
 #[test]
@@ -233,10 +232,7 @@ fn run_resumes_only_the_same_programs_and_repeats_what_was_not_valid() {
     );
     has(&place.run(3, "check c/t-s1 c"), &["runs are missing"]);
     place.run(3, "ci c");
-    has(
-        &fs::read_to_string(place.0.join("c/junit.xml")).unwrap(),
-        &["errors=\"1\""],
-    );
+    has(&place.read("c/junit.xml"), &["errors=\"1\""]);
     place.file("client.py", &CLIENT.replace("held[key] = value", "pass"));
     has(&run(&place, 3, part), &["another version"]);
 }
@@ -271,7 +267,7 @@ fn a_campaign_stops_when_an_attached_system_does_not_recover() {
             "assert not key.endswith('r0'); held[key] = value",
         ),
     );
-    let trial = fs::read_to_string(place.0.join("t.toml")).unwrap();
+    let trial = place.read("t.toml");
     place.file(
         "t.toml",
         &trial.replace("time = '3s'", "time = '3s', recovery = '1s'"),

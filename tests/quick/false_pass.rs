@@ -12,6 +12,7 @@ use schism::trial::Scenario;
 use serde_json::{Value as Json, json};
 
 use crate::support::place::{Place, leave};
+use crate::support::program::ended;
 
 /// Two faults and a promotion, all of which a correct system survives.
 const TRIAL: &str = r#"
@@ -38,14 +39,8 @@ for = "300ms"
 /// The exit code and all that was printed.
 fn schism(place: &Path, args: &str) -> (i32, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_schism"));
-    let command = command
-        .args(args.split_whitespace())
-        .current_dir(place)
-        .env_clear();
-    let output = command.output().expect("the program starts");
-    let text = [output.stdout, output.stderr].concat();
-    let text = String::from_utf8_lossy(&text).into_owned();
-    (output.status.code().unwrap_or(-1), text)
+    command.args(args.split_whitespace());
+    ended(command.current_dir(place).env_clear())
 }
 
 fn assert_no_pass(place: &Path, name: &str, args: &str, reason: &str) {
@@ -237,12 +232,8 @@ fn a_run_that_something_spoiled_is_never_held() {
             ops[done].value = Value::map([("nodes", Value::List(vec![Value::str("n1")]))]);
         }
         leave(&episode, &whole, &ops, &verdict.to_string());
-        let plan = fs::read_to_string(episode.join("plan.toml")).expect("it is there");
-        fs::write(
-            episode.join("plan.toml"),
-            format!("purpose = 'episode'\n{plan}"),
-        )
-        .expect("it can be written");
+        let plan = place.read("episode/plan.toml");
+        place.file("episode/plan.toml", &format!("purpose = 'episode'\n{plan}"));
         let said = schism(&place.0, "check episode");
         assert!(
             said.0 == code && said.1.contains("nothing proves that the kill"),
@@ -460,18 +451,18 @@ fn a_campaign_with_runs_missing_does_not_pass() {
     assert_no_pass(&place.0, "one is violated", "merge two one stale", "exit 1");
 }
 
+/// A place whose latest run is a good one.
+fn after_a_good_run(name: &str) -> Place {
+    let (place, (plan, ops, verdict)) = (Place::new(name), good());
+    let (runs, plan) = (place.0.join("runs"), plan.to_toml());
+    leave(&runs.join("earlier"), &plan, &ops, &verdict.to_string());
+    std::os::unix::fs::symlink("earlier", runs.join("latest")).expect("a link can be made");
+    place
+}
+
 #[test]
 fn a_run_that_could_not_begin_is_the_latest() {
-    let place = Place::new("false-latest");
-    let (plan, ops, verdict) = good();
-    let runs = place.0.join("runs");
-    leave(
-        &runs.join("earlier"),
-        &plan.to_toml(),
-        &ops,
-        &verdict.to_string(),
-    );
-    std::os::unix::fs::symlink("earlier", runs.join("latest")).expect("a link can be made");
+    let place = after_a_good_run("false-latest");
     let (code, text) = schism(&place.0, "ci");
     assert_eq!(code, 0, "the earlier run passes:\n{text}");
     fs::write(place.0.join("t.toml"), "name = \"t\"\nsystem = \"redis\"\n").expect("it is written");
@@ -498,7 +489,6 @@ fn a_run_that_could_not_begin_is_the_latest() {
 
 #[test]
 fn a_refused_command_is_the_latest_run_and_can_still_read_the_earlier_one() {
-    let (plan, ops, verdict) = good();
     for (command, reason) in [
         ("run absent.toml", "cannot read absent.toml"),
         (
@@ -512,15 +502,7 @@ fn a_refused_command_is_the_latest_run_and_can_still_read_the_earlier_one() {
             "runs/earlier/plan.toml is a trial already",
         ),
     ] {
-        let place = Place::new("false-refused");
-        let runs = place.0.join("runs");
-        leave(
-            &runs.join("earlier"),
-            &plan.to_toml(),
-            &ops,
-            &verdict.to_string(),
-        );
-        std::os::unix::fs::symlink("earlier", runs.join("latest")).expect("a link can be made");
+        let place = after_a_good_run("false-refused");
         place.run(0, "run raft --plan");
         place.run(0, "ci");
         place.run(64, command);

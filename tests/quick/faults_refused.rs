@@ -1,7 +1,7 @@
 //! Bad input is refused before anything is touched.
 
 use crate::support::place::Place;
-use crate::support::program::{has, trial};
+use crate::support::program::{has, trial, unwrapped};
 
 const KILL: &str = "kind = 'kill', target = 'random', for = '1s'";
 
@@ -73,10 +73,7 @@ fn a_fault_that_cannot_work_gets_one_sentence() {
     ] {
         place.file("t.toml", &trial(settings, faults).replace("KILL", KILL));
         let said = place.run(64, "run t.toml");
-        has(
-            &said.split_whitespace().collect::<Vec<_>>().join(" "),
-            &["t.toml", words],
-        );
+        has(&unwrapped(&said), &["t.toml", words]);
         assert!(!place.0.join("runs").exists());
     }
 }

@@ -10,6 +10,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::support::program::ended;
+
 /// A block of a page: its first line, counted from zero, what it is marked, and its lines.
 struct Block {
     at: usize,
@@ -49,38 +51,19 @@ fn blocks(page: &str) -> Vec<Block> {
     blocks
 }
 
-/// The words of a command; single quotes keep words together.
-fn words(command: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    for (place, piece) in command.split('\'').enumerate() {
-        if place % 2 == 1 {
-            words.push(piece.to_owned());
-        } else {
-            words.extend(piece.split_whitespace().map(str::to_owned));
-        }
-    }
-    words
-}
-
 /// What a command prints, by line, and its exit code.
 fn run(command: &str, place: &Path) -> (Vec<String>, i32) {
-    let words = words(command);
+    let words = shlex::split(command).expect("its quotes are closed");
     assert_eq!(words[0], "schism", "{command}: only schism is run");
-    let done = Command::new(env!("CARGO_BIN_EXE_schism"))
-        .args(&words[1..])
-        .current_dir(place)
-        .env_clear()
-        .env("COLUMNS", "100")
-        .output()
-        .expect("schism can be started");
-    let mut text = String::from_utf8_lossy(&done.stdout).into_owned();
-    text += &String::from_utf8_lossy(&done.stderr);
+    let mut schism = Command::new(env!("CARGO_BIN_EXE_schism"));
+    schism.args(&words[1..]).current_dir(place).env_clear();
+    let (code, text) = ended(schism.env("COLUMNS", "100"));
     let text = text.replace(env!("CARGO_BIN_EXE_schism"), "schism");
     let lines = text
         .trim_end()
         .lines()
         .map(|line| line.trim_end().to_owned());
-    (lines.collect(), done.status.code().unwrap_or(-1))
+    (lines.collect(), code)
 }
 
 /// The line without how long something took.

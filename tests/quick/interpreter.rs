@@ -11,27 +11,12 @@ use schism::run::interpreter::{InterpretError, Interpreter, Progress, Recorder, 
 use schism::run::real_time::RealTime;
 use schism::store::{Journal, read_history};
 use schism::systems::client::{Client, Connect, Outcome, Reply};
-use workloads::generator::{Context, Generator, Invocation, Next};
+use workloads::generator::{Context, Generator, Invocation, Next, list};
 
-/// Starts `left` more operations, each by any free client.
-struct Writes {
-    left: u32,
-}
+use crate::support::place::Place;
 
-impl Generator for Writes {
-    fn next(&mut self, ctx: &mut Context<'_>) -> Next {
-        if self.left == 0 {
-            return Next::Done;
-        }
-        let Some(process) = ctx.free.first() else {
-            return Next::Wait { until: None };
-        };
-        self.left -= 1;
-        let value = Value::Int(i64::from(self.left));
-        Next::Invoke(*process, Invocation::new(F::new("write"), None, value))
-    }
-
-    fn update(&mut self, _: &Context<'_>, _: &Op) {}
+fn write(value: i64) -> Invocation {
+    Invocation::new(F::new("write"), None, Value::Int(value))
 }
 
 /// Orders of the nemesis, one after the other.
@@ -116,7 +101,7 @@ async fn play<N: Nemesis>(
     let mut world = RealTime::new(connect, 4, nemesis);
     let mut interpreter = Interpreter::new(4, &Seeds::new(1));
     let script = Script {
-        load: &mut Writes { left: writes },
+        load: &mut list((0..i64::from(writes)).rev().map(write)),
         schedule: &mut Orders(orders.iter().copied().collect()),
         timeout: Duration::from_millis(20),
         observe: None,
@@ -150,27 +135,6 @@ async fn every_operation_ends_and_the_history_keeps_its_laws() {
     );
 }
 
-/// Writes and reads by turns, without end.
-struct Turns {
-    next: i64,
-}
-
-impl Generator for Turns {
-    fn next(&mut self, ctx: &mut Context<'_>) -> Next {
-        let Some(process) = ctx.free.first() else {
-            return Next::Wait { until: None };
-        };
-        self.next += 1;
-        let (f, value) = match self.next % 2 {
-            0 => ("read", Value::Nil),
-            _ => ("write", Value::Int(self.next)),
-        };
-        Next::Invoke(*process, Invocation::new(F::new(f), None, value))
-    }
-
-    fn update(&mut self, _: &Context<'_>, _: &Op) {}
-}
-
 /// Takes every write and forgets it.
 struct Forgetful;
 
@@ -197,8 +161,11 @@ async fn the_first_contradiction_ends_a_load_that_is_watched() {
     recorder.watch();
     let mut world = RealTime::new(Forgetful, 1, Peace);
     let mut interpreter = Interpreter::new(1, &Seeds::new(1));
+    // Writes and reads by turns, without end.
+    let read = || Invocation::new(F::new("read"), None, Value::Nil);
+    let turns = (1..).step_by(2).flat_map(|value| [write(value), read()]);
     let script = Script {
-        load: &mut Turns { next: 0 },
+        load: &mut list(turns),
         schedule: &mut Orders(VecDeque::new()),
         timeout: Duration::from_millis(20),
         observe: None,
@@ -254,9 +221,8 @@ async fn a_fault_that_fails_ends_the_run() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_recorded_before_a_kill_can_be_read() {
-    let place = std::env::temp_dir().join(format!("schism-journal-{}", std::process::id()));
-    std::fs::create_dir_all(&place).unwrap();
-    let file = place.join("history.jsonl.zst");
+    let place = Place::new("journal");
+    let file = place.0.join("history.jsonl.zst");
     let mut recorder = Recorder::new(Some(Journal::create(&file).unwrap()));
     play(&mut recorder, 30_000, &[], &mut Peace)
         .await
@@ -277,5 +243,4 @@ async fn what_was_recorded_before_a_kill_can_be_read() {
         assert_eq!(read.ops, ops[..read.ops.len()]);
         History::new(read.ops).unwrap();
     }
-    std::fs::remove_dir_all(&place).unwrap();
 }

@@ -6,12 +6,7 @@ use crate::support::place::Place;
 use crate::support::program::{has, output};
 
 fn shell(place: &Place, script: &str) {
-    output(
-        0,
-        Command::new("sh")
-            .args(["-ec", script])
-            .current_dir(&place.0),
-    );
+    output(0, &mut place.shell(script));
 }
 
 fn release() -> Place {
@@ -149,7 +144,7 @@ fn reading_a_received_run_starts_no_process_and_opens_nothing_outside() {
                 .arg("away")
                 .current_dir(&place.0);
             traced.output().unwrap();
-            let calls = std::fs::read_to_string(place.0.join("calls")).unwrap();
+            let calls = place.read("calls");
             assert!(calls.contains("away/"), "{command} has not read the run");
             let is_harmless = |call: &&str| {
                 !["exec", "fork(", "connect("]

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::support::place::Place;
+use crate::support::program::ended;
 
 /// A history in EDN, from entries such as `0 ok read 7`: process, kind, function and value.
 fn edn(entries: &str) -> String {
@@ -44,11 +45,7 @@ fn check_file(file: &Path, flags: &str) -> (i32, String) {
         .arg("check")
         .arg(file)
         .args(flags.split_whitespace());
-    let command = command.env_clear().env("LC_ALL", "C.UTF-8");
-    let output = command.output().expect("the program starts");
-    let text = [output.stdout, output.stderr].concat();
-    let code = output.status.code().expect("it ends by itself");
-    (code, String::from_utf8_lossy(&text).into_owned())
+    ended(command.env_clear().env("LC_ALL", "C.UTF-8"))
 }
 
 fn check(history: &str, flags: &str) -> (i32, String) {

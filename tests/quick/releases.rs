@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
-use tempfile::TempDir;
+
+use crate::support::place::Place;
+use crate::support::program::output;
 
 fn directories(place: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(place)
@@ -26,25 +28,15 @@ fn releases() -> Vec<PathBuf> {
     releases
 }
 
-fn copy(release: &Path) -> TempDir {
-    let place = tempfile::tempdir().unwrap();
-    let copied = Command::new("cp")
-        .arg("-r")
-        .arg(release.join("."))
-        .arg(place.path())
-        .status();
-    assert!(copied.unwrap().success());
+fn copy(release: &Path) -> Place {
+    let place = Place::new("release");
+    output(0, place.shell("cp -r \"$1/.\" .").arg(release));
     place
 }
 
 fn schism(place: &Path, arguments: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_schism"));
-    for (at, part) in arguments.split('"').enumerate() {
-        match at % 2 {
-            0 => command.args(part.split_whitespace()),
-            _ => command.arg(part),
-        };
-    }
+    command.args(shlex::split(arguments).expect("its quotes are closed"));
     command.current_dir(place);
     // Planning an application installs its drivers, so the package managers keep their settings.
     let inherited = std::env::vars()
@@ -73,7 +65,7 @@ fn commands_keep_their_exit_codes() {
     for release in releases() {
         for line in lines(&release.join("commands.tsv")) {
             let (arguments, code) = line.split_once('\t').unwrap();
-            let output = schism(copy(&release).path(), arguments);
+            let output = schism(&copy(&release).0, arguments);
             assert_eq!(
                 output.status.code(),
                 code.parse().ok(),
@@ -149,15 +141,10 @@ fn simulated_faults_keep_their_fields() {
     for release in ["4084389", "ee22587"] {
         let place = copy(&root().join("tests/releases").join(release));
         schism(
-            place.path(),
+            &place.0,
             "sim kept-raft/raft/plan.toml --seeds 1..1 --keep new",
         );
-        let read = |file| {
-            fields(
-                &serde_json::from_slice(&fs::read(place.path().join(file)).unwrap()).unwrap(),
-                "",
-            )
-        };
+        let read = |file| fields(&place.json(file), "");
         let campaign = read("new/verdict.json");
         let mut lost = read("kept-raft/raft/verdict.json");
         lost.retain(|field| {
@@ -211,14 +198,14 @@ fn a_newer_format_is_refused() {
         ),
     ] {
         let place = copy(&root().join("tests/releases/ee22587"));
-        let mut bytes = fs::read(place.path().join(file)).unwrap();
+        let mut bytes = fs::read(place.0.join(file)).unwrap();
         let at = bytes
             .windows(old.len())
             .position(|part| part == old.as_bytes())
             .unwrap();
         bytes.splice(at..at + old.len(), new.bytes());
-        fs::write(place.path().join(file), bytes).unwrap();
-        let output = schism(place.path(), command);
+        fs::write(place.0.join(file), bytes).unwrap();
+        let output = schism(&place.0, command);
         let is_told = String::from_utf8_lossy(&output.stderr).contains("upgrade schism");
         assert!(is_told && !output.status.success(), "{command}: {output:?}");
     }

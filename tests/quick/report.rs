@@ -11,6 +11,7 @@ use schism::report::recorded::Recorded;
 use schism::store;
 
 use crate::support::place::Place;
+use crate::support::program::output;
 use crate::support::runs;
 use crate::support::runs::HOSTILE;
 
@@ -200,7 +201,7 @@ fn what_is_missing_is_said_and_the_rest_is_drawn() {
     ];
     for (name, harm, sentence) in cases {
         let broken = place.0.join(name);
-        copy(&whole, &broken);
+        output(0, &mut place.shell(&format!("cp -r whole {name}")));
         harm(&broken);
         let page = page(&broken);
         assert!(page.contains("This report is incomplete"), "{name}");
@@ -216,19 +217,6 @@ fn what_is_missing_is_said_and_the_rest_is_drawn() {
 fn cut(path: &Path) {
     let bytes = fs::read(path).expect("files can be copied");
     fs::write(path, &bytes[..bytes.len() / 2]).expect("files can be copied");
-}
-
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).expect("files can be copied");
-    for entry in fs::read_dir(from).expect("files can be copied") {
-        let entry = entry.expect("files can be copied");
-        let target = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy(&entry.path(), &target);
-        } else {
-            fs::copy(entry.path(), target).expect("files can be copied");
-        }
-    }
 }
 
 #[test]
@@ -256,7 +244,7 @@ fn a_hundred_thousand_findings_make_a_page_of_bearable_size() {
     let place = Place::new("many");
     runs::simulated(&place.0, 1);
     let path = place.0.join(store::VERDICT);
-    let mut verdict: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    let mut verdict = place.json(store::VERDICT);
     let ops = verdict["findings"][0]["ops"].clone();
     let findings: Vec<_> = (0..100_000)
         .map(|n| {

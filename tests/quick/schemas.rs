@@ -6,6 +6,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::support::program::files_below;
+
 /// Validates TOML against the schema of that name.
 fn validator(name: &str) -> impl Fn(&str) -> Result<(), String> {
     let output = Command::new(env!("CARGO_BIN_EXE_schism"))
@@ -27,21 +29,12 @@ fn validator(name: &str) -> impl Fn(&str) -> Result<(), String> {
     }
 }
 
-fn toml_files(path: PathBuf) -> Vec<PathBuf> {
-    if !path.is_dir() {
-        return Vec::from_iter((path.extension() == Some("toml".as_ref())).then_some(path));
-    }
-    let entries = fs::read_dir(path).expect("it can be listed");
-    entries
-        .flat_map(|entry| toml_files(entry.expect("it can be read").path()))
-        .collect()
-}
-
 #[test]
 fn every_shipped_file_is_accepted() {
     let (trial, system) = (validator("trial"), validator("system"));
     for directory in ["trials", "examples", "fixtures/databases"] {
-        let files = toml_files(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory));
+        let mut files = files_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join(directory));
+        files.retain(|file| file.extension() == Some("toml".as_ref()));
         assert!(files.len() > 5, "{directory}: {files:?}");
         // An attach.toml is only a part of a system file. The drills load it.
         // An about.toml is neither.

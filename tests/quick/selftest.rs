@@ -41,7 +41,7 @@ fn the_matrix_writes_a_directory_for_each_cell_and_can_be_resumed() {
         "m/matrix.json",
         "m/matrix.svg",
     ] {
-        let written = fs::read_to_string(place.0.join(file)).expect("it was written");
+        let written = place.read(file);
         has(&written, &["sync-degrade"]);
     }
     // A cell is a run like any other.
@@ -60,10 +60,9 @@ fn quorums_are_measured_and_drawn() {
     let place = Place::new("quorum");
     let text = place.run(0, "quorum --n 3 --seeds 1..2");
     has(&text, &["strict: stale reads", "sloppy: lost writes"]);
-    let read = |file: &str| fs::read_to_string(place.0.join("runs/latest").join(file));
-    let picture = read("quorum.svg").expect("a picture");
+    let picture = place.read("runs/latest/quorum.svg");
     assert!(picture.starts_with("<svg") && picture.contains("r = 3"));
-    let points = read("quorum.json").expect("the points");
+    let points = place.read("runs/latest/quorum.json");
     let points: Vec<serde_json::Value> = serde_json::from_str(&points).expect("a list");
     assert_eq!(points.len(), 18);
     let stale = |r: u64, w: u64| {

@@ -3,7 +3,7 @@
 use std::fs;
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{has, output, unwrapped};
 use crate::support::stored;
 
 const LOSS: &str = "a_loss_that_needs_an_undeclared_fault_is_undecided-1";
@@ -16,18 +16,14 @@ fn run(name: &str) -> Place {
     place
 }
 
-fn read(place: &Place, file: &str) -> String {
-    fs::read_to_string(place.0.join(file)).unwrap()
-}
-
 #[track_caller]
 fn says(place: &Place, code: i32, arguments: &str) -> String {
-    Vec::from_iter(place.run(code, arguments).split_whitespace()).join(" ")
+    unwrapped(&place.run(code, arguments))
 }
 
 /// The run as if its system file had these keys under `[explore]`.
 pub(crate) fn declare(place: &Place, keys: &str) {
-    let mut plan: toml::Table = read(place, "plan.toml").parse().unwrap();
+    let mut plan: toml::Table = place.read("plan.toml").parse().unwrap();
     let explore = plan["own"]
         .as_table_mut()
         .unwrap()
@@ -50,7 +46,7 @@ fn each_stored_run_gets_its_result_and_its_words() {
             .to_str()
             .unwrap()
             .trim_end_matches(".tar.zst"));
-        let expected = read(&place, stored::EXPECTED);
+        let expected = place.read(stored::EXPECTED);
         let lines = Vec::from_iter(expected.lines());
         let code = lines[0].parse().unwrap();
         has(&says(&place, code, "check ."), &lines[1..]);
@@ -100,7 +96,7 @@ fn ci_warns_of_a_loss_that_a_promise_allows() {
         &["if allowed: add promises.survives = []"],
     );
     let promise = "[[own.promise]]\nneed-not-survive = ['power-loss']\nsource = 'README.md'";
-    place.file("plan.toml", &(read(&place, "plan.toml") + promise));
+    place.file("plan.toml", &(place.read("plan.toml") + promise));
     place.file("verdict.json", &place.run(0, "check . --format json"));
     let said = output(0, place.command("ci .").env("GITHUB_ACTIONS", "true"));
     has(&said, &["::warning title=store-power-loss::", "were lost"]);
@@ -118,7 +114,7 @@ fn a_clean_repeat_closes_a_gap_and_keeps_a_symptom() {
         has(&says(&place, code, "check ."), &["attempt 1"]);
         place.file("verdict.json", &place.run(code, "check . --format json"));
         place.run(code, "ci .");
-        let junit = read(&place, "junit.xml");
+        let junit = place.read("junit.xml");
         let (_, case) = junit.split_once("name=\"attempt 1\"").unwrap();
         assert!(case.split('<').nth(1).unwrap().starts_with(element));
     }
@@ -127,7 +123,7 @@ fn a_clean_repeat_closes_a_gap_and_keeps_a_symptom() {
 #[test]
 fn a_trial_can_expect_a_node_that_stays_down() {
     let place = run(TORN);
-    let mut plan: toml::Table = read(&place, "plan.toml").parse().unwrap();
+    let mut plan: toml::Table = place.read("plan.toml").parse().unwrap();
     plan.remove("purpose").unwrap();
     plan["expect"] = toml::toml!(no - crash = "violated").into();
     place.file("plan.toml", &plan.to_string());

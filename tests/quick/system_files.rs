@@ -3,13 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-/// The lines of system files, trials and pages below `path` that send a signal to a number from a file, or by a name.
+use crate::support::program::files_below;
+
+/// The lines of a system file, a trial or a page that send a signal to a number from a file, or by a name.
 fn blind_signals(path: &Path, found: &mut Vec<String>) {
-    if let Ok(entries) = fs::read_dir(path) {
-        return entries
-            .flatten()
-            .for_each(|entry| blind_signals(&entry.path(), found));
-    }
     if path
         .extension()
         .is_some_and(|kind| kind == "toml" || kind == "md")
@@ -50,7 +47,9 @@ fn no_system_file_kills_by_a_pid_file() {
     }
     let (root, mut found) = (Path::new(env!("CARGO_MANIFEST_DIR")), Vec::new());
     for place in ["fixtures", "examples", "benches", "trials", "docs", "src"] {
-        blind_signals(&root.join(place), &mut found);
+        for file in files_below(&root.join(place)) {
+            blind_signals(&file, &mut found);
+        }
     }
     assert!(found.is_empty(), "{}", found.join("\n"));
 }

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::Place;
+use crate::support::program::ended;
 
 /// Sequential calls such as `put a 200 if_match=e1`: as a table, as records with headers, and as Jepsen's events.
 fn formats(calls: &str) -> [String; 3] {
@@ -77,16 +78,9 @@ fn fields_decide_the_verdict() {
         let (head, calls) = line.split_once(" | ").unwrap();
         for text in formats(calls) {
             place.file("h", &text);
-            let output = place
-                .command(&format!("check h{}", &head[1..]))
-                .output()
-                .unwrap();
-            if output.status.code() != head[..1].parse().ok() {
-                wrong.push(format!(
-                    "{line}\n{text}{}{}",
-                    String::from_utf8_lossy(&output.stdout),
-                    String::from_utf8_lossy(&output.stderr)
-                ));
+            let (code, said) = ended(&mut place.command(&format!("check h{}", &head[1..])));
+            if head[..1].parse::<i32>() != Ok(code) {
+                wrong.push(format!("{line}\n{text}{said}"));
             }
         }
     }

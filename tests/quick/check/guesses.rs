@@ -1,6 +1,7 @@
 //! No guess decides a verdict, whether about a column, an initial value, a field, a missing part or other files.
 
-use super::{Place, check_in, has, output};
+use super::{Place, check_in, has};
+use crate::support::program::ended;
 
 /// A table whose rows, separated by blanks, run one after another. Two clients take turns.
 fn table(header: &str, rows: &str) -> String {
@@ -14,15 +15,7 @@ pub(super) fn tried(place: &Place, said: &str) -> Vec<i32> {
     let commands = said.lines().filter_map(|line| line.strip_prefix("  try "));
     let codes = commands.map(|command| {
         let line = format!("\"$0\" check {}", command.split_once(" check ").unwrap().1);
-        let mut shell = std::process::Command::new("sh");
-        shell.args(["-c", &line, env!("CARGO_BIN_EXE_schism")]);
-        shell
-            .current_dir(&place.0)
-            .output()
-            .unwrap()
-            .status
-            .code()
-            .unwrap()
+        ended(&mut place.shell(&line)).0
     });
     codes.collect()
 }
@@ -38,14 +31,9 @@ fn each_table_has_its_exit_code() {
             panic!("{line}");
         };
         place.file("h", &table(header, rows));
-        let output = place
-            .command(&format!("check h{}", &head[1..]))
-            .output()
-            .unwrap();
-        let said =
-            String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        let (code, said) = ended(&mut place.command(&format!("check h{}", &head[1..])));
         // One command alone would look like the answer.
-        if output.status.code() != head[..1].parse().ok() || tried(&place, &said).len() == 1 {
+        if head[..1].parse::<i32>() != Ok(code) || tried(&place, &said).len() == 1 {
             wrong.push(format!("{line}\n{said}"));
         }
     }
@@ -150,7 +138,7 @@ fn a_run_that_was_killed_keeps_its_violation() {
         "plan.toml",
         include_str!("cases/run-reads-garbage/plan.toml"),
     );
-    has(&output(1, &mut place.command("check .")), &["truncated"]);
+    has(&place.run(1, "check ."), &["truncated"]);
 }
 
 #[test]

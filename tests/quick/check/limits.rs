@@ -5,16 +5,8 @@ use std::process::Command;
 use super::{HEADER, Place, has, output};
 
 fn capped(place: &Place, code: i32, arguments: &str) -> String {
-    let mut shell = Command::new("sh");
-    shell.args([
-        "-c",
-        &format!("ulimit -v 3000000; exec \"$0\" {arguments}"),
-        env!("CARGO_BIN_EXE_schism"),
-    ]);
-    output(
-        code,
-        shell.current_dir(&place.0).env("MALLOC_ARENA_MAX", "2"),
-    )
+    let mut shell = place.shell(&format!("ulimit -v 3000000; exec \"$0\" {arguments}"));
+    output(code, shell.env("MALLOC_ARENA_MAX", "2"))
 }
 
 #[test]
@@ -100,13 +92,8 @@ fn an_event_has_a_limit() {
 #[test]
 fn a_cap_on_memory_gives_undecided() {
     let place = Place::new("limit-cap");
-    let mut shell = Command::new("sh");
-    shell.args([
-        "-c",
-        "ulimit -v 600000; exec \"$0\" check - </dev/zero",
-        env!("CARGO_BIN_EXE_schism"),
-    ]);
-    has(&output(2, shell.current_dir(&place.0)), &["memory"]);
+    let mut shell = place.shell("ulimit -v 600000; exec \"$0\" check - </dev/zero");
+    has(&output(2, &mut shell), &["memory"]);
 }
 
 #[test]

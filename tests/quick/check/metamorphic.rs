@@ -8,6 +8,7 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 
 use super::Place;
+use crate::support::program::ended;
 
 const SEEDS: u64 = 8;
 const WORDS: [&str; 3] = ["alpha", "beta", "gamma"];
@@ -256,10 +257,7 @@ fn written(calls: &[Call], style: Style) -> String {
 
 fn code(place: &Place, text: &str, flags: &str) -> i32 {
     place.file("h", text);
-    let output = place
-        .command(format!("check h {flags}").trim_end())
-        .output();
-    output.unwrap().status.code().unwrap()
+    ended(&mut place.command(&format!("check h {flags}"))).0
 }
 
 /// Compares each history with what `change` makes of it: a file, and more flags.

@@ -9,6 +9,7 @@ use rand::{RngExt, SeedableRng};
 use schism::judge::verify::{Verified, verify};
 
 use super::{HEADER, Place};
+use crate::support::program::ended;
 
 fn history(format: Format, text: &str) -> History {
     format
@@ -64,13 +65,7 @@ fn transactions(rng: &mut ChaCha8Rng, count: usize, stale: f64) -> Vec<String> {
 
 fn code(place: &Place, text: &str) -> i32 {
     place.file("h", text);
-    place
-        .command("check h")
-        .output()
-        .unwrap()
-        .status
-        .code()
-        .unwrap()
+    ended(&mut place.command("check h")).0
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Clients record the same outcome in many shapes. None of them changes the verdict.
 
 use super::{Place, has};
+use crate::support::program::ended;
 
 /// Sequential calls such as `0 cas [1 2] => false`, separated by semicolons, as EDN.
 fn edn(calls: &str) -> String {
@@ -28,10 +29,8 @@ fn tell_apart(name: &str, flags: &str, lines: &str) {
         for (code, result) in [(0, good), (1, bad)] {
             let text = edn(&calls.replace('@', result));
             place.file("h", &text);
-            let output = place
-                .command(format!("check h {flags}").trim_end())
-                .output();
-            assert_eq!(output.unwrap().status.code(), Some(code), "{text}");
+            let (got, _) = ended(&mut place.command(&format!("check h {flags}")));
+            assert_eq!(got, code, "{text}");
         }
     }
 }
@@ -128,10 +127,7 @@ fn what_may_be_read_in_two_ways_is_undecided() {
     );
     place.run(0, "check h --field won?=success");
     place.run(1, "check h --field won?=none");
-    assert_ne!(
-        place.command("check h").output().unwrap().status.code(),
-        Some(1)
-    );
+    assert_ne!(ended(&mut place.command("check h")).0, 1);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! What a terminal of 80 by 40 shows of ten bugs. `runs.tar.gz` has the first violated run of each, from `scripts/bench-power`.
 
 use crate::support::place::Place;
-use crate::support::program::{has, output};
+use crate::support::program::{has, output, unwrapped};
 
 fn stored_runs() -> Place {
     unpacked(include_bytes!("runs.tar.gz"))
@@ -19,7 +19,7 @@ fn unpacked(archive: &[u8]) -> Place {
 fn a_campaign_of_two_systems_tells_the_violation_and_blames_no_passing_run() {
     let place = stored_runs();
     // The second run passes once its file says that it need not survive an I/O error.
-    let plan = std::fs::read_to_string(place.0.join("log-error/plan.toml")).unwrap();
+    let plan = place.read("log-error/plan.toml");
     place.file(
         "log-error/plan.toml",
         &(plan + "[own.promises]\nsurvives = []\n"),
@@ -34,7 +34,7 @@ fn a_campaign_of_two_systems_tells_the_violation_and_blames_no_passing_run() {
         "{text}"
     );
     has(
-        &Vec::from_iter(table.split_whitespace()).join(" "),
+        &unwrapped(table),
         &[
             "✗ walstore-crash-points, seed 1: linearizable should hold",
             "! walstore-leaderless-io-errors, seed 1: observed, which fails nothing: linearizable",
@@ -67,10 +67,7 @@ fn the_first_screen_names_the_anomaly_the_node_and_the_fault() {
             "{text}"
         );
         let screen = lines.join("\n");
-        has(
-            &Vec::from_iter(screen.split_whitespace()).join(" "),
-            &[anomaly, node, fault, "run again"],
-        );
+        has(&unwrapped(&screen), &[anomaly, node, fault, "run again"]);
         insta::assert_snapshot!(bug, screen);
     }
 }
@@ -107,7 +104,7 @@ fn a_summary_tells_each_bug_in_fifteen_lines() {
             .all(|line| line.chars().count() <= 80 || is_command(line)),
         "{text}"
     );
-    let summary = std::fs::read_to_string(place.0.join("runs/latest/summary.md")).unwrap();
+    let summary = place.read("runs/latest/summary.md");
     has(&summary, &[lines[starts[2]]]);
 }
 
@@ -148,7 +145,7 @@ fn a_write_that_a_former_leader_loses_belongs_to_its_last_fault() {
 #[test]
 fn a_loss_across_interrupted_elections_is_told_by_their_chain() {
     let text = unpacked(include_bytes!("figure-8.tar.gz")).run(0, "show figure-8");
-    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    let text = unwrapped(&text);
     has(&text, &["n2 won with n1, and replicated one batch to it"]);
     assert!(!text.contains("was promoted"), "{text}");
 }

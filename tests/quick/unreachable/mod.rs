@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use crate::support::place::Place;
-use crate::support::program::has;
+use crate::support::program::{has, unwrapped};
 
 fn check(run: &str, code: i32, more_claims: &str, keys: &str) -> String {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -18,7 +18,7 @@ fn check(run: &str, code: i32, more_claims: &str, keys: &str) -> String {
     );
     crate::stored::declare(&place, keys);
     std::fs::copy(stored.join(history), place.0.join(history)).expect("a stored run");
-    Vec::from_iter(place.run(code, "check .").split_whitespace()).join(" ")
+    unwrapped(&place.run(code, "check ."))
 }
 
 #[test]
