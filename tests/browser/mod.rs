@@ -8,6 +8,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -37,15 +38,12 @@ pub(crate) struct Browser {
     next: u64,
     /// Events that the browser sent, in order.
     pub(crate) events: Vec<Value>,
-    profile: PathBuf,
+    _profile: TempDir,
 }
 
 impl Browser {
     pub(crate) fn start(program: &str) -> Self {
-        static COUNT: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
-        let number = COUNT.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-        let profile = format!("schism-browser-{}-{number}", std::process::id());
-        let profile = std::env::temp_dir().join(profile);
+        let profile = TempDir::with_prefix("schism-browser-").expect("a directory can be made");
         // The browser reads from descriptor 3 and writes to 4.
         let mut child = Command::new("sh")
             .args([
@@ -66,27 +64,21 @@ impl Browser {
                 "--remote-debugging-pipe",
             ])
             .args(["--disable-dev-shm-usage", "--window-size=1400,1000"])
-            .arg(format!("--user-data-dir={}", profile.display()))
+            .arg(format!("--user-data-dir={}", profile.path().display()))
             .arg("about:blank")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
             .expect("the browser starts");
         let to = child.stdin.take().expect("it has an input");
-        let mut output = BufReader::new(child.stdout.take().expect("it has an output"));
+        let output = BufReader::new(child.stdout.take().expect("it has an output"));
         let (sender, from) = mpsc::channel();
         std::thread::spawn(move || {
-            let mut message = Vec::new();
-            while output
-                .read_until(0, &mut message)
-                .is_ok_and(|read| read > 0)
-            {
-                message.pop();
+            for message in output.split(0).map_while(Result::ok) {
                 let value = serde_json::from_slice(&message).expect("messages are JSON");
                 if sender.send(value).is_err() {
                     return;
                 }
-                message.clear();
             }
         });
         let mut browser = Self {
@@ -96,7 +88,7 @@ impl Browser {
             session: Value::Null,
             next: 0,
             events: Vec::new(),
-            profile,
+            _profile: profile,
         };
         let targets = browser.ask("Target.getTargets", json!({}));
         let page = targets["targetInfos"].as_array().expect("a list").iter();
@@ -247,6 +239,5 @@ impl Drop for Browser {
         // The browser that this test started, and nothing else; it may be gone already.
         drop(self.child.kill());
         drop(self.child.wait());
-        drop(std::fs::remove_dir_all(&self.profile));
     }
 }

@@ -7,101 +7,43 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use checkers::Verdict;
-use schism::consent::Consent;
-use schism::hosts::Node;
 use schism::hosts::lab::{Lab, LabSpec};
-use schism::hosts::{connect, remote};
+use schism::hosts::{Node, remote};
 use schism::report::verdict::{ClaimVerdict, RunVerdict, Status};
 use schism::store;
 
 use crate::harness::{self, enter};
 use crate::support::place::Place;
+use crate::support::program::{ended, has, output, printed, unwrapped};
 
 const SCHISM: &str = env!("CARGO_BIN_EXE_schism");
 
 type Test = (&'static str, fn(&Stage<'_>));
 
-const TESTS: &[Test] = &[
-    (
-        "a_fenced_mode_survives_a_cut_off_leader",
-        a_fenced_mode_survives_a_cut_off_leader,
-    ),
-    (
-        "an_asynchronous_mode_loses_what_it_acknowledged",
-        an_asynchronous_mode_loses,
-    ),
-    (
-        "every_kind_of_fault_is_proven_and_undone",
-        every_kind_of_fault_is_proven_and_undone,
-    ),
-    (
-        "a_node_fails_at_a_step_of_its_protocol",
-        a_node_fails_at_a_step_of_its_protocol,
-    ),
-    (
-        "every_workload_is_spoken_over_the_network",
-        every_workload_is_spoken_over_the_network,
-    ),
-    ("a_host_that_is_down", a_host_that_is_down),
-    ("a_wrong_host_key", a_wrong_host_key),
-    ("an_unreadable_key", an_unreadable_key),
-    ("a_port_that_is_taken", a_port_that_is_taken),
-    (
-        "a_node_program_for_another_machine",
-        a_node_program_for_another_machine,
-    ),
-    (
-        "a_killed_node_that_does_not_come_back",
-        a_killed_node_that_does_not_come_back,
-    ),
-    (
-        "a_full_disk_on_the_control_host",
-        a_full_disk_on_the_control_host,
-    ),
-    (
-        "an_interrupted_run_is_healed_and_judged",
-        an_interrupted_run_is_healed_and_judged,
-    ),
-    (
-        "a_killed_run_leaves_its_history_and_can_be_healed",
-        a_killed_run_leaves_its_history,
-    ),
-    (
-        "hosts_end_faults_themselves_when_schism_is_killed",
-        hosts_end_faults_themselves,
-    ),
-    (
-        "hosts_undo_commands_themselves_when_schism_is_killed",
-        hosts_undo_commands_themselves,
-    ),
-    (
-        "a_closed_terminal_and_other_signals_heal_the_hosts",
-        every_signal_heals,
-    ),
-    (
-        "a_running_system_is_closed_to_others_and_has_no_rights",
-        a_running_system_is_closed,
-    ),
-    (
-        "a_second_run_leaves_the_first_alone",
-        a_second_run_leaves_the_first_alone,
-    ),
-    (
-        "a_deployed_system_of_the_users_own_is_closed_and_can_be_healed",
-        an_own_system_is_closed,
-    ),
-    (
-        "no_partition_locks_schism_out",
-        no_partition_locks_schism_out,
-    ),
-    (
-        "a_campaign_is_resumed_by_the_same_line",
-        a_campaign_is_resumed,
-    ),
-    (
-        "a_partition_that_others_healed_is_not_proven",
-        a_partition_that_others_healed,
-    ),
+const TESTS: &[Test] = harness::by_name![
+    a_fenced_mode_survives_a_cut_off_leader,
+    an_asynchronous_mode_loses_what_it_acknowledged,
+    every_kind_of_fault_is_proven_and_undone,
+    a_node_fails_at_a_step_of_its_protocol,
+    every_workload_is_spoken_over_the_network,
+    a_host_that_is_down,
+    a_wrong_host_key,
+    an_unreadable_key,
+    a_port_that_is_taken,
+    a_node_program_for_another_machine,
+    a_killed_node_that_does_not_come_back,
+    a_full_disk_on_the_control_host,
+    an_interrupted_run_is_healed_and_judged,
+    a_killed_run_leaves_its_history_and_can_be_healed,
+    hosts_end_faults_themselves_when_schism_is_killed,
+    hosts_undo_commands_themselves_when_schism_is_killed,
+    a_closed_terminal_and_other_signals_heal_the_hosts,
+    a_running_system_is_closed_to_others_and_has_no_rights,
+    a_second_run_leaves_the_first_alone,
+    a_deployed_system_of_the_users_own_is_closed_and_can_be_healed,
+    no_partition_locks_schism_out,
+    a_campaign_is_resumed_by_the_same_line,
+    a_partition_that_others_healed_is_not_proven,
 ];
 
 pub(crate) fn tests() -> Vec<harness::Test> {
@@ -139,12 +81,7 @@ impl Ended {
     }
 
     fn words(&self) -> String {
-        let (out, err) = (&self.output.stdout, &self.output.stderr);
-        format!(
-            "{}\n{}",
-            String::from_utf8_lossy(out),
-            String::from_utf8_lossy(err)
-        )
+        printed(&self.output)
     }
 
     fn verdict(&self) -> RunVerdict {
@@ -160,9 +97,7 @@ impl Ended {
         assert_eq!(verdict.status, Status::NotValid);
         assert!(verdict.claims.is_empty(), "no claim is checked");
         let why = verdict.why.expect("it says why");
-        for part in parts {
-            assert!(why.contains(part), "{part:?} is not in {why:?}");
-        }
+        has(&why, parts);
         let history = store::read_history(&self.directory.join(store::HISTORY));
         assert!(
             history.is_ok_and(|read| !read.truncated),
@@ -177,7 +112,7 @@ impl Stage<'_> {
     }
 
     fn nodes(&self) -> Vec<Node> {
-        connect::nodes(self.lab.hosts(), Consent::given()).expect("the lab's addresses are numbers")
+        harness::nodes(self.lab)
     }
 
     fn trial(&self, rest: &str) -> PathBuf {
@@ -219,14 +154,8 @@ impl Stage<'_> {
     }
 
     fn run_file(&self, trial: &Path, more: &[&str]) -> Ended {
-        let output = self
-            .command(trial, more)
-            .output()
-            .expect("the program starts");
-        Ended {
-            output,
-            directory: self.latest(),
-        }
+        let child = self.command(trial, more).spawn();
+        self.end(child.expect("the program starts"))
     }
 
     fn latest(&self) -> PathBuf {
@@ -247,6 +176,21 @@ impl Stage<'_> {
         let child = self.command(trial, &[]).spawn();
         self.await_order(order);
         child.expect("the program starts")
+    }
+
+    /// Starts a run in which the last host of the lab takes no part, and waits until its load has begun.
+    fn start_without_last_host(&self, rest: &str) -> (PathBuf, Child) {
+        let inventory = self.inventory();
+        let (of_run, _) = inventory
+            .rsplit_once("[[host]]")
+            .expect("the lab has several hosts");
+        let trial = self.trial_on(of_run, rest);
+        let child = self.command(&trial, &[]).spawn();
+        await_that("the load has begun", || {
+            let read = store::read_history(&self.latest().join(store::HISTORY));
+            read.is_ok_and(|read| read.ops.len() > 100)
+        });
+        (trial, child.expect("the program starts"))
     }
 
     /// Waits until the running program has recorded that it ordered `f`.
@@ -338,20 +282,13 @@ fn truncated_histories_are_judged_as_far_as_they_go(stage: &Stage<'_>, run: &Pat
     let whole = fs::read(run.join(store::HISTORY)).expect("the run has a history");
     let torn = stage.place.join("torn.jsonl.zst");
     fs::write(&torn, &whole[..whole.len() * 2 / 3]).expect("a file can be written");
-    let output = Command::new(SCHISM)
-        .arg("check")
-        .arg(&torn)
-        .output()
-        .expect("it starts");
-    let words = String::from_utf8_lossy(&output.stdout);
-    // Where the sentence wraps depends on the phase and the line of the cut.
-    let words = Vec::from_iter(words.split_whitespace()).join(" ");
-    assert!(words.contains("the file is truncated: the"), "{words}");
     // Without final reads lost writes cannot be found.
-    assert_eq!(output.status.code(), Some(2), "{words}");
+    let words = output(2, Command::new(SCHISM).arg("check").arg(&torn));
+    // Where the sentence wraps depends on the phase and the line of the cut.
+    has(&unwrapped(&words), &["the file is truncated: the"]);
 }
 
-fn an_asynchronous_mode_loses(stage: &Stage<'_>) {
+fn an_asynchronous_mode_loses_what_it_acknowledged(stage: &Stage<'_>) {
     let trial = format!("{ASYNC}[load]\ntime = \"3s\"\n{CUT_OFF}");
     let ended = stage.run(&trial);
     assert_eq!(ended.code(), Some(1), "{}", ended.words());
@@ -578,7 +515,7 @@ fn an_interrupted_run_is_healed_and_judged(stage: &Stage<'_>) {
     assert_no_table(stage);
 }
 
-fn a_killed_run_leaves_its_history(stage: &Stage<'_>) {
+fn a_killed_run_leaves_its_history_and_can_be_healed(stage: &Stage<'_>) {
     let trial = stage.trial(&long_cut());
     let child = stage.start_until(&trial, "partition");
     signal(&child, "KILL");
@@ -609,7 +546,7 @@ const SHORT_FAULTS: &str = "[load]\ntime = \"60s\"\n\
     [[fault]]\nkind = \"partition\"\ntarget = \"leader\"\nat = \"200ms\"\nfor = \"12s\"\n\
     [[fault]]\nkind = \"pause\"\ntarget = \"follower\"\nat = \"201ms\"\nfor = \"12s\"\n";
 
-fn hosts_end_faults_themselves(stage: &Stage<'_>) {
+fn hosts_end_faults_themselves_when_schism_is_killed(stage: &Stage<'_>) {
     let trial = stage.trial(&format!("{SEMI_SYNC}{SHORT_FAULTS}"));
     let child = stage.start_until(&trial, "pause");
     let nodes = stage.nodes();
@@ -620,17 +557,12 @@ fn hosts_end_faults_themselves(stage: &Stage<'_>) {
     let all = || holds(cut) && holds(loses) && holds(stopped);
     await_that("all faults are there", all);
     signal(&child, "KILL");
-    let ended = stage.end(child);
+    let killed = stage.end(child);
     assert!(all(), "all outlive schism");
     await_that("the hosts are open", || !holds(cut) && !holds(loses));
     await_that("all processes go on", || !holds(stopped));
 
-    let checked = Command::new(SCHISM)
-        .arg("check")
-        .arg(&ended.directory)
-        .output()
-        .expect("the program starts");
-    let said = String::from_utf8_lossy(&checked.stdout).into_owned();
+    let (_, said) = ended(Command::new(SCHISM).arg("check").arg(&killed.directory));
     assert!(said.contains("linearizable"), "it is checked: {said}");
 
     for _ in 0..2 {
@@ -639,7 +571,7 @@ fn hosts_end_faults_themselves(stage: &Stage<'_>) {
     }
 }
 
-fn hosts_undo_commands_themselves(stage: &Stage<'_>) {
+fn hosts_undo_commands_themselves_when_schism_is_killed(stage: &Stage<'_>) {
     let faults = "[load]\ntime = \"60s\"\n\
         [[fault]]\nkind = \"slow\"\ntarget = \"all\"\nup-to-ms = 20\nat = \"200ms\"\nfor = \"12s\"\n\
         [[fault]]\nkind = \"reset\"\ntarget = \"random\"\nat = \"201ms\"\nfor = \"12s\"\n";
@@ -660,13 +592,10 @@ fn hosts_undo_commands_themselves(stage: &Stage<'_>) {
 }
 
 fn heal(trial: &Path) {
-    let healed = Command::new(SCHISM).arg("heal").arg(trial).output();
-    let healed = healed.expect("the program starts");
-    let said = String::from_utf8_lossy(&healed.stderr);
-    assert!(healed.status.success(), "{said}");
+    output(0, Command::new(SCHISM).arg("heal").arg(trial));
 }
 
-fn every_signal_heals(stage: &Stage<'_>) {
+fn a_closed_terminal_and_other_signals_heal_the_hosts(stage: &Stage<'_>) {
     let trial = stage.trial(&long_cut());
     for name in ["HUP", "QUIT", "TERM"] {
         let child = stage.start_until(&trial, "partition");
@@ -689,21 +618,8 @@ fn every_signal_heals(stage: &Stage<'_>) {
     assert_untouched(stage);
 }
 
-fn a_running_system_is_closed(stage: &Stage<'_>) {
-    // The last host of the lab takes no part.
-    let inventory = stage.inventory();
-    let (of_run, _) = inventory
-        .rsplit_once("[[host]]")
-        .expect("the lab has several hosts");
-    let trial = stage.trial_on(of_run, &format!("{SEMI_SYNC}[load]\ntime = \"60s\"\n"));
-    let child = stage
-        .command(&trial, &[])
-        .spawn()
-        .expect("the program starts");
-    let first = || stage.latest().join(store::HISTORY);
-    await_that("the load has begun", || {
-        store::read_history(&first()).is_ok_and(|read| read.ops.len() > 100)
-    });
+fn a_running_system_is_closed_to_others_and_has_no_rights(stage: &Stage<'_>) {
+    let (_, child) = stage.start_without_last_host(&format!("{SEMI_SYNC}[load]\ntime = \"60s\"\n"));
     let nodes = stage.nodes();
     let reaches = |from: usize, port| {
         let script = format!(
@@ -754,20 +670,10 @@ fn a_second_run_leaves_the_first_alone(stage: &Stage<'_>) {
     assert!(!verdict.contains("not-valid"), "{verdict}");
 }
 
-fn an_own_system_is_closed(stage: &Stage<'_>) {
-    let inventory = stage.inventory();
-    let (of_run, _) = inventory
-        .rsplit_once("[[host]]")
-        .expect("the lab has several hosts");
+fn a_deployed_system_of_the_users_own_is_closed_and_can_be_healed(stage: &Stage<'_>) {
     let kv = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/kv/kv.toml");
     let load = "[load]\nworkload = \"register\"\ntime = \"60s\"\nrate = 200\n";
-    let trial = stage.trial_on(of_run, &format!("system = {kv:?}\n{load}"));
-    let child = stage.command(&trial, &[]).spawn();
-    let child = child.expect("the program starts");
-    await_that("the load has begun", || {
-        let read = store::read_history(&stage.latest().join(store::HISTORY));
-        read.is_ok_and(|read| read.ops.len() > 100)
-    });
+    let (trial, child) = stage.start_without_last_host(&format!("system = {kv:?}\n{load}"));
     let nodes = stage.nodes();
     let reach = format!(
         "timeout 1 bash -c 'exec 3<>/dev/tcp/{}/7000'",
@@ -808,7 +714,7 @@ fn no_partition_locks_schism_out(stage: &Stage<'_>) {
     assert!(said.contains("warn  n1-gateway"), "{said}");
 }
 
-fn a_partition_that_others_healed(stage: &Stage<'_>) {
+fn a_partition_that_others_healed_is_not_proven(stage: &Stage<'_>) {
     // The partition must outlast a login at every host.
     let cut_off = CUT_OFF.replace("1500ms", "7s");
     let trial = stage.trial(&format!("{SEMI_SYNC}[load]\ntime = \"8s\"\n{cut_off}"));
@@ -822,7 +728,7 @@ fn a_partition_that_others_healed(stage: &Stage<'_>) {
 }
 
 /// Two machines share a directory; one of them is killed.
-fn a_campaign_is_resumed(stage: &Stage<'_>) {
+fn a_campaign_is_resumed_by_the_same_line(stage: &Stage<'_>) {
     let trial = stage.trial(&format!("{SEMI_SYNC}[load]\ntime = \"1500ms\"\n"));
     let into = stage.place.join("shared");
     let shared = into.to_string_lossy();
@@ -832,21 +738,14 @@ fn a_campaign_is_resumed(stage: &Stage<'_>) {
         command.args(["--progress", "none"]);
         command
     };
-    let merged = |code| {
-        let merge = Command::new(SCHISM).args(["merge", &shared]).output();
-        let merge = merge.expect("the program starts");
-        let text = String::from_utf8_lossy(&merge.stdout).into_owned();
-        assert_eq!(merge.status.code(), Some(code), "{text}");
-        text
-    };
+    let merged = |code| output(code, Command::new(SCHISM).args(["merge", &shared]));
     let mut killed = part("1/2").spawn().expect("the program starts");
     await_that("the second run of the part has begun", || {
         into.join("trial-s3/history.jsonl.zst").exists()
     });
     killed.kill().expect("it runs");
     killed.wait().expect("it ends");
-    let ended = |part: &mut Command| part.output().expect("the program starts").status.code();
-    assert_eq!(ended(&mut part("2/2")), Some(0));
+    output(0, &mut part("2/2"));
     let text = merged(3);
     assert!(
         text.contains("runs are missing: 1 of 4, in part 1 of 2; again: "),
@@ -857,16 +756,14 @@ fn a_campaign_is_resumed(stage: &Stage<'_>) {
     let written = |file: &Path| fs::metadata(file).and_then(|about| about.modified()).ok();
     let before = written(&first);
     assert!(before.is_some());
-    assert_eq!(ended(&mut part("1/2")), Some(0));
+    output(0, &mut part("1/2"));
     assert_eq!(
         written(&first),
         before,
         "a run that has ended is not run again"
     );
     assert!(merged(0).contains("4 runs, 4 as expected"));
-    let again = part("1/2").output().expect("the program starts");
-    let text = String::from_utf8_lossy(&again.stderr);
-    assert!(again.status.success(), "{text}");
+    output(0, &mut part("1/2"));
     // Another trial of the same name is not mixed with it, and nothing of it is removed.
     let other = stage.trial(&format!("{ASYNC}[load]\ntime = \"500ms\"\n"));
     let refused = stage.run_file(&other, &["--into", &shared]);
@@ -898,11 +795,10 @@ fn long_cut() -> String {
 }
 
 fn signal(child: &Child, name: &str) {
-    let sent = Command::new("kill")
-        .arg(format!("-{name}"))
-        .arg(child.id().to_string())
-        .status();
-    assert!(sent.is_ok_and(|status| status.success()));
+    output(
+        0,
+        Command::new("kill").args([format!("-{name}"), child.id().to_string()]),
+    );
 }
 
 /// Neither a rule nor a process of schism is on any host.

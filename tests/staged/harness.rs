@@ -3,7 +3,9 @@
 use std::process::{Command, ExitCode};
 
 use libtest_mimic::{Arguments, Completion, Trial};
+use schism::consent::Consent;
 use schism::hosts::lab::{self, Entered, Lab, LabSpec};
+use schism::hosts::{Node, connect, remote};
 
 pub(crate) struct Test {
     name: String,
@@ -25,6 +27,14 @@ impl Test {
         Self { lacks, ..self }
     }
 }
+
+/// A slice of these functions, each with its name.
+macro_rules! by_name {
+    ($($test:ident),* $(,)?) => {
+        &[$((stringify!($test), $test)),*]
+    };
+}
+pub(crate) use by_name;
 
 /// Runs the tests of these modules that the command line asks for.
 pub(crate) fn run(modules: impl IntoIterator<Item = (&'static str, Vec<Test>)>) -> ExitCode {
@@ -65,6 +75,18 @@ pub(crate) fn enter(spec: &LabSpec) -> Lab {
         Ok(Entered::Outside(code)) => std::process::exit(code.into()),
         Err(error) => panic!("there is no lab: failed to {error}"),
     }
+}
+
+pub(crate) fn nodes(lab: &Lab) -> Vec<Node> {
+    connect::nodes(lab.hosts(), Consent::given()).expect("the lab's addresses are numbers")
+}
+
+/// Runs a script as root on a node, where it must succeed; returns what it printed.
+pub(crate) async fn on(node: &Node, script: &str) -> String {
+    let command = remote::Command::shell(script).as_root();
+    let done = node.remote.run(&command).await;
+    let done = done.unwrap_or_else(|error| panic!("failed to {error}"));
+    done.stdout.trim().to_owned()
 }
 
 pub(crate) fn say(text: &str) {

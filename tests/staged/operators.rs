@@ -7,18 +7,18 @@ use std::time::{Duration, Instant};
 use checkers::history::{F, Value};
 use schism::commands::image::{ImagesArgs, equip_clients};
 use schism::consent::Consent;
-use schism::hosts::connect;
 use schism::hosts::footprint::Run;
 use schism::hosts::lab::{Lab, LabSpec};
-use schism::hosts::remote::{Command, on_all};
+use schism::hosts::remote::on_all;
 use schism::hosts::{Db, Leaders, Node, Processes, inventory};
 use schism::systems::System;
 use schism::systems::client::{Client, Connect, Outcome};
 use schism::trial::Scenario;
 use workloads::generator::Invocation;
 
-use crate::harness::{self, enter, say};
+use crate::harness::{self, enter, on, say};
 use crate::support::place::Place;
+use crate::support::program::output;
 
 const DATABASES: [&str; 3] = ["etcd", "redis", "postgresql"];
 
@@ -66,8 +66,7 @@ struct Stage {
 
 impl Stage {
     fn new(lab: &Lab, plan: &Scenario) -> Self {
-        let nodes =
-            connect::nodes(lab.hosts(), Consent::given()).expect("the lab's addresses are numbers");
+        let nodes = harness::nodes(lab);
         let system = plan.system_on(&nodes, Path::new("/no/such/program"));
         Self {
             system: system.expect("a database needs no file of this machine"),
@@ -147,13 +146,6 @@ impl Stage {
             other => panic!("{}: {other:?}", self.nodes[at].name),
         }
     }
-
-    async fn shell(&self, at: usize, script: &str) -> String {
-        let command = Command::shell(script).as_root();
-        let done = self.nodes[at].remote.run(&command).await;
-        let done = done.unwrap_or_else(|error| panic!("failed to {error}"));
-        done.stdout.trim().to_owned()
-    }
 }
 
 fn on_register(f: &'static str, value: Value, node: Option<Arc<str>>) -> Invocation {
@@ -228,54 +220,41 @@ async fn walk(stage: &Stage) {
     }
     let left = run.leave(nodes).await;
     left.unwrap_or_else(|error| panic!("failed to {error}"));
-    for at in 0..nodes.len() {
-        assert_eq!(stage.shell(at, "ls -d /var/lib/schism-* || true").await, "");
+    for node in nodes {
+        assert_eq!(on(node, "ls -d /var/lib/schism-* || true").await, "");
     }
     assert_eq!(stage.leader().await, None);
 }
 
 /// The example of a cluster that runs already: it loses writes, and nothing of the run stays there.
 async fn attached(lab: &Lab) {
-    let nodes =
-        connect::nodes(lab.hosts(), Consent::given()).expect("the lab's addresses are numbers");
+    let nodes = harness::nodes(lab);
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let kept = Place::new("attached");
     let place = kept.0.join("example");
-    let copied = std::process::Command::new("cp")
-        .arg("-rL")
-        .args([&root.join("examples/postgresql"), &place])
-        .status();
-    assert!(copied.expect("cp is there").success());
+    output(
+        0,
+        kept.shell("cp -rL \"$1\" example")
+            .arg(root.join("examples/postgresql")),
+    );
     std::fs::write(place.join("hosts.toml"), inventory::render(lab.hosts())).expect("a file");
     let script = std::fs::read_to_string(place.join("cluster.sh")).expect("the example has it");
-    let on_node = async |node: &Node, script: &str| {
-        let done = node.remote.run(&Command::shell(script).as_root()).await;
-        let done = done.unwrap_or_else(|error| panic!("failed to {error}"));
-        done.stdout.trim().to_owned()
-    };
     let primary = nodes[0].address;
-    on_node(&nodes[0], &format!("set -- primary\n{script}")).await;
+    on(&nodes[0], &format!("set -- primary\n{script}")).await;
     for node in &nodes[1..] {
-        on_node(node, &format!("set -- standby {primary}\n{script}")).await;
+        on(node, &format!("set -- standby {primary}\n{script}")).await;
     }
 
     // The driver is where the tests of reports have theirs.
     let path = std::env::var("PATH").unwrap_or_default();
     let path = format!("{}:{path}", root.join("tests/browser/python/bin").display());
-    let run = std::process::Command::new(env!("CARGO_BIN_EXE_schism"))
-        .env("SCHISM_VERBOSE", "1")
-        .args(["run", "trial.toml", "--yes", "--progress", "none"])
-        .current_dir(&place)
-        .env("PATH", path)
-        .output()
-        .expect("the program starts");
-    let said = String::from_utf8_lossy(&[run.stdout, run.stderr].concat()).into_owned();
-    assert_eq!(run.status.code(), Some(0), "{said}");
+    let mut run = kept.lab_command("run trial.toml --yes --progress none");
+    let said = output(0, run.current_dir(&place).env("PATH", path));
     assert!(!place.join("runs/latest/left.txt").exists(), "{said}");
 
     for node in &nodes {
         let rows = "/var/lib/orders/bin/psql -h 127.0.0.1 -U postgres -Atc 'select * from kv'";
-        assert_eq!(on_node(node, rows).await, "customer|42", "{}", node.name);
-        on_node(node, "pkill -9 -u postgres; rm -rf /var/lib/orders").await;
+        assert_eq!(on(node, rows).await, "customer|42", "{}", node.name);
+        on(node, "pkill -9 -u postgres; rm -rf /var/lib/orders").await;
     }
 }

@@ -12,37 +12,23 @@ use crate::browser;
 use crate::browser::Browser;
 use crate::harness::{self, say};
 use crate::support::place::Place;
+use crate::support::program::output;
 use crate::support::runs;
 use crate::support::transactions;
 
 type Test = (&'static str, fn(&mut Browser, &Pages));
 
-const TESTS: &[Test] = &[
-    (
-        "it_loads_alone_and_in_silence",
-        it_loads_alone_and_in_silence,
-    ),
-    (
-        "findings_can_be_gone_through_by_keyboard",
-        findings_by_keyboard,
-    ),
-    (
-        "the_timeline_can_be_used_by_keyboard",
-        the_timeline_by_keyboard,
-    ),
-    ("a_link_to_a_folded_finding_unfolds_it", a_link_unfolds),
-    ("hostile_values_do_nothing", hostile_values_do_nothing),
-    (
-        "without_a_script_everything_but_the_timeline_stands",
-        without_a_script,
-    ),
-    (
-        "transactions_are_text_side_by_side",
-        transactions_side_by_side,
-    ),
-    ("a_narrow_page_does_not_scroll_sideways", a_narrow_page),
-    ("both_themes_are_accessible", both_themes_are_accessible),
-    ("pictures_of_both_themes", pictures_of_both_themes),
+const TESTS: &[Test] = harness::by_name![
+    it_loads_alone_and_in_silence,
+    findings_can_be_gone_through_by_keyboard,
+    the_timeline_can_be_used_by_keyboard,
+    a_link_to_a_folded_finding_unfolds_it,
+    hostile_values_do_nothing,
+    without_a_script_everything_but_the_timeline_stands,
+    transactions_are_text_side_by_side,
+    a_narrow_page_does_not_scroll_sideways,
+    both_themes_are_accessible,
+    pictures_of_both_themes,
 ];
 
 const READY: &str = "document.documentElement.dataset.loaded !== undefined";
@@ -54,6 +40,25 @@ struct Pages {
     difference: PathBuf,
     cycle: PathBuf,
     levels: PathBuf,
+}
+
+impl Pages {
+    /// Each page, with the condition that tells when it is ready.
+    fn all(&self) -> [(&PathBuf, &'static str); 6] {
+        [
+            (&self.whole, READY),
+            (&self.hostile, READY),
+            (&self.campaign, "true"),
+            (&self.difference, "true"),
+            (&self.cycle, READY),
+            (&self.levels, "true"),
+        ]
+    }
+}
+
+fn open_unfolded(browser: &mut Browser, page: &Path, ready: &str) {
+    browser.open(page, ready);
+    browser.eval("document.querySelectorAll('details').forEach((d) => { d.open = true; })");
 }
 
 pub(crate) fn tests() -> Vec<harness::Test> {
@@ -90,11 +95,12 @@ fn run(test: fn(&mut Browser, &Pages)) {
     let levels = place.0.join("levels");
     let skew = transactions::write_skew(runs::HOSTILE);
     let cycle = transactions::record(&levels, "repeatable read", &skew);
-    let report = Command::new(env!("CARGO_BIN_EXE_schism"))
-        .arg("report")
-        .arg(&levels)
-        .output();
-    assert!(report.expect("it starts").status.success());
+    output(
+        0,
+        Command::new(env!("CARGO_BIN_EXE_schism"))
+            .arg("report")
+            .arg(&levels),
+    );
     let pages = Pages {
         cycle: cycle.join(html::REPORT),
         levels: levels.join(html::REPORT),
@@ -133,7 +139,7 @@ fn it_loads_alone_and_in_silence(browser: &mut Browser, pages: &Pages) {
     assert_eq!(browser.eval("window.ran === undefined"), true);
 }
 
-fn findings_by_keyboard(browser: &mut Browser, pages: &Pages) {
+fn findings_can_be_gone_through_by_keyboard(browser: &mut Browser, pages: &Pages) {
     browser.open(&pages.whole, READY);
     browser.press("Tab");
     assert_eq!(
@@ -169,7 +175,7 @@ fn findings_by_keyboard(browser: &mut Browser, pages: &Pages) {
     );
 }
 
-fn the_timeline_by_keyboard(browser: &mut Browser, pages: &Pages) {
+fn the_timeline_can_be_used_by_keyboard(browser: &mut Browser, pages: &Pages) {
     browser.open(&pages.whole, READY);
     browser.eval("document.querySelector('#tl').focus()");
     let readout = "document.querySelector('#ro').textContent";
@@ -216,7 +222,7 @@ fn the_timeline_by_keyboard(browser: &mut Browser, pages: &Pages) {
     assert_eq!(browser.console(), Vec::<String>::new());
 }
 
-fn a_link_unfolds(browser: &mut Browser, pages: &Pages) {
+fn a_link_to_a_folded_finding_unfolds_it(browser: &mut Browser, pages: &Pages) {
     browser.open(&pages.whole, READY);
     let folded = "[...document.querySelectorAll('details article.finding')].at(-1).id";
     let id = browser.eval(folded);
@@ -246,7 +252,7 @@ fn hostile_values_do_nothing(browser: &mut Browser, pages: &Pages) {
     assert_eq!(browser.console(), Vec::<String>::new());
 }
 
-fn transactions_side_by_side(browser: &mut Browser, pages: &Pages) {
+fn transactions_are_text_side_by_side(browser: &mut Browser, pages: &Pages) {
     browser.open(&pages.cycle, READY);
     let tops =
         browser.eval("[...document.querySelectorAll('.txns > div')].map((t) => t.offsetTop)");
@@ -257,7 +263,7 @@ fn transactions_side_by_side(browser: &mut Browser, pages: &Pages) {
     assert_eq!(browser.console(), Vec::<String>::new());
 }
 
-fn without_a_script(browser: &mut Browser, pages: &Pages) {
+fn without_a_script_everything_but_the_timeline_stands(browser: &mut Browser, pages: &Pages) {
     browser.ask(
         "Emulation.setScriptExecutionDisabled",
         json!({"value": true}),
@@ -281,20 +287,11 @@ fn without_a_script(browser: &mut Browser, pages: &Pages) {
     }
 }
 
-fn a_narrow_page(browser: &mut Browser, pages: &Pages) {
+fn a_narrow_page_does_not_scroll_sideways(browser: &mut Browser, pages: &Pages) {
     let size = json!({"width": 390, "height": 800, "deviceScaleFactor": 1, "mobile": true});
     browser.ask("Emulation.setDeviceMetricsOverride", size);
-    for page in [
-        &pages.whole,
-        &pages.hostile,
-        &pages.campaign,
-        &pages.difference,
-        &pages.cycle,
-        &pages.levels,
-    ] {
-        let whole = [&pages.whole, &pages.hostile, &pages.cycle].contains(&page);
-        browser.open(page, if whole { READY } else { "true" });
-        browser.eval("document.querySelectorAll('details').forEach((d) => { d.open = true; })");
+    for (page, ready) in pages.all() {
+        open_unfolded(browser, page, ready);
         let wide = browser.eval("document.documentElement.scrollWidth");
         let widest = browser.eval(
             "[...document.querySelectorAll('*')].filter((e) => !e.closest('.tw, .fig, pre') && \
@@ -309,17 +306,8 @@ fn both_themes_are_accessible(browser: &mut Browser, pages: &Pages) {
     let axe = std::fs::read_to_string(browser::axe()).expect("axe-core can be read");
     for theme in ["light", "dark"] {
         browser.theme(theme);
-        for page in [
-            &pages.whole,
-            &pages.hostile,
-            &pages.campaign,
-            &pages.difference,
-            &pages.cycle,
-            &pages.levels,
-        ] {
-            let whole = [&pages.whole, &pages.hostile, &pages.cycle].contains(&page);
-            browser.open(page, if whole { READY } else { "true" });
-            browser.eval("document.querySelectorAll('details').forEach((d) => { d.open = true; })");
+        for (page, ready) in pages.all() {
+            open_unfolded(browser, page, ready);
             browser.eval(&format!("{axe}; true"));
             let found = browser.eval(
                 "axe.run(document, {resultTypes: ['violations']}).then((r) => r.violations.map((v) \

@@ -1,11 +1,8 @@
 //! Hosts of a lab that lose their power: what was synced is there afterwards, and what was not is gone.
 
-use schism::consent::Consent;
 use schism::hosts::lab::{self, Lab, LabSpec, UserNamespace};
-use schism::hosts::remote::Command;
-use schism::hosts::{Node, connect};
 
-use crate::harness::{self, enter};
+use crate::harness::{self, enter, on};
 
 const LOST: &str = "what_was_not_synced_is_gone";
 
@@ -23,15 +20,8 @@ pub(crate) fn tests() -> Vec<harness::Test> {
     vec![test.unless(|| (!rustix::process::geteuid().is_root()).then_some("needs root"))]
 }
 
-async fn on(node: &Node, script: &str) -> String {
-    let done = node.remote.run(&Command::shell(script).as_root()).await;
-    let done = done.unwrap_or_else(|error| panic!("failed to {error}"));
-    done.stdout.trim().to_owned()
-}
-
 async fn lose(lab: &Lab) {
-    let nodes =
-        connect::nodes(lab.hosts(), Consent::given()).expect("the lab's addresses are numbers");
+    let nodes = harness::nodes(lab);
     // Others sync meanwhile: that writes names, and not what the files hold.
     let write = "cd /var/lib; echo 1 >kept; sync kept; echo 1 >lost; \
                  for n in $(seq 50); do echo $n >other$n; sync other$n; done";

@@ -18,6 +18,7 @@ use schism::hosts::remote::ssh::{Auth, Endpoint, Limits, Ssh, Trust};
 use schism::hosts::remote::{Command, Exit, Remote, RemoteError, on_all};
 
 use crate::harness::{self, enter, say};
+use crate::support::program::{ended, has, output};
 
 pub(crate) fn tests() -> Vec<harness::Test> {
     let staged = |&(name, test): &(&str, Test)| {
@@ -146,9 +147,7 @@ async fn a_command_gives_its_output_and_a_failure_says_all(lab: Arc<Lab>) {
     }
     say(&format!("  `true` takes {:?}", start.elapsed() / 20));
     let said = failure(&n1, &Command::shell("echo no such thing >&2; exit 7")).await;
-    for part in ["n1", "exit 7", "exit status 7", "no such thing"] {
-        assert!(said.contains(part), "{said:?} should say {part:?}");
-    }
+    has(&said, &["n1", "exit 7", "exit status 7", "no such thing"]);
     let directory = Command::args(["pwd"]).directory("/var/log");
     assert_eq!(n1.run(&directory).await.unwrap().stdout, "/var/log\n");
 }
@@ -389,9 +388,7 @@ async fn an_upload_to_a_full_disk_says_so_and_leaves_nothing(lab: Arc<Lab>) {
         .await
         .unwrap_err()
         .to_string();
-    for part in ["to n1", "No space left", "df -h"] {
-        assert!(said.contains(part), "{said:?} should say {part:?}");
-    }
+    has(&said, &["to n1", "No space left", "df -h"]);
     assert_eq!(sh(&n1, "ls -A /root/full; umount /root/full").await, "");
     let said = n1
         .upload(&file, "/usr/x", 0o600)
@@ -542,9 +539,7 @@ async fn hosts_that_cannot_be_reached_say_why_and_what_to_do(lab: Arc<Lab>) {
         let error = remote.run(&Command::args(["true"])).await.unwrap_err();
         assert!(matches!(error, RemoteError::Connect { .. }), "{error:?}");
         let said = error.to_string();
-        for part in ["reach n1 (", cause, remedy] {
-            assert!(said.contains(part), "{said:?} should say {part:?}");
-        }
+        has(&said, &["reach n1 (", cause, remedy]);
         assert!(!said.contains('\n'), "one line: {said}");
     }
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -701,21 +696,15 @@ async fn an_inventory_file_does_the_same_as_the_lab(lab: Arc<Lab>) {
             .map(|output| output.stdout)
     });
     assert_eq!(names.await.unwrap(), ["n1\n", "n2\n", "n3\n", "n4\n"]);
-    let output = schism()
-        .arg("doctor")
-        .arg("--inventory")
-        .arg(&file)
-        .output()
-        .unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{text}");
-    for part in [
-        "ok    n1-reach: ssh",
-        "ok    n3-rights: root is root",
-        "ok    n4-firewall",
-    ] {
-        assert!(text.contains(part), "{text}");
-    }
+    let text = output(0, schism().args(["doctor", "--inventory"]).arg(&file));
+    has(
+        &text,
+        &[
+            "ok    n1-reach: ssh",
+            "ok    n3-rights: root is root",
+            "ok    n4-firewall",
+        ],
+    );
 }
 
 async fn an_agent_has_the_key(lab: Arc<Lab>) {
@@ -742,14 +731,10 @@ async fn an_agent_has_the_key(lab: Arc<Lab>) {
             .args(["doctor", "n1-reach", "--inventory"])
             .arg(&file)
             .env("SSH_AUTH_SOCK", &socket);
-        let output = doctor.output().unwrap();
-        (
-            output.status.code(),
-            String::from_utf8(output.stdout).unwrap(),
-        )
+        ended(&mut doctor)
     };
     let (code, text) = doctor();
-    assert!(code == Some(3) && text.contains("ssh-add"), "{text}");
+    assert!(code == 3 && text.contains("ssh-add"), "{text}");
     let added = Program::new("ssh-add")
         .arg("-q")
         .arg(key)
@@ -759,5 +744,5 @@ async fn an_agent_has_the_key(lab: Arc<Lab>) {
     let (code, text) = doctor();
     agent.kill().unwrap();
     agent.wait().unwrap();
-    assert!(code == Some(0), "{text}");
+    assert_eq!(code, 0, "{text}");
 }

@@ -2,7 +2,6 @@
 //! partitioned. `SCHISM_SEED` chooses the seed.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::process::Command;
 
 use schism::commands::image::ImagesArgs;
@@ -12,6 +11,7 @@ use serde_json::Value;
 
 use crate::harness::{self, say};
 use crate::support::place::Place;
+use crate::support::program::{has, output, unwrapped};
 
 const NAME: &str = "schism_counts_the_lost_writes_that_redis_cli_counts";
 const DRILL: &str = concat!(
@@ -33,20 +33,16 @@ pub(crate) fn tests() -> Vec<harness::Test> {
 
 fn count(lab: &Lab) {
     let place = Place::new("sentinel");
-    let output = Command::new("sh")
+    let mut drill = Command::new("sh");
+    drill
         .args([DRILL, env!("CARGO_BIN_EXE_schism")])
         .env("SCHISM_VERBOSE", "1")
-        .env("SCHISM_LAB_INVENTORY", lab.inventory_file())
-        .current_dir(&place.0)
-        .output()
-        .unwrap();
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{said}");
+        .env("SCHISM_LAB_INVENTORY", lab.inventory_file());
+    let said = output(1, drill.current_dir(&place.0));
 
-    let left = fs::read_to_string(place.0.join("left")).unwrap();
+    let left = place.read("left");
     let left: BTreeSet<&str> = left.lines().collect();
-    let history = fs::File::open(place.0.join("runs/latest").join(schism::store::HISTORY));
-    let history = String::from_utf8(zstd::decode_all(history.unwrap()).unwrap()).unwrap();
+    let history = place.history("runs/latest");
     let events = history
         .lines()
         .map(|line| serde_json::from_str::<Value>(line).unwrap());
@@ -57,11 +53,8 @@ fn count(lab: &Lab) {
         .filter(|add| !left.contains(add.as_str()))
         .count();
 
-    let words = said.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(
-        words.contains(&format!(" {lost} acknowledged writes were lost")),
-        "{lost}: {said}"
-    );
+    let count = format!(" {lost} acknowledged writes were lost");
+    has(&unwrapped(&said), &[&count]);
     say(&format!(
         "schism and redis-cli both count {lost} lost writes"
     ));
