@@ -129,15 +129,10 @@ pub fn final_ops(keys: &Keys, nodes: &[Arc<str>]) -> Vec<Invocation> {
             }
         }
         for key in &keys.logs {
-            read("poll", key, from_start(key));
+            read("poll", key, crate::log::from(key, 0));
         }
     }
     let queues = keys.queues.iter();
     reads.extend(queues.map(|key| Invocation::new(F::new("drain"), Some(key.clone()), Value::Nil)));
     reads
-}
-
-/// What a poll asks for that wants a whole log.
-fn from_start(key: &Value) -> Value {
-    crate::log::from(key, 0)
 }

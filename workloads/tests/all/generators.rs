@@ -69,12 +69,6 @@ impl Drive<'_> {
         let next = self.generator.next(&mut ctx);
         if self.pesters && matches!(next, Next::Wait { .. }) {
             for _ in 0..3 {
-                let mut ctx = Context {
-                    now,
-                    free,
-                    total,
-                    rng: &mut rng,
-                };
                 let again = self.generator.next(&mut ctx);
                 assert_eq!(
                     again, next,

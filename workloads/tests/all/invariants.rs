@@ -334,7 +334,7 @@ fn run(name: &str, flaw: Flaw, seed: u64) -> Report {
     workload.checker.check(&history, &Budget::unlimited())
 }
 
-fn part<'a>(report: &'a Report, name: &str) -> &'a Report {
+pub(crate) fn part<'a>(report: &'a Report, name: &str) -> &'a Report {
     let mut parts = report.parts.iter();
     parts
         .find(|part| part.checker == name)

@@ -11,6 +11,8 @@ use workloads::finals::{self, Finals, Keys};
 use workloads::generator::{Invocation, limit, list, simulate};
 use workloads::{About, Options, WORKLOADS, find};
 
+use crate::invariants::part;
+
 /// A store that does each operation at one instant; on request it loses some writes after it
 /// acknowledged them.
 #[derive(Default)]
@@ -231,12 +233,10 @@ fn a_short_run_reads_a_set_however_rare_its_reads_are() {
     assert!(reads(0, 1).is_empty());
 }
 
-fn part<'a>(report: &'a Report, name: &str) -> &'a Report {
-    report
-        .parts
-        .iter()
-        .find(|part| part.checker == name)
-        .expect("it has that part")
+fn named_as_lost(loss: &Report) -> BTreeSet<Value> {
+    let ids = loss.figures["lost_ids"].as_list().expect("a list");
+    let value = |pair: &Value| pair.as_list().expect("a pair")[1].clone();
+    ids.iter().map(value).collect()
 }
 
 #[test]
@@ -285,11 +285,7 @@ fn dropped_elements_are_counted_and_named_exactly() {
         let (_, report) = run("set", &Options::default(), &mut store, seed);
         let loss = part(&report, "loss");
         assert_eq!(loss.verdict, Verdict::Violated);
-        let ids = loss.figures["lost_ids"].as_list().expect("a list");
-        let named: BTreeSet<Value> = ids
-            .iter()
-            .map(|pair| pair.as_list().expect("a pair")[1].clone())
-            .collect();
+        let named = named_as_lost(loss);
         assert_eq!(named, store.dropped, "seed {seed}");
         let count = i64::try_from(store.dropped.len()).expect("few");
         assert_eq!(loss.number("lost"), Some(count));
@@ -347,11 +343,7 @@ fn a_store_that_forgets_its_last_writes_is_caught() {
     let history = History::new(ops).expect("lawful");
     let report = workload.checker.check(&history, &Budget::unlimited());
     let loss = part(&report, "loss");
-    let ids = loss.figures["lost_ids"].as_list().expect("a list");
-    let named: BTreeSet<Value> = ids
-        .iter()
-        .map(|pair| pair.as_list().expect("a pair")[1].clone())
-        .collect();
+    let named = named_as_lost(loss);
     assert!(!acknowledged.is_empty());
     assert_eq!(named, acknowledged);
 }
