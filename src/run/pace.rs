@@ -270,12 +270,16 @@ mod tests {
     use crate::trial::failover::WITHOUT_FAILOVER;
     use crate::trial::scenario::Purpose;
 
+    fn standard(path: &str) -> Scenario {
+        Scenario {
+            purpose: Purpose::Standard,
+            ..built_in(path).remove(0).plan
+        }
+    }
+
     #[test]
     fn an_undecided_failover_is_repeated_in_full() {
-        let plan = Scenario {
-            purpose: Purpose::Standard,
-            ..built_in("standard/leader/").remove(0).plan
-        };
+        let plan = standard("standard/leader/");
         let lasts = |claims| {
             let never = Situations {
                 no_failover_ms: Some(42_000),
@@ -301,10 +305,7 @@ mod tests {
 
     #[test]
     fn an_undecided_failover_gets_more_time_if_its_situation_was_missed() {
-        let plan = Scenario {
-            purpose: Purpose::Standard,
-            ..built_in("standard/leader/").remove(0).plan
-        };
+        let plan = standard("standard/leader/");
         let timeout = |status: &str| {
             let one =
                 serde_json::json!({"situation": plan.reach[0], "status": status, "detail": ""});
@@ -326,10 +327,7 @@ mod tests {
 
     #[test]
     fn a_trial_whose_second_fault_never_came_gets_more_time() {
-        let plan = Scenario {
-            purpose: Purpose::Standard,
-            ..built_in("standard/leaderless/3-").remove(0).plan
-        };
+        let plan = standard("standard/leaderless/3-");
         let timeout = |kind: GapKind| {
             let figures = serde_json::json!({"outcome": {"gap": {"kind": kind, "why": ""}}});
             let verdict = RunVerdict {
@@ -347,10 +345,7 @@ mod tests {
 
     #[test]
     fn a_trial_of_a_server_without_files_is_not_repeated() {
-        let plan = Scenario {
-            purpose: Purpose::Standard,
-            ..built_in("standard/leaderless/3-").remove(0).plan
-        };
+        let plan = standard("standard/leaderless/3-");
         let figures = serde_json::json!({
             "outcome": {"gap": {"kind": GapKind::Missed, "why": ""}},
             "exposure": {"coverage": {"episodes": 1, "hit": [], "points": [], "through-victim": 0}},
@@ -391,10 +386,7 @@ mod tests {
 
     #[test]
     fn a_node_lags_longer_at_a_slow_server() {
-        let lagging = Scenario {
-            purpose: Purpose::Standard,
-            ..built_in("standard/leaderless/3-").remove(0).plan
-        };
+        let lagging = standard("standard/leaderless/3-");
         let delay = |writes_per_s| {
             let load = Some(Throughput {
                 writes_per_s,

@@ -102,12 +102,9 @@ pub(crate) fn load(path: &Path, consent: Option<Consent>) -> Result<Vec<Trial>, 
                 let hint = near.map_or("`schism list trials` has them".to_owned(), |near| {
                     format!("did you mean `{near}`?")
                 });
-                PlanError::Meaning {
-                    path: path.to_owned(),
-                    reason: format!(
-                        "there is no such file, and no shipped trial of that name; {hint}"
-                    ),
-                }
+                let reason =
+                    format!("there is no such file, and no shipped trial of that name; {hint}");
+                PlanError::meaning(path, reason)
             });
         }
     }

@@ -22,17 +22,22 @@ impl Scenario {
             .unwrap_or(USUAL_BOUND)
     }
 
+    /// Whether the trial or the system file names the claim `fails-over`.
+    fn claims_failover(&self) -> bool {
+        let is_stated = |claim: &String| *claim == Claim::FAILS_OVER;
+        self.expect.contains_key(&Claim::FAILS_OVER)
+            || self
+                .system
+                .is(|system| system.claims().iter().any(is_stated))
+    }
+
     /// None if only the system's behaviour can tell.
     pub(crate) fn stated_failover(&self) -> Option<Failover> {
         let system = self.system.described()?;
-        let is_claimed = self.expect.contains_key(&Claim::FAILS_OVER)
-            || system
-                .claims()
-                .iter()
-                .any(|claim| *claim == Claim::FAILS_OVER);
         match self.system.is_promoted() {
             true => Some(Failover::Manual),
-            false => is_claimed
+            false => self
+                .claims_failover()
                 .then_some(Failover::Automatic)
                 .or(system.promises.failover),
         }
@@ -42,11 +47,7 @@ impl Scenario {
     pub(crate) fn majority_bound(&self) -> Option<Duration> {
         let system = self.system.described()?;
         let is_promised = self.expect.get(&Claim::LINEARIZABLE) == Some(&Expected::Held)
-            || self.expect.contains_key(&Claim::FAILS_OVER)
-            || system
-                .claims()
-                .iter()
-                .any(|claim| *claim == Claim::FAILS_OVER);
+            || self.claims_failover();
         (is_promised
             && self.stated_failover() == Some(Failover::Automatic)
             && system.exceptions().all(|(claim, _)| *claim != Claim::FAILS_OVER)

@@ -110,6 +110,12 @@ impl<'a, B: Backend> Cluster<'a, B> {
         }
     }
 
+    /// The same for a crash that was to come at a call.
+    fn note_crash(&self, round: &Round, hit: Option<&Hit>, moment: Moment) {
+        let fault = hit.map_or(round.fault.at_no_call(), |_| round.fault);
+        self.note_fault(round, fault, moment);
+    }
+
     async fn strike_at_random(
         &self,
         round: &Round,
@@ -168,15 +174,7 @@ impl<'a, B: Backend> Cluster<'a, B> {
             }
         };
         if hit.is_some() || round.quorum && moment == Moment::Steady && !has_hit {
-            self.note_fault(
-                round,
-                if hit.is_some() {
-                    round.fault
-                } else {
-                    round.fault.at_no_call()
-                },
-                moment,
-            );
+            self.note_crash(round, hit.as_ref(), moment);
             if moment == Moment::TornWrite {
                 self.set_load(round.load);
             }
@@ -226,15 +224,7 @@ impl<'a, B: Backend> Cluster<'a, B> {
             Moment::CatchUp | Moment::PeerCatchUp => Moment::Steady,
             other => other,
         };
-        self.note_fault(
-            round,
-            if hit.is_some() {
-                round.fault
-            } else {
-                round.fault.at_no_call()
-            },
-            moment,
-        );
+        self.note_crash(round, hit.as_ref(), moment);
         self.inflict(round, (victim, hit), Moment::Steady, None)
             .await
     }
