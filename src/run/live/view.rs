@@ -295,22 +295,10 @@ pub(super) mod tests {
     pub(crate) fn history() -> Vec<Op> {
         let client = |kind, f, ms, value| op(Process::Client(0), kind, f, ms, value);
         let nemesis = |f, ms, value| op(Process::Nemesis, Kind::Info, f, ms, value);
-        let map = |fields: Vec<(&str, Value)>| {
-            Value::Map(
-                fields
-                    .into_iter()
-                    .map(|(key, value)| (key.into(), value))
-                    .collect(),
-            )
-        };
-        let says = |role, epoch| {
-            map(vec![
-                ("role", Value::str(role)),
-                ("epoch", Value::Int(epoch)),
-            ])
-        };
-        let all = map(vec![("n1", says("leader", 1)), ("n2", says("follower", 1))]);
-        let one = map(vec![("n2", says("leader", 2))]);
+        let says =
+            |role, epoch| Value::map([("role", Value::str(role)), ("epoch", Value::Int(epoch))]);
+        let all = Value::map([("n1", says("leader", 1)), ("n2", says("follower", 1))]);
+        let one = Value::map([("n2", says("leader", 2))]);
         let cut = Value::List(vec![Value::str("n1")]);
         let mut ops = vec![
             nemesis("status", 0, all),

@@ -121,7 +121,8 @@ pub(super) fn report(plan: &Scenario, calls: &Calls, observed: &Observed) -> Opt
         events_of(calls.nemesis()),
     );
     let (_, end) = Run::new(plan, &layout, calls, &events).load_times()?;
-    let absences = situations::absences(plan, &layout, calls, &events, &observed.seen.undone, end);
+    let course = situations::Course::new(plan, &layout, calls, &events, &observed.seen.undone, end);
+    let absences = course.absences();
     let outcomes = Vec::from_iter(
         absences
             .iter()

@@ -10,7 +10,6 @@ use checkers::calls::functions::Access;
 use checkers::faults::{Event, Meaning};
 use checkers::history::{Kind, Nanos, Value};
 
-pub(super) use self::absences::absences;
 use crate::nemesis::fault::Trigger;
 use crate::nemesis::rounds::Coverage;
 use crate::nemesis::scheduler::record::Record;
@@ -104,7 +103,7 @@ impl Outage {
     }
 }
 
-struct Course<'c> {
+pub(super) struct Course<'c> {
     plan: &'c Scenario,
     layout: &'c Layout,
     /// Those of the load, by the time of their invocation.
@@ -188,7 +187,8 @@ pub(super) fn of(
 }
 
 impl<'c> Course<'c> {
-    fn new(
+    /// `end` is that of the load.
+    pub(super) fn new(
         plan: &'c Scenario,
         layout: &'c Layout,
         history: &'c Calls,

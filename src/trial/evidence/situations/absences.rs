@@ -1,14 +1,9 @@
 //! The outages that call for a failover, and those that are only reported.
 
-use checkers::calls::Calls;
-use checkers::faults::Event;
 use checkers::history::Nanos;
 
 use super::{Course, How, Outage, SECOND};
-use crate::nemesis::witness::Undone;
-use crate::systems::layout::Layout;
 use crate::systems::notebook::Fresh;
-use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::failover::Absence;
 use crate::trial::situation::{Reach, Situations};
@@ -16,24 +11,6 @@ use crate::trial::situation::{Reach, Situations};
 const MS: Nanos = 1_000_000;
 /// A shorter time without writes may be an election, or a driver that reconnects.
 const NOTABLE: Nanos = 5 * SECOND;
-
-/// `end` is that of the load.
-pub(in super::super) fn absences(
-    plan: &Scenario,
-    layout: &Layout,
-    calls: &Calls,
-    events: &[Event<'_>],
-    undone: &[Undone],
-    end: Nanos,
-) -> Vec<Absence> {
-    let course = Course::new(plan, layout, calls, events, undone, end);
-    Vec::from_iter(
-        course
-            .outages
-            .iter()
-            .filter_map(|outage| course.absence(outage)),
-    )
-}
 
 impl Outage {
     /// Whether the other nodes served a fresh client meanwhile.
@@ -44,6 +21,11 @@ impl Outage {
 }
 
 impl Course<'_> {
+    pub(in super::super) fn absences(&self) -> Vec<Absence> {
+        let all = self.outages.iter();
+        all.filter_map(|outage| self.absence(outage)).collect()
+    }
+
     fn absence(&self, outage: &Outage) -> Option<Absence> {
         let how = match outage.how {
             How::Isolated => "partitioned",
