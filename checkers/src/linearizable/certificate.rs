@@ -108,8 +108,7 @@ impl Group<'_> {
     ) -> Result<(), String> {
         let objects = exact::by_key(exact, self.calls, &|key| self.kinds.is(key, self.place));
         let mut to_search = Vec::new();
-        for (key, range) in &objects.keys {
-            let rows = &objects.rows[range.clone()];
+        for (key, rows) in &objects {
             let exactly = exact.knows_initial() || self.calls.initial(*key) == NIL;
             let finding = exactly.then(|| exact.judge(self.calls, rows));
             let order = match finding {

@@ -2,9 +2,6 @@
 //!
 //! A new one implements [`Exact`] in a file of its own.
 
-use std::collections::BTreeMap;
-use std::ops::Range;
-
 use super::grouping::narrow;
 use super::infer::Ignored;
 use crate::calls::{Calls, NEVER, Rank};
@@ -151,69 +148,31 @@ pub(super) trait Exact: Sync {
     fn order(&self, calls: &Calls, rows: &[Row]) -> Option<Vec<u32>>;
 }
 
-/// Rows sorted by object; within one they keep the order of their starts.
-pub(super) struct ByKey {
-    pub(super) rows: Vec<Row>,
-    /// The objects, in the order of their first calls: number of the key, and where its rows
-    /// stand.
-    pub(super) keys: Vec<(u32, Range<usize>)>,
-    /// Objects of which something cannot be read, and what.
-    pub(super) unreadable: BTreeMap<u32, String>,
-}
-
-/// Sorts the calls of those objects by object that `mine` says yes to.
+/// The rows of those objects that `mine` says yes to, with their keys, in the order of their first
+/// rows. Within one object they keep the order of their starts.
 ///
-/// **Cost**: linear, 24 bytes a call of these objects.
-pub(super) fn by_key(exact: &dyn Exact, calls: &Calls, mine: &dyn Fn(u32) -> bool) -> ByKey {
-    let mut by_key = ByKey {
-        rows: Vec::new(),
-        keys: Vec::new(),
-        unreadable: BTreeMap::new(),
-    };
+/// **Cost**: linear.
+pub(super) fn by_key(
+    exact: &dyn Exact,
+    calls: &Calls,
+    mine: &dyn Fn(u32) -> bool,
+) -> Vec<(u32, Vec<Row>)> {
+    let mut objects: Vec<(u32, Vec<Row>)> = Vec::new();
     // For each number of a key: one more than its place.
     let mut places = vec![0_u32; calls.values.len()];
-    let mut counts: Vec<(u32, usize)> = Vec::new();
-    let mut filler = None;
     let ignored = Ignored::of(calls);
     for (call, &key) in (0..).zip(&calls.key) {
-        if !mine(key) || ignored.is(calls, call) {
-            continue;
-        }
-        match exact.row(calls, call) {
-            Ok(None) => continue,
-            Ok(row) => filler = filler.or(row),
-            Err(reason) => {
-                by_key.unreadable.entry(key).or_insert(reason);
-                continue;
-            }
-        }
-        let place = &mut places[key as usize];
-        if *place == 0 {
-            counts.push((key, 0));
-            *place = narrow(counts.len());
-        }
-        counts[*place as usize - 1].1 += 1;
-    }
-    let Some(filler) = filler else {
-        return by_key;
-    };
-    let mut sum = 0;
-    for (key, count) in &counts {
-        by_key.keys.push((*key, sum..sum));
-        sum += count;
-    }
-    by_key.rows.resize(sum, filler);
-    for (call, &key) in (0..).zip(&calls.key) {
-        let Some(place) = places[key as usize].checked_sub(1) else {
-            continue;
-        };
-        if let Ok(Some(row)) = exact.row(calls, call)
+        if mine(key)
             && !ignored.is(calls, call)
+            && let Ok(Some(row)) = exact.row(calls, call)
         {
-            let range = &mut by_key.keys[place as usize].1;
-            by_key.rows[range.end] = row;
-            range.end += 1;
+            let place = &mut places[key as usize];
+            if *place == 0 {
+                objects.push((key, Vec::new()));
+                *place = narrow(objects.len());
+            }
+            objects[*place as usize - 1].1.push(row);
         }
     }
-    by_key
+    objects
 }

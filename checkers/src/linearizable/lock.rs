@@ -234,10 +234,10 @@ fn unheld<'r>(
 mod tests {
     use rand::RngExt;
 
-    use super::super::trial::Trial;
+    use super::super::trial::{Trial, rows};
     use super::*;
-    use crate::history::{Process, Value};
-    use crate::made::Made;
+    use crate::history::Value;
+    use crate::made::{Made, history};
     use crate::model::{Model, Mutex};
 
     fn trial<M: Model>(initial: M) -> Trial<M> {
@@ -262,26 +262,10 @@ mod tests {
     #[test]
     fn calls_of_one_process_at_one_instant_may_change_places() {
         // Release and acquire touch: the acquire may have been first.
-        let calls = |text| Calls::of(&crate::history::History::new(text).expect("lawful"));
-        let op = |index, time, kind, f: &str| crate::history::Op {
-            index,
-            time,
-            process: Process::Client(0),
-            kind,
-            f: crate::history::F::owned(f.to_owned()),
-            key: None,
-            value: Value::Nil,
-            node: None,
-            error: None,
-        };
-        let touching = calls(vec![
-            op(0, 0, Kind::Invoke, "release"),
-            op(1, 5, Kind::Ok, "release"),
-            op(2, 5, Kind::Invoke, "acquire"),
-            op(3, 6, Kind::Ok, "acquire"),
-        ]);
+        let call = |f, begins, ends| Made::of(f, Value::Nil, Value::Nil).at(0, begins, ends);
+        let touching = Calls::of(&history(&[call("release", 0, 5), call("acquire", 5, 6)]));
         let mutexes = Mutexes::new(&touching);
-        let rows = super::super::exact::by_key(&mutexes, &touching, &|_| true).rows;
+        let rows = rows(&mutexes, &touching);
         assert!(matches!(
             mutexes.judge(&touching, &rows),
             Finding::Linearizable { .. }

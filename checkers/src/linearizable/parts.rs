@@ -383,22 +383,26 @@ mod tests {
             assert!(calls.irregular().is_none(), "seed {seed}");
             let blocks = Blocks::new(&calls);
             let objects = by_key(&blocks, &calls, &|_| true);
+            let mut unreadable = BTreeMap::new();
+            for (call, &key) in (0..).zip(&calls.key) {
+                if let Err(reason) = blocks.row(&calls, call) {
+                    unreadable.entry(key).or_insert(reason);
+                }
+            }
             let mut expected = Found::default();
-            for (key, range) in &objects.keys {
-                let finding = match objects.unreadable.get(key) {
-                    Some(reason) => Finding::Unreadable(reason.clone()),
-                    None => blocks.judge(&calls, &objects.rows[range.clone()]),
+            for (key, rows) in &objects {
+                let finding = match unreadable.remove(key) {
+                    Some(reason) => Finding::Unreadable(reason),
+                    None => blocks.judge(&calls, rows),
                 };
                 match finding {
                     Finding::Linearizable { power } => expected.fine[usize::from(power)] += 1,
                     other => expected.others.push((*key, other)),
                 }
             }
-            let rowless = objects.unreadable.iter();
-            let rowless = rowless.filter(|(key, _)| objects.keys.iter().all(|(k, _)| k != *key));
-            for (key, why) in rowless {
-                let finding = Finding::Unreadable(why.clone());
-                expected.others.push((*key, finding));
+            // Those that are left have no row.
+            for (key, why) in unreadable {
+                expected.others.push((key, Finding::Unreadable(why)));
             }
             // By first call, whether or not it has a row.
             let mut counts: Vec<(u32, u32)> = Vec::new();

@@ -4,7 +4,7 @@
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use super::exact::{Exact, Finding, by_key};
+use super::exact::{Exact, Finding, Row, by_key};
 use super::search::Item;
 use super::search::oracle::possible;
 use crate::calls::{Calls, NEVER};
@@ -211,16 +211,22 @@ fn replay<M: Model>(calls: &Calls, order: &[u32], initial: &M, made: &[Made]) {
     }
 }
 
+/// The rows of a history of one object.
+pub(super) fn rows(exact: &dyn Exact, calls: &Calls) -> Vec<Row> {
+    let objects = by_key(exact, calls, &|_| true);
+    objects.into_iter().flat_map(|(_, rows)| rows).collect()
+}
+
 type Judged = (Finding, Option<(Calls, Vec<u32>)>);
 
 /// What is found of a history of one object, and its order.
 fn judge<E: Exact>(exact: &impl Fn(&Calls) -> E, made: &[Made]) -> Judged {
     let calls = Calls::of(&history(made));
     let exact = exact(&calls);
-    let objects = by_key(&exact, &calls, &|_| true);
-    let finding = exact.judge(&calls, &objects.rows);
+    let rows = rows(&exact, &calls);
+    let finding = exact.judge(&calls, &rows);
     let order = match finding {
-        Finding::Linearizable { .. } => exact.order(&calls, &objects.rows),
+        Finding::Linearizable { .. } => exact.order(&calls, &rows),
         Finding::Violated(_) | Finding::Search | Finding::Unreadable(_) => None,
     };
     (finding, order.map(|order| (calls, order)))
@@ -230,6 +236,5 @@ fn judge<E: Exact>(exact: &impl Fn(&Calls) -> E, made: &[Made]) -> Judged {
 pub(super) fn finding<E: Exact>(exact: impl Fn(&Calls) -> E, text: &str) -> Finding {
     let calls = Calls::of(&crate::history::notation::h(text));
     let exact = exact(&calls);
-    let objects = by_key(&exact, &calls, &|_| true);
-    exact.judge(&calls, &objects.rows)
+    exact.judge(&calls, &rows(&exact, &calls))
 }

@@ -100,12 +100,11 @@ fn many_registers_are_judged_as_each_of_them() {
             }
         }
         for blocks in [Blocks::new(&calls), Blocks::strict(&calls)] {
-            let rows = by_key(&blocks, &calls, &|_| true);
             let (mut expected, mut others) = ([0, 0], Vec::new());
-            for (key, range) in &rows.keys {
-                match blocks.judge(&calls, &rows.rows[range.clone()]) {
+            for (key, rows) in by_key(&blocks, &calls, &|_| true) {
+                match blocks.judge(&calls, &rows) {
                     Finding::Linearizable { power } => expected[usize::from(power)] += 1,
-                    other => others.push((*key, other)),
+                    other => others.push((key, other)),
                 }
             }
             others.sort_by_key(|(key, _)| *key);
