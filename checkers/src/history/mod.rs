@@ -19,7 +19,7 @@ pub(crate) mod repair;
 mod value;
 
 pub use columns::Columns;
-pub use event::{Entries, Event, Items, Sink, ValueRef, with_pair};
+pub use event::{Entries, Event, Items, Sink, ValueRef};
 pub use formats::hints::{Hints, Inferred, Unit};
 pub(crate) use formats::tokens::Token;
 pub use formats::{Format, Unknown, WriteError, binary, cobra, jepsen, jsonl};

@@ -312,17 +312,17 @@ mod tests {
     use rand::{RngExt, SeedableRng};
 
     use super::*;
-    use crate::history::{Event, Kind, Process, Sink, ValueRef};
+    use crate::history::{F, History, Kind, Op, Process, Value};
     use crate::linearizable::blocks::Blocks;
     use crate::linearizable::exact::by_key;
 
     /// Registers of which some keep their promise, some do not, and some cannot be read.
     fn made(rng: &mut ChaCha8Rng) -> Calls {
-        let mut calls = Calls::default();
+        let mut ops = Vec::new();
         let keys = rng.random_range(1..9);
-        let mut open: Vec<Option<(i64, &str)>> = vec![None; 4];
+        let mut open: Vec<Option<(i64, &'static str)>> = vec![None; 4];
         let mut last: BTreeMap<i64, i64> = BTreeMap::new();
-        for line in 1..rng.random_range(2..120) {
+        for index in 1..rng.random_range(2..120_usize) {
             let process: u32 = rng.random_range(0..4);
             let slot = &mut open[process as usize];
             let (kind, (key, f)) = match slot.take() {
@@ -333,45 +333,34 @@ mod tests {
                     (Kind::Invoke, slot.expect("it is there"))
                 }
             };
-            let mut event = Event {
-                line,
-                index: Some(line),
-                time: None,
-                process: Process::Client(process),
-                kind,
-                f,
-                key: Some(ValueRef::Int(key)),
-                value: ValueRef::Nil,
-                node: None,
-                error: None,
-            };
-            let number = i64::try_from(line).expect("few");
-            match (f, kind) {
+            let number = i64::try_from(index).expect("few");
+            let mut value = match (f, kind) {
                 ("read", Kind::Ok) if rng.random_bool(0.1) => {
-                    event.value = ValueRef::Int(rng.random_range(0..number));
+                    Value::Int(rng.random_range(0..number))
                 }
-                ("read", Kind::Ok) => {
-                    event.value = last.get(&key).map_or(ValueRef::Nil, |&v| ValueRef::Int(v));
-                }
+                ("read", Kind::Ok) => last.get(&key).map_or(Value::Nil, |&v| Value::Int(v)),
                 ("write", Kind::Invoke) => {
                     last.insert(key, number);
-                    event.value = ValueRef::Int(number);
+                    Value::Int(number)
                 }
-                _ => {}
-            }
+                _ => Value::Nil,
+            };
             if rng.random_bool(0.01) {
-                pair_event(&mut calls, &event);
-            } else {
-                calls.event(&event);
+                value = Value::List(vec![Value::Int(1), Value::Int(2)]);
             }
+            ops.push(Op {
+                index,
+                time: index as u64,
+                process: Process::Client(process),
+                kind,
+                f: F::new(f),
+                key: Some(Value::Int(key)),
+                value,
+                node: None,
+                error: None,
+            });
         }
-        calls
-    }
-
-    fn pair_event(calls: &mut Calls, event: &Event<'_>) {
-        crate::history::with_pair(Some(1), 2, |value| {
-            calls.event(&Event { value, ..*event });
-        });
+        Calls::of(&History::new(ops).expect("it is lawful"))
     }
 
     #[test]
