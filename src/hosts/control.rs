@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::daemon::Daemon;
 use super::docker::Container;
-use super::{DbError, Job, Node};
+use super::{Job, Node, wrong};
 
 /// How a process is shut down.
 pub(crate) struct Shutdown<'a> {
@@ -101,11 +101,8 @@ impl Engine<'_> {
         work: impl Future<Output = Result<T, String>> + Send + 'a,
     ) -> Job<'a, T> {
         Box::pin(async move {
-            work.await.map_err(|cause| DbError::System {
-                doing: doing.to_owned(),
-                node: self.node.name.to_string(),
-                cause,
-            })
+            work.await
+                .map_err(|cause| wrong(doing, &self.node.name, cause))
         })
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use crate::databases;
 use crate::hosts::remote::{Command, on_all, quote};
 use crate::hosts::scripts::{FOOTPRINT, RULES};
-use crate::hosts::{Db, DbError, Node, docker};
+use crate::hosts::{Db, DbError, Node, docker, wrong};
 
 /// Where everything of schism lies on a host.
 pub const HOME: &str = "/var/lib/schism";
@@ -180,14 +180,11 @@ impl Run {
             let Some(who) = said.strip_prefix("used ") else {
                 return Ok(Login::read(&said, Some(node.address)));
             };
-            Err(DbError::System {
-                doing: "begin a run".to_owned(),
-                node: node.name.to_string(),
-                cause: format!(
-                    "the run {} uses it; wait for its end, or end it with `schism heal`",
-                    who.trim()
-                ),
-            })
+            let cause = format!(
+                "the run {} uses it; wait for its end, or end it with `schism heal`",
+                who.trim()
+            );
+            Err(wrong("begin a run", &node.name, cause))
         })
         .await
     }
@@ -251,11 +248,7 @@ fn check_free(node: &Node, said: &str) -> Result<(), DbError> {
         ),
         _ => return Ok(()),
     };
-    Err(DbError::System {
-        doing,
-        node: node.name.to_string(),
-        cause,
-    })
+    Err(wrong(&doing, &node.name, cause))
 }
 
 /// Closes ports, which must be free, to all but the nodes and this machine.
@@ -299,11 +292,7 @@ pub async fn remove(node: &Node) -> Result<(), DbError> {
         // The rules of a sidecar end with it.
         return docker::heal::revive(container)
             .await
-            .map_err(|cause| DbError::System {
-                doing: "heal".to_owned(),
-                node: node.name.to_string(),
-                cause,
-            });
+            .map_err(|cause| wrong("heal", &node.name, cause));
     }
     if !node.is_taken {
         let command = Command::shell(RULES.call("remove_rules", &[])).timeout(TIMEOUT);
@@ -314,7 +303,7 @@ pub async fn remove(node: &Node) -> Result<(), DbError> {
 }
 
 /// Returns what the script has printed.
-pub(super) async fn as_root(node: &Node, script: String) -> Result<String, DbError> {
+pub(crate) async fn as_root(node: &Node, script: String) -> Result<String, DbError> {
     let command = Command::shell(script).timeout(TIMEOUT).as_root();
     Ok(node.remote.run(&command).await?.stdout)
 }

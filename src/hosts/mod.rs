@@ -35,7 +35,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use checkers::history::Value;
@@ -131,6 +131,20 @@ pub enum DbError {
         /// What is wrong with it, and what to do.
         cause: String,
     },
+}
+
+/// Locks a mutex, even if another thread has panicked while it held it.
+pub(crate) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// An error of a system, in words.
+pub(crate) fn wrong(doing: &str, node: &str, cause: impl Into<String>) -> DbError {
+    DbError::System {
+        doing: doing.to_owned(),
+        node: node.to_owned(),
+        cause: cause.into(),
+    }
 }
 
 /// A boxed future, so that [`Db`] can be a trait object.
@@ -396,10 +410,8 @@ pub trait Leaders: Send + Sync {
     /// would; the answer names the node, and the log positions that decided. Refused by
     /// systems whose nodes choose their leader themselves.
     fn promote<'a>(&'a self, _nodes: &'a [Node], _reachable: &'a [usize]) -> Job<'a, Value> {
-        Box::pin(std::future::ready(Err(DbError::System {
-            doing: "promote a node".into(),
-            node: "the cluster".into(),
-            cause: "its nodes choose their leader themselves".into(),
-        })))
+        let cause = "its nodes choose their leader themselves";
+        let refused = wrong("promote a node", "the cluster", cause);
+        Box::pin(std::future::ready(Err(refused)))
     }
 }

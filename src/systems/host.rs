@@ -1,28 +1,13 @@
-//! What the operators of all systems share: locks, waiting, and their errors.
+//! What the operators of all systems share: how they wait for a node.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::hosts::{DbError, Equal};
+use crate::hosts::Equal;
 use crate::wait::{Clock, Wait};
 
 const POLL: Duration = Duration::from_millis(50);
 /// How long a node may take to report its role while the load runs: the nemesis waits so long.
 pub(super) const OBSERVE_LIMIT: Duration = Duration::from_millis(100);
-
-/// Locks a mutex, even if another thread has panicked while it held it.
-pub(super) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// An error of a system, in words.
-pub(super) fn wrong(doing: &str, node: &str, cause: impl Into<String>) -> DbError {
-    DbError::System {
-        doing: doing.to_owned(),
-        node: node.to_owned(),
-        cause: cause.into(),
-    }
-}
 
 /// Asks again until the answer is `Ok`, at most for `limit`; the error is the last one.
 pub(super) async fn until<T, F>(limit: Duration, ask: impl FnMut() -> F) -> Result<T, String>

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant, SystemTime};
 use checkers::history::{Op, Process, Value};
 use serde::{Deserialize, Serialize};
 
-use super::host::held;
 use super::operator::inspector::Inspector;
+use crate::hosts::held;
 
 /// The file of a run with its [`LogTimes`].
 pub(crate) const LOG_TIMES: &str = "log-times.json";

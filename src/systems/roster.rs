@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard};
 
-use super::host::held;
 use super::steering::Number;
+use crate::hosts::held;
 
 #[derive(Debug, Default)]
 pub(crate) struct Roster {

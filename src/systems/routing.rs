@@ -8,9 +8,8 @@ use std::time::{Duration, Instant};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::hosts::ClockOrder;
+use crate::hosts::{ClockOrder, held};
 use crate::systems::client::{Clientele, Route};
-use crate::systems::host::held;
 use crate::systems::regions::Placement;
 use crate::systems::shards::{self, Shards};
 use crate::systems::steering::{Load, Number, Steering, Switch};

@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock};
 use checkers::history::Value;
 
 use super::arguments;
-use super::host::held;
+use crate::hosts::held;
 
 /// The maximum number of shards.
 pub(super) const MOST: usize = 32;

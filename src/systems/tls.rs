@@ -9,7 +9,7 @@ use openssl::pkey::PKey;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::systems::host::held;
+use crate::hosts::held;
 
 /// How a client uses TLS. Files are PEM, relative to the system file.
 #[derive(

@@ -20,10 +20,10 @@ use serde::{Deserialize, Serialize};
 
 #[cfg(target_os = "linux")]
 pub(super) use self::host::delay::DelayHere;
-use super::footprint::HOME;
+use super::footprint::{HOME, as_root};
 use super::lab::tools::on_path;
 use super::remote::{Command, Exit, RemoteError};
-use super::{DbError, Node};
+use super::{DbError, Node, wrong};
 
 /// Has the agent's socket and a link to its binary. It is in memory, because disks may fail.
 const PLACE: &str = "/run/schism-agent";
@@ -233,13 +233,7 @@ pub(crate) async fn install(node: &Node) -> Result<(), DbError> {
          exec ln -sf {IN_LAB} {PLACE}/schism\n\
          ln -sf {copy} {PLACE}/schism && echo upload"
     );
-    if !node
-        .remote
-        .run(&Command::shell(link).as_root())
-        .await?
-        .stdout
-        .is_empty()
-    {
+    if !as_root(node, link).await?.is_empty() {
         node.remote.upload(&path, &copy, 0o755).await?;
     }
     match send(node, &Request::Hello).await {
@@ -272,11 +266,7 @@ async fn ask(node: &Node, request: &Request) -> Result<Option<String>, DbError> 
         }
         other => other?,
     };
-    response.map_err(|cause| DbError::System {
-        doing: "use the agent".to_owned(),
-        node: node.name.to_string(),
-        cause,
-    })
+    response.map_err(|cause| wrong("use the agent", &node.name, cause))
 }
 
 /// The job of a clock fault. There is one for a node, since a process has one clock.
@@ -308,9 +298,6 @@ async fn ask_json<T: serde::de::DeserializeOwned>(
     request: Request,
 ) -> Result<T, DbError> {
     let json = ask(node, &request).await?;
-    serde_json::from_str(&json.unwrap_or_default()).map_err(|error| DbError::System {
-        doing: "understand the agent".to_owned(),
-        node: node.name.to_string(),
-        cause: error.to_string(),
-    })
+    serde_json::from_str(&json.unwrap_or_default())
+        .map_err(|error| wrong("understand the agent", &node.name, error.to_string()))
 }

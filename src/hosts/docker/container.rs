@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 
 use super::engine::{self, Inspected};
 use super::events::Exit;
-use super::fleet::{Fleet, Member, held};
+use super::fleet::{Fleet, Member};
 use super::guardian::Guardian;
+use crate::hosts::held;
 use crate::hosts::remote::{Command, Output, Pending, Remote, RemoteError};
 
 /// A command that has run for so long is past its start.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use tokio::sync::{RwLock, watch};
 
@@ -15,16 +15,12 @@ use super::network::Table;
 use super::project::Project;
 use super::sidecar::Sidecar;
 use super::{Container, SERVICE, isolate};
-use crate::hosts::Node;
 use crate::hosts::footprint::address_towards;
 use crate::hosts::remote::exec::Exec;
+use crate::hosts::{Node, held};
 
 /// Set, it sends all clients through the sidecars, as where containers cannot be reached from this machine.
 const RELAY: &str = "SCHISM_DOCKER_RELAY";
-
-pub(super) fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 pub(super) struct Fleet {
     /// By the position of their nodes.

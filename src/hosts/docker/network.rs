@@ -9,11 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Container;
-use super::fleet::held;
 use super::sidecar::{Chain, Counters, Request, Sidecar, Stream};
-use crate::hosts::Node;
 use crate::hosts::remote::ask_all;
 use crate::hosts::sockets::{self, Socket};
+use crate::hosts::{Node, held};
 
 /// The discard port. A kernel that refuses a connection there has received it.
 const PROBE_PORT: u16 = 9;

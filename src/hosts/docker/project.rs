@@ -12,7 +12,6 @@ use serde_json::Value as Data;
 use sha2::{Digest, Sha256};
 
 use super::engine::{self, Inspected};
-use super::fleet::held;
 use super::guardian::Guardian;
 pub(crate) use super::isolate::Unit;
 use super::isolate::{self, LABEL, Place, Volumes};
@@ -20,6 +19,7 @@ use super::waiting::Waiting;
 use super::{build, compose, differences, sidecar};
 use crate::hosts::containers::Difference;
 use crate::hosts::footprint::nonce;
+use crate::hosts::held;
 
 /// How long the services may take to become healthy, and the jobs to end.
 const START_LIMIT: Duration = Duration::from_secs(300);

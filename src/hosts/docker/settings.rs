@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::Path;
 
 use super::engine::{self, Inspected};
+use crate::hosts::held;
 use crate::secrets;
 
 /// No secret or configuration is larger.
@@ -25,7 +26,7 @@ pub(crate) async fn learn_in_lab(
     );
     let wanted = std::sync::Mutex::new(Vec::new());
     learn_by(name, &state, &|file| {
-        super::fleet::held(&wanted).push(file.to_owned());
+        held(&wanted).push(file.to_owned());
         None
     });
     let mut files = BTreeMap::new();

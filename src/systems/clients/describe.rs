@@ -11,8 +11,8 @@ use super::program::{Programs, Seat};
 use super::request::Request;
 use super::scratch::new_client;
 use super::{Answer, Shared};
+use crate::hosts::held;
 use crate::systems::description::Step;
-use crate::systems::host::held;
 
 /// The text of a step that the client takes.
 pub(crate) const BY_CLIENT: &str = "@client";

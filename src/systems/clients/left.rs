@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, OnceLock};
 
 use super::request::Request;
-use crate::systems::host::held;
+use crate::hosts::held;
 
 /// The file of a run that names the keys that are still there.
 pub(crate) const LEFT: &str = "left.txt";

@@ -27,7 +27,7 @@ use std::time::Duration;
 use checkers::history::Value;
 use workloads::generator::Invocation;
 
-use crate::hosts::Chosen;
+use crate::hosts::{Chosen, held};
 use crate::secrets::scrub;
 use crate::systems::client::{AnyClient, Client, Connect, NoAnswer, Outcome, Reply};
 use crate::systems::clients::left::Left;
@@ -38,7 +38,6 @@ use crate::systems::description::SystemFile;
 use crate::systems::description::own::BATCH;
 use crate::systems::description::roles::Role;
 use crate::systems::error::{ErrorKind, OpError};
-use crate::systems::host::held;
 use crate::systems::http::https;
 use crate::systems::notebook::Response;
 use crate::systems::operator::inspector::Inspector;

@@ -28,11 +28,11 @@ use super::Answer;
 use super::request::{Names, Request};
 use super::scratch::new_client;
 use super::template::Target;
+use crate::hosts::held;
 use crate::secrets::scrub;
 use crate::systems::attach::access::Access;
 use crate::systems::client::NoAnswer;
 use crate::systems::error::{ErrorKind, OpError};
-use crate::systems::host::held;
 use crate::wait::Clock;
 
 /// How long a program gets until it is ready.

@@ -13,9 +13,9 @@ use super::describe::{Description, is_same_epoch};
 use super::request::Request;
 use super::{Answer, Link, Shared};
 use crate::hosts::durability::SplitBrain;
+use crate::hosts::held;
 use crate::systems::description::Permission;
 use crate::systems::error::ErrorKind;
-use crate::systems::host::held;
 
 /// How often a client asks.
 const EVERY: Duration = Duration::from_millis(400);

@@ -10,10 +10,10 @@ use super::{Operator, STEP_LIMIT, held, step_limit};
 use crate::hosts::attached::{Attached, WarmedUp};
 use crate::hosts::durability::Durability;
 use crate::hosts::remote::ask_all;
-use crate::hosts::{DbError, Job, Node};
+use crate::hosts::{DbError, Job, Node, wrong};
 use crate::systems::clients::describe::{Description, is_same_epoch};
 use crate::systems::clients::left::{TWO_WAY, UNFINISHED, UNREAD};
-use crate::systems::host::{until, wrong};
+use crate::systems::host::until;
 
 /// A proxy may take turns among servers, which must not look like a failover.
 const SAMPLES: usize = 6;

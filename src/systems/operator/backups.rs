@@ -10,9 +10,8 @@ use super::{INSTALL_LIMIT, Operator, held};
 use crate::hosts::footprint::{BACKUP, HOME};
 use crate::hosts::procedures::Procedures;
 use crate::hosts::remote::{Command, on_all, quote};
-use crate::hosts::{DbError, Node, Processes};
+use crate::hosts::{DbError, Node, Processes, wrong};
 use crate::systems::description::Step;
-use crate::systems::host::wrong;
 
 pub(super) struct Backup {
     /// One for each data node, or one for all.

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::attached::unrecorded;
 use super::{Operator, step_limit};
-use crate::hosts::{DbError, Node};
+use crate::hosts::{DbError, Node, wrong};
 use crate::systems::clients::Answer;
 use crate::systems::clients::left::{ELSEWHERE, LEFT, POSTPONED, TWO_WAY, UNFINISHED, UNREAD};
 use crate::systems::clients::request::Request;
 use crate::systems::description::Step;
-use crate::systems::host::{retry, wrong};
+use crate::systems::host::retry;
 
 /// After this many keys in a row that cannot be deleted the others are left, too.
 const ATTEMPTS: usize = 3;

@@ -4,9 +4,7 @@
 use std::time::Duration;
 
 use super::Operator;
-use crate::hosts::agent;
-use crate::hosts::{ClockOrder, Clocks, Job, Node, Processes, Shown};
-use crate::systems::host::wrong;
+use crate::hosts::{ClockOrder, Clocks, Job, Node, Processes, Shown, agent, wrong};
 
 impl Clocks for Operator {
     fn set<'a>(&'a self, node: &'a Node, order: ClockOrder, lasts: Duration) -> Job<'a, ()> {

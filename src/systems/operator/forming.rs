@@ -8,13 +8,13 @@ use super::stage::{Said, Stage};
 use super::{EVERY, Operator, held, step_limit};
 use crate::hosts::footprint::{HOME, PROCESSES};
 use crate::hosts::remote::{Command, ask_all, on_all, quote};
-use crate::hosts::{Db, DbError, Node, Processes, disks};
+use crate::hosts::{Db, DbError, Node, Processes, disks, wrong};
 use crate::secrets::scrub;
 use crate::store;
 use crate::systems::clients::Answer;
 use crate::systems::clients::request::Request;
 use crate::systems::clients::template::Target;
-use crate::systems::host::{until, wrong};
+use crate::systems::host::until;
 use crate::systems::shards::pinned;
 
 impl Stage {

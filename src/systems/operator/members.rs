@@ -2,9 +2,9 @@
 
 use super::Operator;
 use crate::hosts::remote::ask_all;
-use crate::hosts::{DbError, Job, Members, Node, Processes};
+use crate::hosts::{DbError, Job, Members, Node, Processes, wrong};
 use crate::systems::clients::template::Target;
-use crate::systems::host::{retry, until, wrong};
+use crate::systems::host::{retry, until};
 
 impl Operator {
     /// The node that leads, or else one that answers, but not this one. Waits for an election.

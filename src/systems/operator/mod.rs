@@ -42,7 +42,9 @@ use crate::hosts::durability::Durability;
 use crate::hosts::procedures::Act;
 use crate::hosts::remote::{RemoteError, ask_all, on_all};
 use crate::hosts::roles::Roles;
-use crate::hosts::{Clocks, Db, Equal, Job, Kept, Leaders, Members, Node, NodeState, Processes};
+use crate::hosts::{
+    Clocks, Db, Equal, Job, Kept, Leaders, Members, Node, NodeState, Processes, held, wrong,
+};
 use crate::secrets::scrub;
 use crate::systems::clients::Shared;
 use crate::systems::clients::left::POSTPONED;
@@ -50,7 +52,7 @@ use crate::systems::clients::request::enough_for;
 use crate::systems::described::Tenure;
 use crate::systems::description::Permission;
 use crate::systems::description::process::Process;
-use crate::systems::host::{held, retry, until, until_equal, wrong};
+use crate::systems::host::{retry, until, until_equal};
 use crate::systems::routing::Directory;
 use crate::wait::Clock;
 

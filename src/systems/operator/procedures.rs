@@ -9,13 +9,11 @@ use workloads::generator::Invocation;
 use super::{EVERY, Operator, cause, held, step_limit};
 use crate::hosts::health::Health;
 use crate::hosts::procedures::{Act, Build, Procedures};
-use crate::hosts::remote::Command;
 use crate::hosts::scripts::{Library, PROCESS};
-use crate::hosts::{DbError, Job, Node, Processes};
+use crate::hosts::{DbError, Job, Node, Processes, footprint, wrong};
 use crate::secrets::scrub;
 use crate::systems::clients::Answer;
 use crate::systems::description::Step;
-use crate::systems::host::wrong;
 use crate::systems::workload::Objects;
 
 const SERVERS: Library = Library(&[include_str!("../../hosts/scripts/servers.sh")]);
@@ -49,11 +47,7 @@ impl Operator {
         let find = self.first_control(node).daemon(node).find();
         let script =
             format!("{find}{PROCESS}{SERVERS}{function} $({{ echo $pid; children; }} | sort -nu)");
-        Ok(node
-            .remote
-            .run(&Command::shell(script).as_root())
-            .await?
-            .stdout)
+        footprint::as_root(node, script).await
     }
 
     /// A digest of a node's final reads of all keys so far.

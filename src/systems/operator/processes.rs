@@ -10,10 +10,10 @@ use crate::hosts::agent::direct;
 use crate::hosts::daemon::{Daemon, Found};
 use crate::hosts::footprint::{HOME, UNPRIVILEGED};
 use crate::hosts::remote::quote;
-use crate::hosts::{Chosen, Job, Node, Processes};
+use crate::hosts::{Chosen, Job, Node, Processes, wrong};
 use crate::systems::description::Step;
 use crate::systems::description::process::Process;
-use crate::systems::host::{until, wrong};
+use crate::systems::host::until;
 
 /// A server may replace its process while it starts.
 const GONE_SECONDS: u8 = 4;

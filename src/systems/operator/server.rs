@@ -13,14 +13,13 @@ use crate::hosts::image::{Layer, Recipe};
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::scripts::PROCESS;
 use crate::hosts::sockets::{self, State};
-use crate::hosts::{DbError, Node, daemon};
+use crate::hosts::{DbError, Node, daemon, wrong};
 use crate::secrets::scrub;
 use crate::systems::clients::Answer;
 use crate::systems::clients::request::Request;
 use crate::systems::description::SystemFile;
 use crate::systems::description::process::Process;
 use crate::systems::description::roles::Role;
-use crate::systems::host::wrong;
 use crate::systems::shards::pinned;
 
 /// Shell text: appends the directories in which Debian keeps the programs of one version, such as those of Java.

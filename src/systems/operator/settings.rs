@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use super::{Operator, held, step_limit};
 use crate::databases::{self, Database, Event, Exposure};
 use crate::hosts::durability::{Advice, Durability};
-use crate::hosts::{DbError, Node};
+use crate::hosts::{DbError, Node, wrong};
 use crate::systems::clients::describe::Description;
 use crate::systems::clients::redis;
 use crate::systems::description::SystemFile;
-use crate::systems::host::wrong;
 
 /// The file of a run with what the step `settings` printed.
 pub(super) const SETTINGS: &str = "settings.txt";

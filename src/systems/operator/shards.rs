@@ -7,11 +7,11 @@ use std::time::Duration;
 use super::stage::Stage;
 use super::{EVERY, Operator, cause, held, step_limit};
 use crate::hosts::remote::{ask_all, on_all};
-use crate::hosts::{DbError, Kept, Node};
+use crate::hosts::{DbError, Kept, Node, wrong};
 use crate::systems::clients::Answer;
 use crate::systems::clients::request::Request;
 use crate::systems::description::Step;
-use crate::systems::host::{until, wrong};
+use crate::systems::host::until;
 use crate::systems::shards::MOST;
 use crate::systems::workload::Properties;
 

@@ -13,7 +13,7 @@ use crate::hosts::agent::{files, poll};
 use crate::hosts::docker::Container;
 use crate::hosts::footprint::MARK;
 use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, quote};
-use crate::hosts::{DbError, Node, local, uncaught};
+use crate::hosts::{DbError, Node, local, uncaught, wrong};
 use crate::secrets::{self, scrub};
 use crate::systems::clients::program::Surroundings;
 use crate::systems::clients::request::Request;
@@ -21,7 +21,7 @@ use crate::systems::clients::template::Target;
 use crate::systems::clients::{Answer, Shared};
 use crate::systems::description::roles::Role;
 use crate::systems::description::{Choice, Step, Word};
-use crate::systems::host::{until, wrong};
+use crate::systems::host::until;
 
 /// Variables that change how a shell or a program starts.
 const RESERVED: [&str; 10] = [

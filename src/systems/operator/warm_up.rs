@@ -8,10 +8,10 @@ use checkers::history::Value;
 use super::Operator;
 use crate::hosts::attached::WarmedUp;
 use crate::hosts::remote::{ask_all, on_all};
-use crate::hosts::{DbError, Node};
+use crate::hosts::{DbError, Node, wrong};
 use crate::systems::attach::is_proxy;
 use crate::systems::clients::request::Request;
-use crate::systems::host::{until, wrong};
+use crate::systems::host::until;
 use crate::systems::workload::Objects;
 
 /// How long the load may take to get a write into each shard.

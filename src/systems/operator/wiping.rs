@@ -3,13 +3,11 @@
 use super::server::Server;
 use super::stage::Stage;
 use super::{cause, step_limit};
-use crate::hosts::footprint;
 use crate::hosts::remote::{Command, quote};
 use crate::hosts::scripts::{FOOTPRINT, OWNERSHIP};
-use crate::hosts::{DbError, Node};
+use crate::hosts::{DbError, Node, footprint, wrong};
 use crate::systems::description::Step;
 use crate::systems::description::deletions::is_shared;
-use crate::systems::host::wrong;
 
 impl Stage {
     /// Whether the node is a host that the run has for itself. Local processes share theirs.

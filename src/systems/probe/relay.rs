@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::systems::host::held;
+use crate::hosts::held;
 
 /// What happens to a connection, once. An exchange is a request with its response; they count from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

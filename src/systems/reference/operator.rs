@@ -19,9 +19,9 @@ use crate::hosts::daemon::Daemon;
 use crate::hosts::footprint::MARGIN;
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::{
-    Clocks, Db, DbError, Equal, Failure, Job, Leaders, Node, NodeState, Processes, Steps,
+    Clocks, Db, DbError, Equal, Failure, Job, Leaders, Node, NodeState, Processes, Steps, wrong,
 };
-use crate::systems::host::{OBSERVE_LIMIT, until, until_equal, wrong};
+use crate::systems::host::{OBSERVE_LIMIT, until, until_equal};
 use crate::systems::http::in_words;
 
 /// How long a healthy node may take to answer the operator.

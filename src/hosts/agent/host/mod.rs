@@ -28,7 +28,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -38,6 +38,7 @@ use self::job::{Running, Stage};
 use super::direct;
 use super::files::{BOOT_ID, FRESH_ID, Order};
 use super::{Job, PLACE, Request, Response};
+use crate::hosts::held;
 
 /// How long a job may take to start or to end.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -154,7 +155,7 @@ fn serve() -> io::Result<()> {
     thread::spawn(move || {
         loop {
             thread::sleep(Duration::from_millis(500));
-            leases.tables().expire();
+            held(&leases.tables).expire();
         }
     });
     // Its pool keeps the threads between requests.
@@ -185,17 +186,17 @@ impl Server {
         match request {
             Request::Start { name, job, lease } => {
                 let running = Arc::new(Running::new(lease));
-                let replaced = self.jobs().insert(name, Arc::clone(&running));
+                let replaced = held(&self.jobs).insert(name, Arc::clone(&running));
                 self.start(job, Arc::clone(&running))?;
                 replaced.iter().for_each(|job| job.end());
                 running.reach(Stage::InForce, LIMIT)
             }
             Request::Wait { name, limit } => {
-                let job = self.jobs().get(&name).cloned();
+                let job = held(&self.jobs).get(&name).cloned();
                 job.ok_or("the job is gone")?.effect(limit)
             }
             Request::End { name } => {
-                let job = self.jobs().remove(&name);
+                let job = held(&self.jobs).remove(&name);
                 job.map_or(Ok(None), |job| {
                     job.end();
                     job.reach(Stage::Undone, LIMIT)
@@ -213,14 +214,14 @@ impl Server {
                 .map_err(|error| error.to_string()),
             Request::Hello => Ok(Some(
                 json!(super::Abilities {
-                    has_nftables: self.tables().works(),
+                    has_nftables: held(&self.tables).works(),
                     is_in_lab: fs::exists(super::IN_LAB).unwrap_or(false)
                 })
                 .to_string(),
             )),
             Request::Quit => {
-                self.tables().clear();
-                for job in self.jobs().values() {
+                held(&self.tables).clear();
+                for job in held(&self.jobs).values() {
                     job.end();
                     drop(job.reach(Stage::Undone, LIMIT / 10));
                 }
@@ -263,15 +264,15 @@ impl Server {
                 table,
                 chains,
                 lease,
-            } => self.tables().install(&table, &chains, lease)?.into(),
+            } => held(&self.tables).install(&table, &chains, lease)?.into(),
             Reset(table) => {
-                self.tables().reset(&table);
+                held(&self.tables).reset(&table);
                 serde_json::Value::Null
             }
             Count { table, removes } => {
-                let counters = self.tables().count(&table)?;
+                let counters = held(&self.tables).count(&table)?;
                 if removes {
-                    self.tables().remove(&table)?;
+                    held(&self.tables).remove(&table)?;
                 }
                 json!(counters)
             }
@@ -294,13 +295,5 @@ impl Server {
                 .into(),
             CopyDisk(name) => disk::copy(&name, true)?.into(),
         })
-    }
-
-    fn tables(&self) -> MutexGuard<'_, firewall::Tables> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn jobs(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Running>>> {
-        self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

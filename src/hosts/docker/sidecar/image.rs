@@ -12,9 +12,8 @@ use elf::ElfStream;
 use elf::abi::PT_INTERP;
 use elf::endian::AnyEndian;
 
-use crate::hosts::agent;
-use crate::hosts::docker::fleet::held;
 use crate::hosts::docker::{engine, project};
+use crate::hosts::{agent, held};
 
 const NAME: &str = "schism-sidecar";
 

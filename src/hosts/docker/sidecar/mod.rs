@@ -25,9 +25,9 @@ use tokio::net::TcpStream;
 use tokio::process::Child;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use super::fleet::held;
 use super::isolate::LABEL;
 use super::{engine, project};
+use crate::hosts::held;
 
 /// The command of a container that only holds a network namespace.
 pub(super) const HOLD: [&str; 3] = ["/schism", "agent", "hold"];

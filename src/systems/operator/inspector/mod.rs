@@ -19,10 +19,9 @@ use self::reply::Reply;
 use super::stage::Stage;
 use super::{Operator, held};
 use crate::hosts::remote::RemoteError;
-use crate::hosts::{DbError, Node};
+use crate::hosts::{DbError, Node, wrong};
 use crate::systems::description::Step;
 use crate::systems::description::own::{COMMAND, Holds};
-use crate::systems::host::wrong;
 use crate::systems::inspection::Inspection;
 use crate::systems::routing::Directory;
 
