@@ -65,7 +65,7 @@ impl Operator {
             }
             if let Some(bound) = bound {
                 let (shared, directory) = (Arc::clone(shared), Arc::clone(&self.directory));
-                held(&self.watches).push(tokio::spawn(async move {
+                held(&self.watches).spawn(async move {
                     Group {
                         shared: &shared,
                         notebook: &directory.notebook,
@@ -74,7 +74,7 @@ impl Operator {
                     }
                     .watch(bound)
                     .await;
-                }));
+                });
             }
         }
     }

@@ -31,7 +31,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use checkers::history::Value;
-use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 
 use self::pace::Pace;
 use self::processes::Control;
@@ -87,7 +87,7 @@ pub(super) struct Operator {
     /// Where the logs ended when the run began, by node and file.
     begun: Mutex<BTreeMap<(String, String), u64>>,
     /// What runs beside the load.
-    watches: Mutex<Vec<JoinHandle<()>>>,
+    watches: Mutex<JoinSet<()>>,
     /// Whether its nodes are containers of Docker.
     has_containers: bool,
     /// The processes of all roles; first those of the data.
@@ -107,14 +107,6 @@ pub(super) struct Operator {
     kept: Mutex<Vec<Kept>>,
     /// What nodes logged before they were wiped.
     earlier_logs: Mutex<Vec<logs::Log>>,
-}
-
-impl Drop for Operator {
-    fn drop(&mut self) {
-        for watch in std::mem::take(&mut *held(&self.watches)) {
-            watch.abort();
-        }
-    }
 }
 
 /// Why a command failed, without the command.
@@ -313,7 +305,7 @@ impl Operator {
             let (directory, promoted) = (Arc::clone(&self.directory), Arc::clone(&self.promoted));
             let is_attached = leads.is_by_client() && !options.deploy;
             let group = self.group_of(at);
-            watches.push(tokio::spawn(async move {
+            watches.spawn(async move {
                 let mut led = false;
                 loop {
                     let asked = Instant::now();
@@ -353,11 +345,11 @@ impl Operator {
                         }
                     }
                 }
-            }));
+            });
         }
         if options.guard.is_some() {
             let node = nodes[0].clone();
-            watches.push(tokio::spawn(async move {
+            watches.spawn(async move {
                 loop {
                     tokio::time::sleep(EVERY).await;
                     if let Err(error) = stage.guard(&node).await {
@@ -368,7 +360,7 @@ impl Operator {
                         return;
                     }
                 }
-            }));
+            });
         }
     }
 }
@@ -479,12 +471,12 @@ impl Db for Operator {
             self.write_first().await;
             if self.directory.large_kb.get() > 0 {
                 let large = Arc::clone(&self.shared).write_large(Arc::clone(&self.directory));
-                held(&self.watches).push(tokio::spawn(large));
+                held(&self.watches).spawn(large);
             }
             let speaks = |f: &&str| held(&self.speaks).iter().any(|word| word == f);
             if let Some(f) = super::clients::refused::OPERATIONS.into_iter().find(speaks) {
                 let refused = Arc::clone(&self.shared).send_refused(f, Arc::clone(&self.directory));
-                held(&self.watches).push(tokio::spawn(refused));
+                held(&self.watches).spawn(refused);
             }
             self.inspect().await
         })
@@ -540,9 +532,7 @@ impl Db for Operator {
 
     fn end<'a>(&'a self, nodes: &'a [Node]) -> Job<'a, Vec<Kept>> {
         Box::pin(async move {
-            for watch in std::mem::take(&mut *held(&self.watches)) {
-                watch.abort();
-            }
+            held(&self.watches).abort_all();
             let options = &self.shared.options;
             let reported = Some(held(&self.settings).clone()).filter(|text| !text.is_empty());
             let mut kept = Vec::from_iter(

@@ -74,7 +74,7 @@ impl Operator {
             return;
         }
         let mut pointed = stage.primary();
-        held(&self.watches).push(tokio::spawn(async move {
+        held(&self.watches).spawn(async move {
             loop {
                 tokio::time::sleep(POLL).await;
                 let primary = stage.primary();
@@ -83,6 +83,6 @@ impl Operator {
                     pointed = primary;
                 }
             }
-        }));
+        });
     }
 }

@@ -280,7 +280,7 @@ impl Operator {
             placer.refill(round).await.map_err(failed)?;
             round += 1;
         }
-        held(&self.watches).push(tokio::spawn(async move {
+        held(&self.watches).spawn(async move {
             for round in round..usize::MAX {
                 while placer.lacks(SPARE).is_none() {
                     tokio::time::sleep(EVERY / 20).await;
@@ -288,7 +288,7 @@ impl Operator {
                 // During a fault the step may fail.
                 drop(placer.refill(round).await);
             }
-        }));
+        });
         Ok(())
     }
 

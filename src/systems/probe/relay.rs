@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinSet;
 
 use crate::hosts::held;
 
@@ -41,7 +41,7 @@ pub(super) struct Traffic {
 pub(super) struct Relay {
     pub(super) port: u16,
     traffic: Arc<Mutex<Traffic>>,
-    task: JoinHandle<()>,
+    _task: JoinSet<()>,
 }
 
 impl Relay {
@@ -49,7 +49,8 @@ impl Relay {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
         let (port, traffic) = (listener.local_addr()?.port(), Arc::default());
         let shared = Arc::clone(&traffic);
-        let task = tokio::spawn(async move {
+        let mut task = JoinSet::new();
+        task.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
                 connections.spawn(pass_on(client, node, Arc::clone(&shared)));
@@ -58,7 +59,7 @@ impl Relay {
         Ok(Self {
             port,
             traffic,
-            task,
+            _task: task,
         })
     }
 
@@ -78,12 +79,6 @@ impl Relay {
                 ..Traffic::default()
             },
         )
-    }
-}
-
-impl Drop for Relay {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }
 

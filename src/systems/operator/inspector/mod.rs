@@ -129,9 +129,7 @@ impl Operator {
             .as_ref()
             .filter(|_| self.shared.names.workload != COMMAND);
         for copy in 0..beside.map_or(0, |load| load.copies.unwrap_or(1)) {
-            watches.push(tokio::spawn(
-                Arc::clone(inspector).keep_loading(copy as usize),
-            ));
+            watches.spawn(Arc::clone(inspector).keep_loading(copy as usize));
         }
         for (name, _) in options
             .invariants
@@ -139,9 +137,7 @@ impl Operator {
             .filter(|(_, one)| one.when == Holds::Always)
         {
             for at in 0..self.shared.data {
-                watches.push(tokio::spawn(
-                    Arc::clone(inspector).keep_asking(name.clone(), at),
-                ));
+                watches.spawn(Arc::clone(inspector).keep_asking(name.clone(), at));
             }
         }
         Ok(())
