@@ -24,7 +24,7 @@ use super::grouping::{narrow, pack};
 use super::register::contradictions;
 use crate::calls::{BEFORE, Calls, NEVER, NO_VALUE, Rank};
 use crate::history::Kind;
-use crate::history::dictionary::{Interned, NIL};
+use crate::history::dictionary::NIL;
 use crate::sorting::sort_by_number;
 
 /// The functions of registers, by number.
@@ -37,8 +37,6 @@ pub(super) struct Blocks {
     strict: bool,
     /// Whether some register was not absent at first.
     initial: bool,
-    /// Whether some value is a list or a map, which no register holds.
-    composites: bool,
 }
 
 impl Blocks {
@@ -50,7 +48,6 @@ impl Blocks {
             delete: calls.function("delete"),
             strict: false,
             initial: calls.has_initial(),
-            composites: calls.values.has_composites(),
         }
     }
 
@@ -111,11 +108,7 @@ impl Exact for Blocks {
                 return Ok(None);
             }
             let result = calls.result(call);
-            let is_composite = || {
-                let value = calls.values.get(result);
-                matches!(value, Interned::List(_) | Interned::Map(_))
-            };
-            if self.composites && is_composite() {
+            if calls.is_composite(result) {
                 return Err("it returned several values, not one".to_owned());
             }
             (Role::Read, result, NONE)

@@ -218,85 +218,47 @@ struct Group<'a> {
 type Ways = (Option<(&'static str, Box<dyn Exact>)>, Box<dyn AnyModel>);
 
 fn ways(known: Known, calls: &Calls, budget: &Budget, in_order: bool) -> Ways {
-    fn by<E: Exact + 'static, M: Model>(
-        in_order: bool,
-        name: &'static str,
-        exact: E,
-        model: M,
-    ) -> Ways {
-        (
-            (!in_order).then_some((name, Box::new(exact))),
-            search(in_order, model).1,
-        )
-    }
-    fn search(in_order: bool, model: impl Model) -> Ways {
+    fn numbered(in_order: bool, model: impl Model) -> Box<dyn AnyModel> {
         match in_order {
-            true => (None, Box::new(Numbered::new(ties::InOrder::new(model)))),
-            false => (None, Box::new(Numbered::new(model))),
+            true => Box::new(Numbered::new(ties::InOrder::new(model))),
+            false => Box::new(Numbered::new(model)),
         }
     }
-    match known {
-        Known::Register => by(
-            in_order,
-            "blocks",
-            Blocks::new(calls),
-            model::Register::default(),
-        ),
-        Known::CasRegister => by(
-            in_order,
-            "blocks",
-            Blocks::strict(calls),
-            model::Register::default(),
-        ),
-        Known::FifoQueue => by(
-            in_order,
-            "sweep",
-            Fifo::new(calls),
-            model::FifoQueue::default(),
-        ),
-        Known::UnorderedQueue => by(
-            in_order,
-            "sweep",
-            Unordered::new(calls),
-            model::UnorderedQueue::default(),
-        ),
-        Known::KeyValue => {
-            let absent = Linearizable::absent(calls);
-            let appends = append::Appends::new(calls, absent == Value::str(""));
-            by(in_order, "blocks", appends, model::KeyValue(absent))
-        }
-        Known::Mutex => by(
-            in_order,
-            "turns",
-            Mutexes::new(calls),
-            model::Mutex::default(),
-        ),
-        Known::GrowOnlySet => by(
-            in_order,
-            "inclusion",
-            Collections::sets(calls),
-            model::GrowOnlySet::default(),
-        ),
-        Known::Counter => by(
-            in_order,
-            "deadlines",
-            Counters::within(calls, budget),
-            model::Counter::default(),
-        ),
-        Known::AppendList => by(
-            in_order,
-            "blocks",
-            Collections::lists(calls),
-            model::AppendList::default(),
-        ),
-        Known::MultiRegister => search(in_order, model::MultiRegister::default()),
-        Known::PriorityQueue => search(in_order, model::PriorityQueue::default()),
-        Known::Stack => search(in_order, model::Stack::default()),
-        Known::ReentrantMutex => search(in_order, model::ReentrantMutex::default()),
-        Known::Semaphore(permits) => search(in_order, model::Semaphore::new(permits)),
-        Known::Set => search(in_order, model::Set::default()),
-        Known::UniqueIds => search(in_order, model::UniqueId::default()),
-    }
+    let absent = match known {
+        Known::KeyValue => Linearizable::absent(calls),
+        _ => Value::Nil,
+    };
+    let is_empty = absent == Value::str("");
+    let model = match known {
+        Known::Register | Known::CasRegister => numbered(in_order, model::Register::default()),
+        Known::FifoQueue => numbered(in_order, model::FifoQueue::default()),
+        Known::UnorderedQueue => numbered(in_order, model::UnorderedQueue::default()),
+        Known::KeyValue => numbered(in_order, model::KeyValue(absent)),
+        Known::Mutex => numbered(in_order, model::Mutex::default()),
+        Known::GrowOnlySet => numbered(in_order, model::GrowOnlySet::default()),
+        Known::Counter => numbered(in_order, model::Counter::default()),
+        Known::AppendList => numbered(in_order, model::AppendList::default()),
+        Known::MultiRegister => numbered(in_order, model::MultiRegister::default()),
+        Known::PriorityQueue => numbered(in_order, model::PriorityQueue::default()),
+        Known::Stack => numbered(in_order, model::Stack::default()),
+        Known::ReentrantMutex => numbered(in_order, model::ReentrantMutex::default()),
+        Known::Semaphore(permits) => numbered(in_order, model::Semaphore::new(permits)),
+        Known::Set => numbered(in_order, model::Set::default()),
+        Known::UniqueIds => numbered(in_order, model::UniqueId::default()),
+    };
+    let algorithm: (&'static str, Box<dyn Exact>) = match known {
+        Known::Register => ("blocks", Box::new(Blocks::new(calls))),
+        Known::CasRegister => ("blocks", Box::new(Blocks::strict(calls))),
+        Known::FifoQueue => ("sweep", Box::new(Fifo::new(calls))),
+        Known::UnorderedQueue => ("sweep", Box::new(Unordered::new(calls))),
+        Known::KeyValue => ("blocks", Box::new(append::Appends::new(calls, is_empty))),
+        Known::Mutex => ("turns", Box::new(Mutexes::new(calls))),
+        Known::GrowOnlySet => ("inclusion", Box::new(Collections::sets(calls))),
+        Known::Counter => ("deadlines", Box::new(Counters::within(calls, budget))),
+        Known::AppendList => ("blocks", Box::new(Collections::lists(calls))),
+        _ => return (None, model),
+    };
+    ((!in_order).then_some(algorithm), model)
 }
 
 impl<'a> Group<'a> {
@@ -347,20 +309,9 @@ impl Group<'_> {
 
     /// The calls of each object of this model that can be judged; of the others says why not.
     fn readable(&mut self) -> Vec<Vec<u32>> {
-        let mut groups: Vec<Vec<u32>> = Vec::new();
-        let mut places = vec![0_usize; self.calls.values.len()];
-        let ignored = Ignored::of(self.calls);
-        for call in 0..narrow(self.calls.len()) {
-            let key = self.calls.key[call as usize];
-            if !self.kinds.is(key, self.place) || ignored.is(self.calls, call) {
-                continue;
-            }
-            if places[key as usize] == 0 {
-                groups.push(Vec::new());
-                places[key as usize] = groups.len();
-            }
-            groups[places[key as usize] - 1].push(call);
-        }
+        let mut groups = self.groups(&self.keys());
+        groups.retain(|group| !group.is_empty());
+        groups.sort_unstable_by_key(|group| group[0]);
         groups.retain(|group| {
             let key = self.calls.key[group[0] as usize];
             let unreadable = self.unreadable(key, group);
