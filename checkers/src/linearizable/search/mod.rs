@@ -21,8 +21,7 @@ mod space;
 mod window;
 
 use std::collections::HashMap;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use portfolio::{Decided, Job};
 use problem::{NONE, Shape, narrow};
@@ -36,8 +35,9 @@ use rustc_hash::FxHashMap;
 use super::Judgement;
 use super::grouping::pack;
 use super::tally::{Doubt, Tallies, Tally};
+use crate::by_key::in_batches;
 use crate::calls::Calls;
-use crate::cores::{cores, on_cores, on_threads};
+use crate::cores::{cores, on_cores};
 use crate::history::{Kind, Value};
 use crate::model::{Model, Object};
 use crate::sorting::sort_by_number;
@@ -311,50 +311,41 @@ pub(super) fn begin(
     tally: &mut Tally,
 ) -> Vec<Unfinished> {
     let cores = if calls.len() < FEW { 1 } else { cores() };
-    let batch = (groups.len() / (cores * 8)).clamp(1, 256);
-    let next = AtomicUsize::new(0);
-    let open = Mutex::new(Vec::new());
-    let together = Mutex::new(std::mem::take(tally));
-    let work = || {
-        let mut decoder = Decoder::new(model);
-        let mut mine = Tally::default();
-        loop {
-            let from = next.fetch_add(batch, Ordering::Relaxed);
-            if from >= groups.len() {
-                break;
-            }
-            let some = &groups[from..groups.len().min(from + batch)];
-            for (place, group) in (narrow(from)..).zip(some) {
-                for mut component in split(calls, group, &mut decoder) {
-                    mine.sums.count(&component.items);
-                    if component.unreadable.is_some() {
-                        mine.take(&component.key, Judgement::undecided(component.unreadable));
-                        continue;
-                    }
-                    let job = Job::new(&*decoder.model, &mut component.items);
-                    let first = portfolio::first(&job, budget);
-                    if first.outcome == Outcome::Linearizable {
-                        searched(&mut mine, &first);
-                        mine.take(&component.key, component.linearizable(&job));
-                        continue;
-                    }
-                    let order = pack(place, component.calls[0]);
-                    let one = Unfinished {
-                        component,
-                        job,
-                        first,
-                    };
-                    let mut open = open.lock().expect("no worker panics with it");
-                    open.push((order, one));
+    let states = in_batches(
+        groups.len(),
+        cores,
+        // Each object is counted even if the budget is spent.
+        &Budget::unlimited(),
+        || (Decoder::new(model), Tally::default(), Vec::new()),
+        |(decoder, mine, open): &mut (Decoder, Tally, Vec<(u64, Unfinished)>), place| {
+            for mut component in split(calls, &groups[place], decoder) {
+                mine.sums.count(&component.items);
+                if component.unreadable.is_some() {
+                    mine.take(&component.key, Judgement::undecided(component.unreadable));
+                    continue;
                 }
+                let job = Job::new(&*decoder.model, &mut component.items);
+                let first = portfolio::first(&job, budget);
+                if first.outcome == Outcome::Linearizable {
+                    searched(mine, &first);
+                    mine.take(&component.key, component.linearizable(&job));
+                    continue;
+                }
+                let order = pack(narrow(place), component.calls[0]);
+                let one = Unfinished {
+                    component,
+                    job,
+                    first,
+                };
+                open.push((order, one));
             }
-        }
-        let mut together = together.lock().expect("no worker panics with it");
-        together.join(mine);
-    };
-    on_threads(cores.min(groups.len()), &work);
-    *tally = together.into_inner().expect("no worker panics with it");
-    let mut open = open.into_inner().expect("no worker panics with it");
+        },
+    );
+    let mut open: Vec<(u64, Unfinished)> = Vec::new();
+    for (_, mine, unfinished) in states.expect("it had no limit") {
+        tally.join(mine);
+        open.extend(unfinished);
+    }
     sort_by_number(&mut open, |(order, _)| *order);
     open.into_iter().map(|(_, open)| open).collect()
 }

@@ -6,16 +6,14 @@
 //! and is credited to neither. The first component that is refuted ends the search;
 //! what was found meanwhile of those after it is not used.
 
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::guide::Plan;
 use super::problem::{Event, Item, Shape};
 use super::space::{AnyModel, Steps};
 use super::{Engine, Limit, Outcome, run};
 use crate::Budget;
-use crate::cores::{cores, on_threads};
-use crate::sorting::sort_by_number;
+use crate::cores::{cores, on_cores};
 
 /// The working memory of all runs together, unless the budget says otherwise.
 const DEFAULT_BYTES: usize = 2 << 30;
@@ -178,51 +176,40 @@ pub(super) fn decide(
         if done || open.is_empty() || budget.is_spent() {
             break;
         }
-        let next = AtomicUsize::new(0);
         let stops: Vec<AtomicBool> = open.iter().map(|_| AtomicBool::new(false)).collect();
-        let results = Mutex::new(Vec::new());
-        let work = || {
-            loop {
-                let place = next.fetch_add(1, Ordering::Relaxed);
-                let Some(&job) = open.get(place) else {
-                    break;
-                };
-                if stops[place].load(Ordering::Relaxed) {
-                    break;
-                }
-                let max_configurations = first_round(&jobs[job].shape) << (2 * round).min(40);
-                let turn = Turn {
-                    job: jobs[job],
-                    budget,
-                    max_configurations,
-                    max_bytes: budget.max_bytes().min(DEFAULT_BYTES) / cores.max(2),
-                    stop: Some(&stops[place]),
-                };
-                let aside = open.len() < cores && max_configurations > WORTH_A_THREAD;
-                let mut result = match turn.guided(false) {
-                    Some(held) => held,
-                    None if aside => turn.aside(),
-                    None => turn.one_by_one(),
-                };
-                if result.outcome == Outcome::Linearizable {
-                    (result.by, result.configurations) = (Some(Engine::Either), 0);
-                }
-                if is_refuted(&result) && !budget.finds_all() {
-                    for stop in &stops[place + 1..] {
-                        stop.store(true, Ordering::Relaxed);
-                    }
-                }
-                let mut results = results.lock().expect("no worker panics with it");
-                results.push((place, result));
+        let results = on_cores(Vec::from_iter(0..open.len()), |place| {
+            if stops[place].load(Ordering::Relaxed) {
+                return None;
             }
-        };
-        on_threads(cores.min(open.len()), &work);
-        let mut results = results.into_inner().expect("no worker panics with it");
-        sort_by_number(&mut results, |(place, _)| *place as u64);
-        for (place, mut result) in results {
-            if done {
+            let job = open[place];
+            let max_configurations = first_round(&jobs[job].shape) << (2 * round).min(40);
+            let turn = Turn {
+                job: jobs[job],
+                budget,
+                max_configurations,
+                max_bytes: budget.max_bytes().min(DEFAULT_BYTES) / cores.max(2),
+                stop: Some(&stops[place]),
+            };
+            let aside = open.len() < cores && max_configurations > WORTH_A_THREAD;
+            let mut result = match turn.guided(false) {
+                Some(held) => held,
+                None if aside => turn.aside(),
+                None => turn.one_by_one(),
+            };
+            if result.outcome == Outcome::Linearizable {
+                (result.by, result.configurations) = (Some(Engine::Either), 0);
+            }
+            if is_refuted(&result) && !budget.finds_all() {
+                for stop in &stops[place + 1..] {
+                    stop.store(true, Ordering::Relaxed);
+                }
+            }
+            Some(result)
+        });
+        for (place, result) in results.into_iter().enumerate() {
+            let Some(mut result) = result.filter(|_| !done) else {
                 break;
-            }
+            };
             done = is_refuted(&result) && !budget.finds_all();
             let decided = &mut decided[open[place]];
             result.configurations += decided.configurations;
@@ -304,20 +291,17 @@ impl<'a> Turn<'a> {
                 let mut limit = self.limit(Some(&cancel));
                 let outcome = self.job.run(Engine::DepthFirst, &mut limit);
                 cancel.fetch_or(outcome == Some(Outcome::Linearizable), Ordering::Relaxed);
-                (outcome, limit.configurations, limit.full)
+                (outcome, limit)
             });
             let mut first = self.limit(Some(&cancel));
             let outcome = self.job.run(Engine::Frontier, &mut first);
             if !matches!(outcome, Some(Outcome::Spent { .. })) {
                 cancel.store(true, Ordering::Relaxed);
             }
-            let (other, configurations, full) = other
+            let second = other
                 .join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-            let mut second = self.limit(None);
-            second.configurations = configurations;
-            second.full = full;
-            choose((outcome, first), Some((other, second)))
+            choose((outcome, first), Some(second))
         })
     }
 }
