@@ -3,75 +3,45 @@
 use super::portfolio::Job;
 use super::{Decoder, Engine, Limit, Numbered, Outcome, split};
 use crate::calls::Calls;
-use crate::history::{F, History, Kind, Nanos, Op, Process, Value};
+use crate::history::{History, Nanos, Value};
+use crate::made::{Made, history, int};
 use crate::model::FifoQueue;
 use crate::{Budget, Checker, Report, Search, Verdict};
 
 /// How many values are enqueued at once: far too many orders to try all.
 const VALUES: u32 = 20;
 
-/// Calls of one queue, each by a process of its own.
-struct Queue {
-    key: &'static str,
-    first_process: u32,
-    ops: Vec<Op>,
-}
-
-impl Queue {
-    fn new(key: &'static str, first_process: u32) -> Self {
-        Self {
-            key,
-            first_process,
-            ops: Vec::new(),
-        }
-    }
-
-    fn call(mut self, f: &'static str, begins: Nanos, ends: Nanos, value: i64) -> Self {
-        let number = u32::try_from(self.ops.len() / 2).expect("there are few");
-        for (kind, time) in [(Kind::Invoke, begins), (Kind::Ok, ends)] {
-            self.ops.push(Op {
-                index: 0,
-                time,
-                process: Process::Client(self.first_process + number),
-                kind,
-                f: F::new(f),
-                key: Some(self.key.into()),
-                value: Value::Int(value),
-                node: None,
-                error: None,
-            });
-        }
-        self
-    }
-
-    /// After so many enqueues one by one, many at the same time, and a dequeue of a value that
-    /// was not among them.
-    fn hard(key: &'static str, first_process: u32, before: u32) -> Self {
-        let mut queue = Self::new(key, first_process);
-        for value in 0..before {
-            let begins = Nanos::from(value) * 2;
-            queue = queue.call("enqueue", begins, begins + 1, -1);
-        }
-        let begins = Nanos::from(before) * 2;
-        for value in 0..VALUES {
-            queue = queue.call("enqueue", begins, begins + 1, value.into());
-        }
-        queue.call("dequeue", begins + 2, begins + 3, 99)
+/// A call on a queue; [`of_queues`] gives it a process.
+fn call(key: &str, f: &'static str, begins: Nanos, ends: Nanos, value: i64) -> Made {
+    Made {
+        key: Value::str(key),
+        ..Made::of(f, int(value), int(value)).at(0, begins, ends)
     }
 }
 
-fn history(queues: Vec<Queue>) -> History {
-    let mut ops: Vec<Op> = queues.into_iter().flat_map(|queue| queue.ops).collect();
-    ops.sort_by_key(|op| op.time);
-    for (index, op) in ops.iter_mut().enumerate() {
-        op.index = index;
+/// After so many enqueues one by one, many at the same time, and a dequeue of a value that
+/// was not among them.
+fn hard(key: &str, before: u32) -> Vec<Made> {
+    let enqueue = |begins: Nanos, value: i64| call(key, "enqueue", begins, begins + 1, value);
+    let mut queue = Vec::from_iter((0..before).map(|turn| enqueue(Nanos::from(turn) * 2, -1)));
+    let begins = Nanos::from(before) * 2;
+    queue.extend((0..VALUES).map(|value| enqueue(begins, i64::from(value))));
+    queue.push(call(key, "dequeue", begins + 2, begins + 3, 99));
+    queue
+}
+
+/// Each call is by a process of its own.
+fn of_queues(queues: &[Vec<Made>]) -> History {
+    let mut made = queues.concat();
+    for (process, call) in (0..).zip(&mut made) {
+        call.process = process;
     }
-    History::new(ops).expect("the test makes lawful histories")
+    history(&made)
 }
 
 fn judge(budget: &Budget) -> Report {
-    let easy = Queue::new("b", 100).call("dequeue", 0, 3, 1);
-    let history = history(vec![Queue::hard("a", 0, 0), easy, Queue::hard("c", 200, 0)]);
+    let easy = vec![call("b", "dequeue", 0, 3, 1)];
+    let history = of_queues(&[hard("a", 0), easy, hard("c", 0)]);
     Search::new("fifo-queue", FifoQueue::default()).check(&history, budget)
 }
 
@@ -93,7 +63,7 @@ fn a_contradiction_ends_the_search_of_harder_objects() {
 fn the_states_of_a_search_are_counted_as_memory() {
     const BYTES: usize = 8 << 20;
     const BEFORE: u32 = 300;
-    let calls = Calls::of(&history(vec![Queue::hard("a", 0, BEFORE)]));
+    let calls = Calls::of(&of_queues(&[hard("a", BEFORE)]));
     let every: Vec<u32> = (0..=BEFORE + VALUES).collect();
     let mut decoder = Decoder::new(&Numbered::new(FifoQueue::default()));
     let component = &mut split(&calls, &every, &mut decoder)[0];

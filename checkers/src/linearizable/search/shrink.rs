@@ -21,11 +21,8 @@ const BYTES: usize = 64 << 20;
 /// How many calls are described one by one.
 const LISTED: usize = 12;
 
-/// What is left of a component.
-struct Core {
-    /// Positions among the component's items, and what is demanded of each.
-    items: Vec<(usize, Item)>,
-}
+/// What is left of a component: positions among its items, and what is demanded of each.
+type Core = Vec<(usize, Item)>;
 
 /// The contradiction in a refuted component, with the time at which it was complete. Finding a
 /// small one may visit as many configurations as `effort` says.
@@ -49,13 +46,11 @@ pub(super) fn anomaly(
     // Without any write, the proof would say that the object still had its initial state.
     let changes = |item: &Item| !job.shape.observes[item.call as usize];
     if !core
-        .items
         .iter()
         .any(|(at, item)| *at != refuting && item.is_required() && changes(item))
     {
         let is_over = |at: usize| component.items[at].ends < component.items[refuting].begins;
         let earlier = core
-            .items
             .iter_mut()
             .filter(|(at, item)| is_over(*at) && changes(item));
         if let Some((at, item)) = earlier.max_by_key(|(at, _)| component.items[*at].ends) {
@@ -69,7 +64,7 @@ pub(super) fn anomaly(
 /// What began before the refuting return; what was running then may never have happened.
 fn cut(component: &Component, refuting: usize) -> Core {
     let until = component.items[refuting].ends;
-    let items = component
+    component
         .items
         .iter()
         .cloned()
@@ -82,8 +77,7 @@ fn cut(component: &Component, refuting: usize) -> Core {
             }
             (position, item)
         })
-        .collect();
-    Core { items }
+        .collect()
 }
 
 struct Shrinker<'a> {
@@ -108,9 +102,8 @@ impl Shrinker<'_> {
 
     /// Relaxes as much as leaves it impossible: first large parts, then single calls.
     fn shrink(&mut self, mut core: Core, refuting: usize) -> Core {
-        let required = |core: &Core| -> Vec<usize> {
-            core.items
-                .iter()
+        let required = |core: &[(usize, Item)]| -> Vec<usize> {
+            core.iter()
                 .filter(|(position, item)| item.is_required() && *position != refuting)
                 .map(|(position, _)| *position)
                 .collect()
@@ -123,7 +116,7 @@ impl Shrinker<'_> {
                     break;
                 }
                 let relaxed = self.relax(&core, part);
-                if self.is_impossible(&relaxed.items) {
+                if self.is_impossible(&relaxed) {
                     core = relaxed;
                     progress = true;
                 }
@@ -137,8 +130,8 @@ impl Shrinker<'_> {
     }
 
     /// Without these calls if they only observe; else with them optional.
-    fn relax(&self, core: &Core, part: &[usize]) -> Core {
-        let mut items = core.items.clone();
+    fn relax(&self, core: &[(usize, Item)], part: &[usize]) -> Core {
+        let mut items = core.to_vec();
         items.retain_mut(|(position, item)| {
             let relaxed = part.binary_search(position).is_ok();
             if relaxed {
@@ -146,7 +139,7 @@ impl Shrinker<'_> {
             }
             !relaxed || !self.job.shape.observes[item.call as usize]
         });
-        Core { items }
+        items
     }
 }
 
@@ -154,11 +147,11 @@ fn describe(
     whole: &Job,
     calls: &Calls,
     component: &Component,
-    core: &Core,
+    core: &[(usize, Item)],
     refuting: usize,
     budget: &Budget,
 ) -> (u64, Anomaly) {
-    let mut items: Vec<Item> = core.items.iter().map(|(_, item)| *item).collect();
+    let mut items: Vec<Item> = core.iter().map(|(_, item)| *item).collect();
     let job = Job::new(&*whole.model, &mut items);
     let pair = |position: usize| calls.ops(component.calls[position]);
     // Those without use are not among the tasks.
@@ -169,7 +162,7 @@ fn describe(
     let (required, optional): (Vec<usize>, Vec<usize>) = useful
         .into_iter()
         .partition(|&item| items[item].is_required());
-    let place = |item: usize| core.items[item].0;
+    let place = |item: usize| core[item].0;
 
     let mut ops: Vec<usize> = required
         .iter()
