@@ -539,7 +539,7 @@ mod tests {
         if call.f == "add" {
             return Some(call.argument.clone());
         }
-        let mut elements: Vec<Value> = state.0.0.iter().cloned().collect();
+        let mut elements: Vec<Value> = state.0.iter().cloned().collect();
         // Equal sets need not be equal lists.
         let turn = usize::try_from(call.begins).ok()? % elements.len().max(1);
         if call.begins.is_multiple_of(3) {

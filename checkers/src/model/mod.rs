@@ -71,7 +71,7 @@ pub use list::{AppendList, ListCall};
 pub use lock::{LockCall, Mutex, ReentrantMutex, Semaphore};
 pub use queue::{FifoQueue, Line, PriorityQueue, QueueCall, Stack, UnorderedQueue};
 pub use register::{Register, RegisterCall};
-pub use set::{GrowOnlySet, Set, SetCall, UniqueId};
+pub use set::{Elements, GrowOnlySet, Set, SetCall, UniqueId};
 
 use std::fmt::Debug;
 use std::hash::Hash;

@@ -49,21 +49,27 @@ fn decode(call: &Call<'_>) -> Result<Option<SetCall>, String> {
     })
 }
 
-fn observes(call: &SetCall) -> bool {
-    !matches!(call, SetCall::Add(_) | SetCall::Remove(_))
-}
-
-/// A set: `add`, `remove` and `contains` an element, `read-set` or `read` → its elements. Without reads
-/// of the whole, its elements are judged one by one.
+/// Elements without an order. Without reads of the whole, they are judged one by one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Set(pub BTreeSet<Value>);
+pub struct Elements<const ONLY_GROWS: bool>(pub BTreeSet<Value>);
 
-impl Model for Set {
+/// A set: `add`, `remove` and `contains` an element, `read-set` or `read` → its elements.
+pub type Set = Elements<false>;
+
+/// A set from which nothing is removed: `add` an element, `read-set` → its elements.
+pub type GrowOnlySet = Elements<true>;
+
+impl<const ONLY_GROWS: bool> Model for Elements<ONLY_GROWS> {
     type Call = SetCall;
     const IMPERSONAL: bool = true;
 
     fn decode(call: &Call<'_>) -> Result<Option<SetCall>, String> {
-        decode(call)
+        match decode(call)? {
+            Some(SetCall::Remove(_)) if ONLY_GROWS => {
+                Err("a grow-only set has no remove".to_owned())
+            }
+            other => Ok(other),
+        }
     }
 
     fn shown(&self) -> String {
@@ -71,7 +77,7 @@ impl Model for Set {
     }
 
     fn can_fail(call: &SetCall) -> bool {
-        observes(call)
+        Self::observes(call)
     }
 
     fn step(&self, call: &SetCall) -> Option<Self> {
@@ -91,7 +97,7 @@ impl Model for Set {
     }
 
     fn observes(call: &SetCall) -> bool {
-        observes(call)
+        !matches!(call, SetCall::Add(_) | SetCall::Remove(_))
     }
 
     fn heap_bytes(&self) -> usize {
@@ -104,46 +110,6 @@ impl Model for Set {
             "add" | "remove" | "contains" => Object::part(key, call.invoke.value.clone()),
             _ => Object::whole(key),
         }]
-    }
-}
-
-/// A set from which nothing is removed: `add` an element, `read-set` → its elements.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct GrowOnlySet(pub Set);
-
-impl Model for GrowOnlySet {
-    type Call = SetCall;
-    const IMPERSONAL: bool = true;
-
-    fn decode(call: &Call<'_>) -> Result<Option<SetCall>, String> {
-        match decode(call)? {
-            Some(SetCall::Remove(_)) => Err("a grow-only set has no remove".to_owned()),
-            other => Ok(other),
-        }
-    }
-
-    fn shown(&self) -> String {
-        self.0.shown()
-    }
-
-    fn can_fail(call: &SetCall) -> bool {
-        observes(call)
-    }
-
-    fn step(&self, call: &SetCall) -> Option<Self> {
-        self.0.step(call).map(Self)
-    }
-
-    fn observes(call: &SetCall) -> bool {
-        observes(call)
-    }
-
-    fn heap_bytes(&self) -> usize {
-        self.0.heap_bytes()
-    }
-
-    fn objects(call: &Call<'_>) -> Vec<Object> {
-        Set::objects(call)
     }
 }
 
