@@ -33,6 +33,7 @@ use super::grouping::{
 };
 use crate::Budget;
 use crate::calls::{BEFORE, Calls, NEVER, NO_VALUE, Rank};
+use crate::counter::changes::Sums;
 use crate::history::Kind;
 
 /// Judges counters: `add` or `increment`, `decrement` by a number, `read` → number.
@@ -510,30 +511,13 @@ impl Judge<'_> {
     /// Compares each read with what it can have seen; whether nothing changed the counter
     /// during any of them.
     fn bounds(&self) -> Result<bool, Contradiction> {
-        // Changes in the order of their starts, and of their ends: when, and by how much up or
-        // down so far.
-        let sums = |mut changes: Vec<(Rank, i64)>| {
-            changes.sort_unstable();
-            let mut sum = (0_i128, 0_i128);
-            let sums = changes.into_iter().map(move |(when, by)| {
-                sum.0 += i128::from(by.max(0));
-                sum.1 += i128::from(by.min(0));
-                (when, sum)
-            });
-            sums.collect::<Vec<_>>()
-        };
         let changes = || self.rows.iter().filter(|row| is_change(row));
-        let begun = sums(changes().map(|row| (row.begins, number(row))).collect());
+        let begun = Sums::of(changes().map(|row| (row.begins, number(row))));
         let over = changes().filter(|row| row.is_required());
-        let over = sums(over.map(|row| (row.ends, number(row))).collect());
-        let sum = |sums: &[(Rank, (i128, i128))], count: usize| match count.checked_sub(1) {
-            None => (0, 0),
-            Some(last) => sums[last].1,
-        };
+        let over = Sums::of(over.map(|row| (row.ends, number(row))));
         let mut quiet = true;
         for (_, row) in self.reads() {
-            let may = sum(&begun, begun.partition_point(|(when, _)| *when <= row.ends));
-            let must = sum(&over, over.partition_point(|(when, _)| *when < row.begins));
+            let (may, must) = (begun.until(row.ends), over.before(row.begins));
             let (least, most) = (must.0 + may.1, may.0 + must.1);
             let seen = i128::from(number(row));
             if seen < least || seen > most {
