@@ -269,8 +269,7 @@ fn is_met(verdict: &RunVerdict) -> bool {
 
 /// The claim that must hold and is violated.
 fn violated(verdict: &RunVerdict) -> Option<&ClaimVerdict> {
-    let mut claims = verdict.claims.iter();
-    claims.find(|claim| !claim.as_expected && claim.verdict == Verdict::Violated)
+    verdict.violated().find(|claim| !claim.as_expected)
 }
 
 /// The most frequent name; of several, the first.
@@ -320,9 +319,7 @@ pub(crate) fn summary(
     let rows = trials_for_hosts(args).into_iter().map(|trial| {
         let [with, without] = [trial.plan.name.clone(), twin_name(&trial)].map(|name| {
             let verdict = verdicts.iter().find(|verdict| verdict.name == name);
-            verdict
-                .and_then(|verdict| verdict.claim(trial.claim))
-                .map(|claim| claim.verdict)
+            verdict?.verdict_on(trial.claim)
         });
         let word = |verdict| match verdict {
             Some(Verdict::Violated) => "violated".to_owned(),

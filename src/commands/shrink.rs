@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use checkers::Verdict;
 use clap::Args;
 
 use super::image::{self, ImagesArgs};
@@ -332,8 +331,8 @@ fn shows(plan: &Scenario, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> 
         .into_iter()
         .zip(&verdicts)
         .find_map(|(plan, verdict)| {
-            let mut violated = (verdict.claims.iter())
-                .filter(|of| of.verdict == Verdict::Violated)
+            let mut violated = verdict
+                .violated()
                 .filter_map(|of| of.claim.parse::<Claim>().ok());
             Some(Shown::of(
                 &plan,

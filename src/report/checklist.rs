@@ -120,10 +120,7 @@ impl Checklist {
         let Some(aims) = run.section::<Aims>() else {
             return;
         };
-        let (word, trial) = (
-            run.word(),
-            run.label.as_ref().map_or(&run.name, |label| &label.fault),
-        );
+        let (word, trial) = (run.word(), run.short_name());
         let is_decided = word == Word::Violated || word.passes() && word != Word::Skipped;
         let has_failed_over = is_decided
             && run

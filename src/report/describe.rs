@@ -85,9 +85,7 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
 }
 
 pub(super) fn misses_failover(verdict: &RunVerdict) -> bool {
-    verdict
-        .claim(Claim::FAILS_OVER)
-        .is_some_and(|claim| claim.verdict == Verdict::Violated)
+    verdict.verdict_on(Claim::FAILS_OVER) == Some(Verdict::Violated)
 }
 
 /// What to change, each with its label.

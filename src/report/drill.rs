@@ -216,11 +216,7 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
     let Some(figures) = verdict.section::<Figures>() else {
         return Vec::new();
     };
-    let held = |claim| {
-        verdict
-            .claim(claim)
-            .is_some_and(|claim| claim.verdict == Verdict::Held)
-    };
+    let held = verdict.verdict_on(Claim::NO_LOST_WRITES) == Some(Verdict::Held);
     let (has_lost, luck) = (figures.lost > 0, Luck::of(verdict));
     let failover = verdict
         .faults
@@ -239,7 +235,7 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
         )
     }));
     answers.push(("RPO",
-        match (has_lost, held(Claim::NO_LOST_WRITES) || verdict.section::<Luck>().is_some()) {
+        match (has_lost, held || verdict.section::<Luck>().is_some()) {
             (true, _) if figures.lost == figures.acknowledged => format!(
                 "total loss: {0} of {0} acknowledged writes lost, and perhaps yours from before the drill",
                 thousands(figures.lost)

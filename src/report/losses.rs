@@ -40,9 +40,7 @@ impl Losses {
             return (kept.claim == name).then_some(kept);
         }
         let claim: Claim = name.parse().ok()?;
-        verdict
-            .claim(claim)
-            .filter(|of| of.verdict == Verdict::Violated)?;
+        (verdict.verdict_on(claim)? == Verdict::Violated).then_some(())?;
         let figure = |name| {
             verdict
                 .figure(claim.checker(), name)

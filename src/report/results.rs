@@ -152,17 +152,12 @@ impl<'a> TrialRuns<'a> {
     /// every claim must hold.
     #[must_use]
     pub fn claims(&self) -> Vec<ClaimCount> {
-        let count = |claim, verdict| {
-            let runs = self.runs.iter().filter_map(|run| run.claim(claim));
-            runs.filter(|claim| claim.verdict == verdict).count()
-        };
-        let is_refuted = |run: &&&RunVerdict, claim| {
-            run.claim(claim)
-                .is_some_and(|claim| claim.verdict == Verdict::Violated)
+        let with = |claim: Claim, verdict: Verdict| {
+            (self.runs.iter()).filter(move |run| run.verdict_on(claim) == Some(verdict))
         };
         let mut expected = self.plan.expect.clone();
         let mut unnamed = Claim::OF_EVERY_RUN.to_vec();
-        unnamed.retain(|claim| count(*claim, Verdict::Violated) > 0);
+        unnamed.retain(|claim| with(*claim, Verdict::Violated).count() > 0);
         if expected
             .keys()
             .all(|claim| Claim::OF_EVERY_RUN.contains(claim))
@@ -173,14 +168,13 @@ impl<'a> TrialRuns<'a> {
             expected.entry(claim).or_insert(Expected::Held);
         }
         let expected = expected.into_iter().map(|(claim, expected)| {
-            let refuted = self.runs.iter().filter(|run| is_refuted(run, claim));
             let mut count = ClaimCount {
                 claim,
                 expected,
-                held: count(claim, Verdict::Held),
-                violated: count(claim, Verdict::Violated),
-                undecided: count(claim, Verdict::Undecided),
-                first_seed: refuted.map(|run| run.seed).min(),
+                held: with(claim, Verdict::Held).count(),
+                violated: with(claim, Verdict::Violated).count(),
+                undecided: with(claim, Verdict::Undecided).count(),
+                first_seed: with(claim, Verdict::Violated).map(|run| run.seed).min(),
                 as_expected: true,
             };
             count.as_expected = count.is_expected(self.runs.len());

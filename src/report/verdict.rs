@@ -461,6 +461,20 @@ impl RunVerdict {
         self.claims.iter().find(|of| of.claim == claim)
     }
 
+    /// The same without its details.
+    pub(crate) fn verdict_on(&self, claim: Claim) -> Option<Verdict> {
+        self.claim(claim).map(|of| of.verdict)
+    }
+
+    pub(crate) fn violated(&self) -> impl Iterator<Item = &ClaimVerdict> {
+        (self.claims.iter()).filter(|claim| claim.verdict == Verdict::Violated)
+    }
+
+    /// The name of the run among those of its mode.
+    pub(crate) fn short_name(&self) -> &str {
+        self.label.as_ref().map_or(&self.name, |label| &label.fault)
+    }
+
     /// A finding by its id; the case of letters does not matter.
     pub(crate) fn finding(&self, id: &str) -> Option<&Finding> {
         (self.findings.iter()).find(|finding| finding.id.eq_ignore_ascii_case(id))

@@ -169,11 +169,7 @@ fn square(directory: &str, run: &RunVerdict) -> Square {
     let figure = |checker, name| run.figure(checker, name);
     let lost = figure("loss", "lost").unwrap_or(0);
     let stale = figure("stale", "stale_reads").unwrap_or(0);
-    let refuted = run
-        .claims
-        .iter()
-        .filter(|claim| claim.verdict == Verdict::Violated);
-    let refuted = refuted.map(|claim| claim.claim.as_str());
+    let refuted = run.violated().map(|claim| claim.claim.as_str());
     let (colour, results) = match run.status {
         Status::Held => (Colour::Held, vec!["all claims held".to_owned()]),
         Status::Violated if lost > 0 => (Colour::Lost, grid::results(refuted, lost, stale)),
@@ -193,9 +189,7 @@ fn square(directory: &str, run: &RunVerdict) -> Square {
         cost: cost.collect::<Vec<_>>().join(", "),
         link: Some(format!("{}/report.html", path(directory))),
         lost,
-        is_safe: run
-            .claim(Claim::NO_LOST_WRITES)
-            .is_some_and(|claim| claim.verdict == Verdict::Held),
+        is_safe: run.verdict_on(Claim::NO_LOST_WRITES) == Some(Verdict::Held),
         acknowledged: figure("loss", "acknowledged").unwrap_or(0),
         write_p50_us: figure("availability", "write_p50_us"),
     }

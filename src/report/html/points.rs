@@ -22,9 +22,7 @@ pub(super) fn points_table(runs: &[RunVerdict]) -> Option<Markup> {
                     true => (3, "survived"),
                 },
             );
-        let trials = hits
-            .iter()
-            .map(|(run, _)| run.label.as_ref().map_or(&*run.name, |label| &label.fault));
+        let trials = hits.iter().map(|(run, _)| run.short_name());
         (
             results.min().unwrap_or((2, "not hit")),
             point,

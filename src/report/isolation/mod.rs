@@ -5,7 +5,7 @@ pub(crate) mod levels;
 pub(crate) mod text;
 pub(crate) mod transactions;
 
-use checkers::{Level, Verdict, lattice};
+use checkers::{Level, lattice};
 
 use super::verdict::{ClaimVerdict, Finding, RunVerdict};
 use super::words::{capital, spaced};
@@ -15,11 +15,6 @@ use crate::databases::Documented;
 /// Whether a claim is an isolation level.
 pub(crate) fn is_level(claim: &str) -> bool {
     Level::find(claim).is_some()
-}
-
-fn violated(verdict: &RunVerdict) -> impl Iterator<Item = &ClaimVerdict> {
-    let claims = verdict.claims.iter();
-    claims.filter(|claim| claim.verdict == Verdict::Violated)
 }
 
 /// The level that the clients requested, in the database's own words.
@@ -34,12 +29,12 @@ fn documented(verdict: &RunVerdict) -> Option<&'static Documented> {
 /// The finding of the headline: against the documented level, or else against the weakest one. None
 /// if a claim that is no isolation level is violated too.
 pub(crate) fn lead(verdict: &RunVerdict) -> Option<&Finding> {
-    if !violated(verdict).all(|claim| is_level(&claim.claim)) {
+    if !verdict.violated().all(|claim| is_level(&claim.claim)) {
         return None;
     }
     let promised =
         documented(verdict).and_then(|documented| Level::find(documented.level.as_ref()?));
-    let claim = violated(verdict).min_by_key(|claim| {
+    let claim = verdict.violated().min_by_key(|claim| {
         let level = Level::find(&claim.claim);
         (level != promised, level)
     })?;
@@ -123,6 +118,6 @@ pub(crate) fn example<'v>(verdict: &'v RunVerdict, claim: &ClaimVerdict) -> Opti
     let finding = original(verdict, verdict.first_finding(claim)?);
     let is_weaker =
         |other: &ClaimVerdict| is_level(&other.claim) && implies(&claim.claim, &other.claim);
-    let is_implied = is_level(&claim.claim) && violated(verdict).any(is_weaker);
+    let is_implied = is_level(&claim.claim) && verdict.violated().any(is_weaker);
     (!is_implied || lead(verdict) == Some(finding)).then_some(finding)
 }

@@ -304,11 +304,7 @@ impl<'a> Set<'a> {
         }
         let has_seeds = runs.iter().any(|run| run.seed != first.seed);
         for run in runs {
-            let mut name = run
-                .label
-                .as_ref()
-                .map_or(&run.name, |label| &label.fault)
-                .clone();
+            let mut name = run.short_name().to_owned();
             name.extend(has_seeds.then(|| format!(" s{}", run.seed)));
             set.add_bugs(&place(directory, run), run, &name);
             set.rows.push(Row {

@@ -236,7 +236,7 @@ fn lost(verdict: &RunVerdict) -> String {
 
 /// The verdict on a claim as a sign, and a figure.
 fn cell(verdict: &RunVerdict, claim: Claim, figure: &str) -> String {
-    let sign = match verdict.claim(claim).map(|claim| claim.verdict) {
+    let sign = match verdict.verdict_on(claim) {
         None => return NOTHING.into(),
         Some(Verdict::Held) => "✓",
         Some(Verdict::Violated) => "✗",
@@ -311,8 +311,7 @@ fn writable(verdict: &RunVerdict) -> String {
 
 /// The claims that a run violates although it passes, as under an undeclared fault.
 fn observed(verdict: &RunVerdict) -> Option<String> {
-    let claims = verdict.claims.iter();
-    let violated = claims.filter(|claim| !claim.as_expected && claim.verdict == Verdict::Violated);
+    let violated = verdict.violated().filter(|claim| !claim.as_expected);
     let names = Vec::from_iter(violated.map(|claim| claim.claim.as_str()));
     (!names.is_empty()).then(|| format!("observed, which fails nothing: {}", names.join(", ")))
 }

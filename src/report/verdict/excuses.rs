@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use checkers::Verdict;
 use checkers::calls::Calls;
 use checkers::calls::functions::Access;
 use checkers::faults::{Event, events_of};
@@ -419,7 +418,7 @@ pub(super) fn symptoms(
         rpo: crate::report::drill::bounded_rpo(verdict, calls),
         has_no_second_failover: (verdict.situations()).is_some_and(|all| all.no_second_failover),
     };
-    for claim in (verdict.claims.iter()).filter(|claim| claim.verdict == Verdict::Violated) {
+    for claim in verdict.violated() {
         let findings = claim.findings.iter().filter_map(|id| verdict.finding(id));
         all.extend(run.uncovered(&claim.claim, findings.clone(), calls));
         match claim.claim == Claim::NO_CRASH {

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use checkers::Verdict;
 use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 
@@ -77,13 +76,13 @@ pub(super) fn before_failure(plan: &Scenario, calls: &Calls, verdict: &RunVerdic
     // The order of a fault, or the beginning of the phase.
     let order = (0..at).rfind(|other| events[*other].f == events[at].f && id(*other) == id(at));
     let began = events[order.unwrap_or(at)].time;
-    let violated = (verdict.claims.iter()).filter(|one| one.verdict == Verdict::Violated);
     let stands = |claim: &String| {
         *claim == Claim::NO_CRASH
             || *claim == Claim::ASSERTIONS
             || plan.violates_by(calls, claim, began)
     };
-    violated
+    verdict
+        .violated()
         .map(|one| one.claim.clone())
         .filter(stands)
         .collect()
@@ -123,8 +122,7 @@ impl RunVerdict {
             Unpromised::Fault(Kind::PowerLoss | Kind::DiskError) if !had(Kind::PowerLoss) => None,
             _ => Some(Excuse::Needs(unpromised)),
         };
-        let violated = (self.claims.iter()).filter(|one| one.verdict == Verdict::Violated);
-        outcome.symptoms.extend(violated.map(|one| Symptom {
+        outcome.symptoms.extend(self.violated().map(|one| Symptom {
             claim: one.claim.clone(),
             ..Symptom::default()
         }));

@@ -115,11 +115,7 @@ impl RunVerdict {
     /// The violated claims that the run is about, and those that the system allows.
     pub(crate) fn violations(&self) -> (Vec<&ClaimVerdict>, Vec<&ClaimVerdict>) {
         let decision = self.decision();
-        let violated = self
-            .claims
-            .iter()
-            .filter(|claim| claim.verdict == Verdict::Violated);
-        violated.partition(|claim| {
+        self.violated().partition(|claim| {
             let mut own = decision
                 .tests
                 .iter()
