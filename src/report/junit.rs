@@ -145,12 +145,9 @@ mod tests {
 
     fn claim(name: &str, verdict: Verdict, expected: Option<Expected>) -> ClaimVerdict {
         ClaimVerdict {
-            claim: name.into(),
-            verdict,
-            expected,
-            as_expected: true,
             why: (verdict == Verdict::Undecided).then(|| "budget & time".into()),
             findings: Vec::from_iter((verdict == Verdict::Violated).then(|| "F1".into())),
+            ..ClaimVerdict::new(name, verdict, expected)
         }
     }
 

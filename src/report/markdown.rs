@@ -242,12 +242,8 @@ mod tests {
             name: "cell|<b>".into(),
             status: Status::Violated,
             claims: vec![ClaimVerdict {
-                claim: "causal".into(),
-                verdict: Verdict::Violated,
-                expected: None,
-                as_expected: true,
-                why: None,
                 findings: vec!["F1".into()],
+                ..ClaimVerdict::new("causal", Verdict::Violated, None)
             }],
             findings: vec![Finding {
                 id: "F1".into(),

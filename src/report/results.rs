@@ -406,18 +406,13 @@ mod tests {
         let plan = Scenario::parse(text, Path::new("x")).unwrap();
         let run = |refuted: bool| {
             let mut run = RunVerdict::unjudged(&plan, Status::Violated, None, Recovery::default());
-            run.claims.push(ClaimVerdict {
-                claim: "linearizable".into(),
-                verdict: if refuted {
-                    Verdict::Violated
-                } else {
-                    Verdict::Held
-                },
-                expected: Some(Expected::Violated),
-                as_expected: refuted,
-                why: None,
-                findings: Vec::new(),
-            });
+            let verdict = if refuted {
+                Verdict::Violated
+            } else {
+                Verdict::Held
+            };
+            let claim = ClaimVerdict::new("linearizable", verdict, Some(Expected::Violated));
+            run.claims.push(claim);
             if refuted {
                 run.findings.push(Finding {
                     id: "F1".into(),

@@ -182,6 +182,20 @@ pub struct ClaimVerdict {
     pub findings: Vec<String>,
 }
 
+impl ClaimVerdict {
+    /// One without a reason and without findings.
+    pub(super) fn new(claim: &str, verdict: Verdict, expected: Option<Expected>) -> Self {
+        Self {
+            claim: claim.to_owned(),
+            verdict,
+            expected,
+            as_expected: expected.is_none_or(|expected| expected.met_by(verdict)),
+            why: None,
+            findings: Vec::new(),
+        }
+    }
+}
+
 fn yes() -> bool {
     true
 }

@@ -218,7 +218,6 @@ impl RunVerdict {
     }
 
     fn add_claim(&mut self, plan: &Scenario, claim: Claim, report: &Report) {
-        let expected = plan.expected(claim);
         // What refutes several levels of isolation is one finding.
         let mut ids = Vec::new();
         for anomaly in &report.anomalies {
@@ -234,12 +233,9 @@ impl RunVerdict {
         // Reports tell the first finding, and this kind may be the only one that fails the run.
         ids.sort_by_cached_key(|id| !self.finding(id).is_some_and(Finding::is_garbage));
         self.claims.push(ClaimVerdict {
-            claim: claim.to_string(),
-            verdict: report.verdict,
-            expected,
-            as_expected: expected.is_none_or(|expected| expected.met_by(report.verdict)),
             why: report.why.clone(),
             findings: ids,
+            ..ClaimVerdict::new(&claim.to_string(), report.verdict, plan.expected(claim))
         });
     }
 }

@@ -138,17 +138,9 @@ mod tests {
     #[test]
     fn an_allowed_anomaly_stays_allowed_in_a_run_that_is_not_valid() {
         let claims = [
-            ("serializable", Verdict::Violated, None),
-            ("read-committed", Verdict::Held, Some(Expected::Held)),
+            ClaimVerdict::new("serializable", Verdict::Violated, None),
+            ClaimVerdict::new("read-committed", Verdict::Held, Some(Expected::Held)),
         ];
-        let claims = claims.map(|(name, verdict, expected)| ClaimVerdict {
-            claim: name.into(),
-            verdict,
-            expected,
-            as_expected: true,
-            why: None,
-            findings: Vec::new(),
-        });
         let mut run = RunVerdict {
             claims: claims.into(),
             ..RunVerdict::default()
@@ -181,18 +173,10 @@ mod tests {
             .iter()
             .flat_map(|one| cases.iter().map(|other| [*one, *other]))
         {
-            let claims =
-                ["linearizable", "log"]
-                    .into_iter()
-                    .zip(pair)
-                    .map(|(name, (verdict, expected))| ClaimVerdict {
-                        claim: name.into(),
-                        verdict,
-                        expected,
-                        as_expected: expected.is_none_or(|one| one.met_by(verdict)),
-                        why: None,
-                        findings: Vec::new(),
-                    });
+            let claims = ["linearizable", "log"]
+                .into_iter()
+                .zip(pair)
+                .map(|(name, (verdict, expected))| ClaimVerdict::new(name, verdict, expected));
             let mut run = RunVerdict {
                 claims: claims.collect(),
                 status: Status::Undecided,

@@ -53,17 +53,11 @@ fn draw(rng: &mut ChaCha8Rng, may_have_control: bool) -> RunVerdict {
             Some(GapKind::Inapplicable),
         ],
     );
-    let claims = CLAIMS.map(|name| ClaimVerdict {
-        claim: name.into(),
-        verdict: match gap {
-            Some(GapKind::Missed | GapKind::Unproven) => Verdict::Undecided,
-            _ => Verdict::Held,
-        },
-        expected: Some(Expected::Held),
-        as_expected: true,
-        why: None,
-        findings: Vec::new(),
-    });
+    let verdict = match gap {
+        Some(GapKind::Missed | GapKind::Unproven) => Verdict::Undecided,
+        _ => Verdict::Held,
+    };
+    let claims = CLAIMS.map(|name| ClaimVerdict::new(name, verdict, Some(Expected::Held)));
     let mut run = RunVerdict {
         status: if rng.random_bool(0.1) {
             Status::NotValid
@@ -184,14 +178,7 @@ fn a_failed_step_hides_no_earlier_violation_and_is_never_excused() {
 fn claims_must_hold_and_anomalies_be_found() {
     let verdict = RunVerdict {
         status: Status::Undecided,
-        claims: vec![ClaimVerdict {
-            claim: "linearizable".into(),
-            verdict: Verdict::Undecided,
-            expected: None,
-            as_expected: true,
-            why: None,
-            findings: Vec::new(),
-        }],
+        claims: vec![ClaimVerdict::new("linearizable", Verdict::Undecided, None)],
         findings: vec![Finding {
             anomaly: "stale-read".into(),
             ..Finding::default()
@@ -228,12 +215,9 @@ fn a_known_finding_does_not_decide_the_rest_of_its_claim() {
     };
     for (why, code) in [(None, 0), (Some("a line is unreadable".to_owned()), 2)] {
         let claim = ClaimVerdict {
-            claim: finding.claim.clone(),
-            verdict: Verdict::Violated,
-            expected: Some(Expected::Held),
-            as_expected: false,
             why,
             findings: vec![finding.id.clone()],
+            ..ClaimVerdict::new(&finding.claim, Verdict::Violated, Some(Expected::Held))
         };
         let run = RunVerdict {
             status: Status::Violated,
