@@ -337,36 +337,15 @@ pub(crate) fn answers(verdict: &RunVerdict) -> Vec<(&'static str, String)> {
 
 #[cfg(test)]
 mod tests {
-    use checkers::history::{F, History, Kind, Op, Process, Value};
+    use checkers::history::notation::h;
 
     use super::*;
 
     #[test]
     fn a_read_is_stale_if_it_misses_an_earlier_write_that_lasted() {
-        let list = |items: &[i64]| Value::List(items.iter().copied().map(Value::Int).collect());
-        let all = [
-            ("read-set", list(&[])),
-            ("add", Value::Int(1)),
-            ("add", Value::Int(2)),
-            ("read-set", list(&[])),
-            ("read-set", list(&[1])),
-        ];
-        let events = all
-            .iter()
-            .flat_map(|call| [(Kind::Invoke, call), (Kind::Ok, call)])
-            .enumerate();
-        let ops = events.map(|(index, (kind, (f, value)))| Op {
-            index,
-            time: index as u64,
-            process: Process::Client(0),
-            kind,
-            f: F::new(f),
-            key: Some(Value::str("s")),
-            value: value.clone(),
-            node: None,
-            error: None,
-        });
-        let calls = Calls::of(&History::new(ops.collect()).unwrap());
+        let calls = Calls::of(&h(
+            "0:rs 0:ok=[] 0:a1 0:ok 0:a2 0:ok 0:rs 0:ok=[] 0:rs 0:ok=[1]",
+        ));
         assert_eq!(
             (
                 stale_reads(&calls, &[].into()),

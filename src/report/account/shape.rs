@@ -588,7 +588,6 @@ impl Register {
 #[cfg(test)]
 mod tests {
     use checkers::history::notation::h;
-    use checkers::history::{Format, History};
     use checkers::{Budget, Checker, Linearizable};
 
     use super::super::Account;
@@ -649,27 +648,10 @@ mod tests {
 
     #[test]
     fn an_element_is_lost_from_the_read_on_that_later_ones_confirm() {
-        let read = |has: &bool| {
-            format!(
-                r#"1,"invoke","read-set",null 1,"ok","read-set",[{}] "#,
-                if *has { "7" } else { "" }
-            )
-        };
         // The first read is only stale.
-        let reads = String::from_iter([false, true, true].iter().chain(&[false; 20]).map(read));
-        let events = format!(
-            r#"0,"invoke","add",7 0,"ok","add",7 {reads}2,"invoke","final-read-set",null 2,"ok","final-read-set",[]"#
-        );
-        let lines = events.split(' ').enumerate().map(|(at, event)| {
-            let [process, kind, f, value] = Vec::from_iter(event.split(','))[..] else { panic!("{event}") };
-            format!("{{\"index\":{at},\"time\":{at},\"process\":{process},\"type\":{kind},\"f\":{f},\"key\":\"s\",\"value\":{value}}}\n")
-        });
-        let text = String::from_iter(lines);
-        let ops = Format::JsonLines
-            .read(text.as_bytes(), Default::default())
-            .unwrap()
-            .ops;
-        let calls = Calls::of(&History::new(ops).unwrap());
+        let reads = "1:rs 1:ok=[] 1:rs 1:ok=[7] 1:rs 1:ok=[7]";
+        let misses = "1:rs 1:ok=[] ".repeat(20);
+        let calls = Calls::of(&h(&format!("0:a7 0:ok {reads} {misses} 2:frs 2:ok=[]")));
         let finding = Finding {
             anomaly: "lost-element".into(),
             ops: vec![0, 1, 49],
