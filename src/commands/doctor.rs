@@ -11,6 +11,7 @@ use super::options::OptionsArgs;
 use crate::hosts::doctor::{self, DoctorArgs, Finding, Status};
 use crate::hosts::image::managers::{Manager, Source};
 use crate::hosts::image::{ImageError, Images, Recipe};
+use crate::report::distinct;
 use crate::trial::Scenario;
 
 /// Say what is missing here, what that costs, and how to fix it.
@@ -55,14 +56,8 @@ pub(crate) fn run(
     for recipe in &image::lab_recipes(&plans) {
         findings.extend(check(recipe, &images, &mut progress));
     }
-    let mut recipes = Vec::new();
-    for system in plans.iter().filter_map(|plan| plan.system.described()) {
-        let drivers = system.fill_in(&system.client.drivers);
-        if !recipes.contains(&drivers) {
-            recipes.push(drivers);
-        }
-    }
-    for recipe in &recipes {
+    let systems = plans.iter().filter_map(|plan| plan.system.described());
+    for recipe in &distinct(systems.map(|system| system.fill_in(&system.client.drivers))) {
         findings.extend(check(recipe, &images.of_clients(), &mut progress));
     }
     doctor::print(args, &findings, Some(subject), out).map_err(Refused::failed)

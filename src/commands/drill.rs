@@ -22,8 +22,8 @@ use crate::hosts::docker::engine::Inspected;
 use crate::hosts::inventory::{self, Host, SERVICE_NAME};
 use crate::nemesis::effects::Effect;
 use crate::nemesis::fault::Fault;
-use crate::report::luck;
 use crate::report::terminal::fold;
+use crate::report::{distinct, luck};
 use crate::settings::{self, Span};
 use crate::systems::attach::url::Url;
 use crate::systems::attach::{Endpoint, KEEP, Members};
@@ -173,16 +173,11 @@ pub(super) fn forecasts<'p>(
     plans: impl IntoIterator<Item = (&'p Scenario, Option<Exposure>)>,
     console: &Console,
 ) -> Vec<String> {
-    let mut all = Vec::new();
-    for (plan, seen) in plans {
-        let text = labelled(luck::forecast(plan, seen), console)
-            .trim_end()
-            .to_owned();
-        if !text.is_empty() && !all.contains(&text) {
-            all.push(text);
-        }
-    }
-    all
+    let text = |(plan, seen): (&Scenario, Option<Exposure>)| {
+        let lines = labelled(luck::forecast(plan, seen), console);
+        lines.trim_end().to_owned()
+    };
+    distinct(plans.into_iter().map(text).filter(|text| !text.is_empty()))
 }
 
 /// Refuses a drill that could cost the application its data, or else returns the settings that can lose the drill's own.

@@ -10,6 +10,7 @@ use crate::hosts::docker::{self, compose};
 use crate::hosts::footprint::Run;
 use crate::hosts::inventory::{Host, Via};
 use crate::hosts::{connect, heal, inventory, lab};
+use crate::report::distinct;
 use crate::store;
 use crate::trial::Scenario;
 
@@ -52,13 +53,9 @@ fn of_trials(trials: &[PathBuf], consent: Consent) -> Result<(Vec<Host>, Vec<Sce
             continue;
         }
         deployed.extend(plan.system.is(|system| system.deploy).then(|| plan.clone()));
-        for host in plan.hosts(&[]) {
-            if !hosts.contains(&host) {
-                hosts.push(host);
-            }
-        }
+        hosts.append(&mut plan.hosts(&[]));
     }
-    Ok((hosts, deployed))
+    Ok((distinct(hosts), deployed))
 }
 
 fn leftovers(removed: usize) -> String {

@@ -11,6 +11,7 @@ use crate::consent::Consent;
 use crate::hosts::doctor::memory_available_kb;
 use crate::hosts::image::{self, ImageError, Images, Layer, Recipe};
 use crate::hosts::lab;
+use crate::report::distinct;
 use crate::systems::description::SystemFile;
 use crate::trial::{PlanError, Scenario, catalog, credentials};
 
@@ -170,16 +171,11 @@ pub(crate) fn lab_layers(
 }
 
 pub(super) fn lab_recipes(plans: &[Scenario]) -> Vec<Recipe> {
-    let mut recipes: Vec<Recipe> = Vec::new();
     let of_lab = plans
         .iter()
         .filter(|plan| plan.uses_lab() && lab::IS_POSSIBLE);
-    for recipe in of_lab.flat_map(|plan| plan.images().into_iter().flat_map(Recipe::parts)) {
-        if !recipe.is_empty() && !recipes.contains(&recipe) {
-            recipes.push(recipe);
-        }
-    }
-    recipes
+    let recipes = of_lab.flat_map(|plan| plan.images().into_iter().flat_map(Recipe::parts));
+    distinct(recipes.filter(|recipe| !recipe.is_empty()))
 }
 
 /// Lists, builds or removes images; returns what was done. `progress` gets a line for each step.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::{Console, Refused, run::ask};
 use crate::consent::Consent;
 use crate::report::causes::REPEATS;
+use crate::report::distinct;
 use crate::trial::received;
 
 /// What the user may have to be asked about.
@@ -54,13 +55,9 @@ impl Question {
                 .iter()
                 .map(|effect| format!("  {}", effect.replace('\n', "\n    | ")));
             let head = (!effects.is_empty()).then_some(head);
-            for line in head.into_iter().chain(indented) {
-                if !lines.contains(&line) {
-                    lines.push(line);
-                }
-            }
+            lines.extend(head.into_iter().chain(indented));
         }
-        lines
+        distinct(lines)
     }
 }
 

@@ -8,6 +8,7 @@ use clap::Args;
 
 use super::{Console, Refused};
 use crate::commands::ranges::{SeedRange, seed_range};
+use crate::report::distinct;
 use crate::report::results::{faults, middle, number};
 use crate::report::table::plain;
 use crate::report::verdict::{ClaimVerdict, RunVerdict};
@@ -274,15 +275,10 @@ fn violated(verdict: &RunVerdict) -> Option<&ClaimVerdict> {
 
 /// The most frequent name; of several, the first.
 fn most_frequent<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    let mut counts: Vec<(usize, &str)> = Vec::new();
-    for name in names {
-        match counts.iter_mut().find(|(_, other)| *other == name) {
-            Some((count, _)) => *count += 1,
-            None => counts.push((1, name)),
-        }
-    }
-    let most = counts.iter().rev().max_by_key(|(count, _)| *count);
-    most.map_or_else(|| "-".to_owned(), |(_, name)| (*name).to_owned())
+    let names = Vec::from_iter(names);
+    let count = |name: &&str| names.iter().filter(|other| **other == *name).count();
+    let last_first = distinct(names.iter().copied()).into_iter().rev();
+    last_first.max_by_key(count).unwrap_or("-").to_owned()
 }
 
 /// The trials that hosts can run: each with its bug, and its twin under another name.

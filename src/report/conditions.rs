@@ -2,28 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use super::describe;
 use super::verdict::RunVerdict;
 use super::verdict::excuses::Excuse;
 use super::verdict::outcome::Control;
 use super::verdict::word::Word;
 use super::words::capital;
+use super::{describe, distinct};
 use crate::systems::description::survival::ONE;
 use crate::trial::undeclared::{HARSH, Unpromised};
 
 /// What came of the symptoms that decide its word, in sentences.
 pub(crate) fn remarks(verdict: &RunVerdict) -> Vec<String> {
-    let (decision, mut all) = (verdict.decision(), Vec::new());
+    let decision = verdict.decision();
     let deciding = decision
         .symptoms()
         .filter(|test| test.word == decision.word);
-    for remark in deciding.filter_map(|test| test.remark.as_ref()) {
-        let sentence = capital(remark) + ".";
-        if Some(remark) != verdict.why.as_ref() && !all.contains(&sentence) {
-            all.push(sentence);
-        }
-    }
-    all
+    let remarks = deciding.filter_map(|test| test.remark.as_ref());
+    let remarks = remarks.filter(|remark| Some(*remark) != verdict.why.as_ref());
+    distinct(remarks.map(|remark| capital(remark) + "."))
 }
 
 /// The two lines of a system file that would decide a run whose data did not survive an undeclared fault.

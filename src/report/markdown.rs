@@ -1,6 +1,7 @@
 //! A verdict in Markdown, for the summaries of build servers.
 
 use super::describe::{CLAIMS, claim_rows, headline};
+use super::distinct;
 use super::known::{IssueStatus, KnownFile};
 use super::verdict::{Finding, RunVerdict};
 use crate::trial::checklist::Checklist;
@@ -177,16 +178,12 @@ pub(crate) fn table(
 
 /// A cycle of dependencies as a diagram.
 fn mermaid(finding: &Finding) -> String {
-    let mut names: Vec<usize> = Vec::new();
+    let edges = finding.cycle.iter().take(50);
+    let names = distinct(edges.clone().flat_map(|edge| [edge.from, edge.to]));
     let mut text = String::from("graph LR\n");
-    for edge in finding.cycle.iter().take(50) {
-        let [from, to] = [edge.from, edge.to].map(|entry| {
-            let place = names.iter().position(|other| *other == entry);
-            place.unwrap_or_else(|| {
-                names.push(entry);
-                names.len() - 1
-            }) + 1
-        });
+    for edge in edges {
+        let place = |entry: usize| names.iter().take_while(|other| **other != entry).count();
+        let (from, to) = (place(edge.from) + 1, place(edge.to) + 1);
         let letters = |c: &char| c.is_ascii_alphanumeric() || *c == '-';
         let kind: String = edge.kind.chars().filter(letters).take(20).collect();
         let kind = if kind.is_empty() { "before" } else { &kind };

@@ -50,3 +50,14 @@ mod unsynced;
 pub mod verdict;
 pub(crate) mod windows;
 pub(crate) mod words;
+
+/// Each item once, in the order in which they first come. It is meant for short lists.
+pub(crate) fn distinct<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut all = Vec::new();
+    for item in items {
+        if !all.contains(&item) {
+            all.push(item);
+        }
+    }
+    all
+}

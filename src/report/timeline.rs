@@ -7,11 +7,11 @@ use std::ops::Add;
 use checkers::calls::Calls;
 use checkers::history::{Call, Kind, Op, Value};
 
-use super::isolation;
 use super::isolation::transactions::{self, Transaction};
 use super::recorded::Recorded;
 use super::table::Charset;
 use super::verdict::Finding;
+use super::{distinct, isolation};
 use crate::systems::clients::statements::Statements;
 
 /// One operation.
@@ -189,14 +189,8 @@ pub(crate) fn draw(bars: &[Bar], lines: usize, width: usize, charset: Charset) -
     let layout = Layout::new(&operations.collect::<Vec<_>>(), (0, 2), |bar| {
         bars[bar].what.chars().count() + 5
     });
-    let mut rows: Vec<(&str, Vec<usize>)> = Vec::new();
-    for (place, bar) in bars.iter().enumerate() {
-        match rows.iter_mut().find(|(who, _)| *who == bar.who) {
-            Some((_, row)) => row.push(place),
-            None => rows.push((&bar.who, vec![place])),
-        }
-    }
-    let margin = rows.iter().map(|(who, _)| who.chars().count()).max()? + 2;
+    let rows = distinct(bars.iter().map(|bar| bar.who.as_str()));
+    let margin = rows.iter().map(|who| who.chars().count()).max()? + 2;
     if rows.len() > lines || margin + layout.columns.last()? + 3 > width {
         return None;
     }
@@ -204,28 +198,19 @@ pub(crate) fn draw(bars: &[Bar], lines: usize, width: usize, charset: Charset) -
         Charset::Unicode => ['├', '─', '┤', '…'],
         Charset::Ascii => ['|', '-', '|', '?'],
     };
-    let drawn = rows.into_iter().map(|(who, row)| {
+    let rule = |length: usize| signs[1].to_string().repeat(length);
+    let drawn = rows.into_iter().map(|who| {
         let mut line = format!("{who:margin$}");
-        for place in row {
-            let (bar, (from, to)) = (&bars[place], layout.span(place));
+        for (place, bar) in bars.iter().enumerate().filter(|(_, bar)| bar.who == who) {
+            let (from, to) = layout.span(place);
             let start = margin + from;
             let length = to - from + 1;
-            let missing = start.saturating_sub(line.chars().count());
-            line.extend(std::iter::repeat_n(' ', missing));
             let words = bar.what.chars().count();
             let before = (length - 4 - words) / 2;
             let after = length - 4 - words - before;
-            line.push(signs[0]);
-            line.extend(std::iter::repeat_n(signs[1], before));
-            line.push(' ');
-            line.push_str(&bar.what);
-            line.push(' ');
-            line.extend(std::iter::repeat_n(signs[1], after));
-            line.push(if bar.ends.is_some() {
-                signs[2]
-            } else {
-                signs[3]
-            });
+            let end = signs[if bar.ends.is_some() { 2 } else { 3 }];
+            let (begin, before, after) = (signs[0], rule(before), rule(after));
+            line = format!("{line:start$}{begin}{before} {} {after}{end}", bar.what);
         }
         line
     });

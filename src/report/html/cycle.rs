@@ -6,6 +6,7 @@ use checkers::Dependency;
 
 use super::figure::Interval;
 use super::markup::Markup;
+use crate::report::distinct;
 use crate::report::isolation::transactions::key_of;
 
 /// Longer cycles are not drawn, only listed.
@@ -13,13 +14,7 @@ const DRAWN: usize = 12;
 
 /// The operations of a cycle in its order, by the index of an entry.
 fn order(cycle: &[Dependency]) -> Vec<usize> {
-    let mut order: Vec<usize> = Vec::new();
-    for entry in cycle.iter().flat_map(|edge| [edge.from, edge.to]) {
-        if !order.contains(&entry) {
-            order.push(entry);
-        }
-    }
-    order
+    distinct(cycle.iter().flat_map(|edge| [edge.from, edge.to]))
 }
 
 fn place(order: &[usize], entry: usize) -> usize {

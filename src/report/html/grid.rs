@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::markup::{Long, Markup};
+use crate::report::distinct;
 use crate::report::words::{many, micros, spaced};
 
 /// How bad a result is, which gives a cell its colour.
@@ -86,27 +87,11 @@ pub(crate) fn headline(squares: &[Square]) -> String {
 }
 
 fn losses(squares: &[Square]) -> String {
-    // Each mode, whether some run lost writes, and whether all are known to have lost none.
-    let mut modes: Vec<(&str, bool, bool)> = Vec::new();
-    for square in squares {
-        let is_lossy = square.lost > 0;
-        match modes.iter_mut().find(|(mode, ..)| *mode == square.mode) {
-            Some((_, lossy, safe)) => {
-                (*lossy, *safe) = (*lossy || is_lossy, *safe && square.is_safe)
-            }
-            None => modes.push((&square.mode, is_lossy, square.is_safe)),
-        }
-    }
-    let lossy: Vec<&str> = modes
-        .iter()
-        .filter(|mode| mode.1)
-        .map(|mode| mode.0)
-        .collect();
-    let safe: Vec<&str> = modes
-        .iter()
-        .filter(|mode| mode.2)
-        .map(|mode| mode.0)
-        .collect();
+    // The modes in which some run lost writes, and those in which all are known to have lost none.
+    let (modes, _) = axes(squares);
+    let (mut lossy, mut safe) = (modes.clone(), modes.clone());
+    lossy.retain(|mode| squares.iter().any(|one| one.mode == *mode && one.lost > 0));
+    safe.retain(|mode| squares.iter().all(|one| one.mode != *mode || one.is_safe));
     let named = |names: &[&str]| match names.len() {
         0..=6 => names.join(", "),
         count => format!("{count} of {} modes", modes.len()),
@@ -131,15 +116,8 @@ fn losses(squares: &[Square]) -> String {
 
 /// The modes and the faults, without a fault first.
 fn axes(squares: &[Square]) -> (Vec<&str>, Vec<&str>) {
-    let (mut modes, mut faults): (Vec<&str>, Vec<&str>) = (Vec::new(), Vec::new());
-    for square in squares {
-        if !modes.contains(&square.mode.as_str()) {
-            modes.push(&square.mode);
-        }
-        if !faults.contains(&square.fault.as_str()) {
-            faults.push(&square.fault);
-        }
-    }
+    let modes = distinct(squares.iter().map(|square| square.mode.as_str()));
+    let mut faults = distinct(squares.iter().map(|square| square.fault.as_str()));
     faults.sort_by_key(|fault| *fault != "no fault");
     (modes, faults)
 }
