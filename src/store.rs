@@ -19,6 +19,8 @@ use rustix::fs::{FlockOperation, Mode, OFlags, flock};
 use rustix::io::Errno;
 use walkdir::WalkDir;
 
+use crate::exit::Refused;
+
 /// The plan of the run, as it was carried out.
 pub const PLAN: &str = "plan.toml";
 /// The history: JSON Lines in zstd frames.
@@ -59,6 +61,12 @@ pub enum StoreError {
     },
 }
 
+impl From<StoreError> for Refused {
+    fn from(error: StoreError) -> Self {
+        Self::failed(error)
+    }
+}
+
 fn remedy(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::StorageFull => "; free some space: what was recorded so far is kept",
@@ -72,6 +80,13 @@ fn io_error(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Store
         doing,
         path: path.to_owned(),
         source,
+    }
+}
+
+fn content(path: &Path, reason: impl std::fmt::Display) -> StoreError {
+    StoreError::Content {
+        path: path.to_owned(),
+        reason: reason.to_string(),
     }
 }
 
@@ -425,10 +440,6 @@ impl Recording {
             Self::Bytes(_, bytes) => (Box::new(&bytes[..]), bytes.len() as u64),
         };
         let mut input = decode::unpacked(raw, length).map_err(io_error("read", path))?;
-        let content = |reason: String| StoreError::Content {
-            path: path.to_owned(),
-            reason,
-        };
         let head = match input.fill_buf() {
             Ok(head) => head,
             // Cut off before the first frame was whole.
@@ -440,8 +451,8 @@ impl Recording {
         if head.is_empty() {
             return Ok(Opened::Nothing { truncated: false });
         }
-        let format = Format::detect(head).map_err(|unknown| content(unknown.to_string()))?;
-        let read = read(format, &mut input).map_err(|error| content(error.to_string()))?;
+        let format = Format::detect(head).map_err(|unknown| content(path, unknown))?;
+        let read = read(format, &mut input).map_err(|error| content(path, error))?;
         Ok(Opened::Read(format, read))
     }
 
@@ -482,10 +493,9 @@ impl Recording {
         }
         let (read, inferred) = self.history(hints)?;
         let format = read.format;
-        let (history, mut warnings) = read.history().map_err(|error| StoreError::Content {
-            path: self.path().to_owned(),
-            reason: error.to_string(),
-        })?;
+        let (history, mut warnings) = read
+            .history()
+            .map_err(|error| content(self.path(), error))?;
         warnings.retain(|warning| !warning.is_untimed());
         Ok((loaded(Calls::of(&history), format, warnings), inferred))
     }
@@ -524,13 +534,9 @@ const READ_BYTES: usize = 1 << 18;
 /// Writes a history file in that format, whole or not at all.
 pub(crate) fn write_history(path: &Path, format: Format, ops: &[Op]) -> Result<(), StoreError> {
     let mut bytes = Vec::new();
-    let content = |reason: String| StoreError::Content {
-        path: path.to_owned(),
-        reason,
-    };
     format
         .write(&mut bytes, ops)
-        .map_err(|error| content(error.to_string()))?;
+        .map_err(|error| content(path, error))?;
     write_file(path, &bytes)
 }
 

@@ -205,7 +205,7 @@ fn check_all(args: &CheckArgs, console: &Console) -> Result<u8, Refused> {
             },
             false => Recorded::of_history(calls, verdict),
         };
-        store::write_file(page, html::page(&recorded).as_bytes()).map_err(Refused::failed)?;
+        store::write_file(page, html::page(&recorded).as_bytes())?;
         console.warn(&format!("wrote {}", page.display()));
     }
     let (code, unmet) = result.verdict.expecting(&args.expect);
@@ -371,7 +371,7 @@ fn warn_of(unmet: &[String], what: &Path, console: &Console) {
 
 fn write_certificate(result: &CheckResult, file: &Path, console: &Console) -> Result<(), Refused> {
     match &result.certificate {
-        Some(Ok(text)) => store::write_file(file, text.as_bytes()).map_err(Refused::failed)?,
+        Some(Ok(text)) => store::write_file(file, text.as_bytes())?,
         Some(Err(why)) => console.warn(&format!("no certificate was written: {why}")),
         None => console.warn(
             "no certificate was written: only verdicts on linearizability have one, and isolation levels that are violated",

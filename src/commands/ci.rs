@@ -130,7 +130,7 @@ pub(crate) fn run(
         let warning = is_notable.then(|| describe::headline(verdict));
         let (code, sentences) = (decision.code(), reasons(verdict, &decision, &context));
         result = decision.sentence();
-        verdict_of_ci::put(&run.directory, &result).map_err(Refused::failed)?;
+        verdict_of_ci::put(&run.directory, &result)?;
         fine += usize::from(code == 0);
         // Of a campaign the table has the runs that are fine.
         if runs.len() == 1 || code != 0 || is_notable {
@@ -228,7 +228,7 @@ pub(crate) fn run(
             "{word}, exit {worst}: {fine} of {} runs passed{missing}.",
             rows.len()
         );
-        verdict_of_ci::put(&directory, &result).map_err(Refused::failed)?;
+        verdict_of_ci::put(&directory, &result)?;
     }
     summary.extend(
         of_known
@@ -239,7 +239,7 @@ pub(crate) fn run(
     summary.insert_str(below_title, &format!("\n\n**{}**", markdown::line(&result)));
     let junit = suites.into_text();
     for (name, text) in [("junit.xml", &junit), ("summary.md", &summary)] {
-        store::write_file(&directory.join(name), text.as_bytes()).map_err(Refused::failed)?;
+        store::write_file(&directory.join(name), text.as_bytes())?;
     }
     if let Some(file) = &github.summary {
         append(file, markdown::shortened(&summary))?;

@@ -44,7 +44,7 @@ pub(crate) fn run(args: &ConvertArgs, warn: impl Fn(&str)) -> Result<(), Refused
     for warning in warnings {
         warn(&format!("{}: {warning}", args.from.display()));
     }
-    store::write_history(&args.to, format, history.ops()).map_err(Refused::failed)?;
+    store::write_history(&args.to, format, history.ops())?;
     warn(&format!("{} events, as {format}", history.ops().len()));
     Ok(())
 }

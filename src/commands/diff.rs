@@ -53,7 +53,7 @@ pub(crate) fn run(args: &DiffArgs, console: &Console) -> Result<String, Refused>
     let figures = if args.all { usize::MAX } else { 10 };
     let document = compare(&one, &other).document(&names[0], &names[1], figures);
     if let Some(file) = &args.html {
-        store::write_file(file, document.to_html().as_bytes()).map_err(Refused::failed)?;
+        store::write_file(file, document.to_html().as_bytes())?;
     }
     Ok(document.to_text(console.width, console.charset))
 }

@@ -280,15 +280,13 @@ pub(super) fn attach(
     let load = &mut file.load;
     (load.workload, load.clients, load.rate) = ("set".into(), 8, Some(100));
     (load.timeout, load.recovery) = (Duration::from_secs(2), Some(Span(Duration::from_secs(60))));
-    let plan = Scenario::resolve(file, None, Path::new(""))
-        .map_err(|error| Refused::usage(error.to_string()))?;
+    let plan = Scenario::resolve(file, None, Path::new(""))?;
     Ok((checked(plan)?, members))
 }
 
 fn checked(plan: Scenario) -> Result<Scenario, Refused> {
     let name = PathBuf::from(&plan.name);
-    plan.validated(&name)
-        .map_err(|error| Refused::usage(error.to_string()))
+    Ok(plan.validated(&name)?)
 }
 
 fn without_host((address, port): &Endpoint, all: &[Endpoint], url: &Url) -> Host {

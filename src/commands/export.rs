@@ -43,13 +43,11 @@ pub(crate) fn run(args: &ExportArgs) -> Result<String, Refused> {
 fn export(run: &Path, to: &Path) -> Result<[PathBuf; 2], Refused> {
     std::fs::create_dir_all(to)
         .map_err(|error| Refused::failed(format!("make {}: {error}", to.display())))?;
-    let read = store::read_history(&run.join(store::HISTORY)).map_err(Refused::failed)?;
+    let read = store::read_history(&run.join(store::HISTORY))?;
     let history = to.join("history.csv");
-    store::write_with(&history, |mut out| csv::history(&mut out, &read.ops))
-        .map_err(Refused::failed)?;
+    store::write_with(&history, |mut out| csv::history(&mut out, &read.ops))?;
     let verdict = verdict_in(run)?;
     let findings = to.join("findings.csv");
-    store::write_with(&findings, |mut out| csv::findings(&mut out, &verdict))
-        .map_err(Refused::failed)?;
+    store::write_with(&findings, |mut out| csv::findings(&mut out, &verdict))?;
     Ok([history, findings])
 }

@@ -138,8 +138,7 @@ pub(crate) fn report(
     console: &Console,
 ) -> Result<(String, u8), Refused> {
     let page = directory.join(html::REPORT);
-    store::write_file(&page, html::levels::page(directory, runs).as_bytes())
-        .map_err(Refused::failed)?;
+    store::write_file(&page, html::levels::page(directory, runs).as_bytes())?;
     let end = closing(Some(&page), &campaign_commands(directory, console));
     let terms = Terms {
         measures: true,
@@ -174,7 +173,7 @@ fn record(run: &RunVerdict, terms: &Terms, campaign: &Path) -> Result<(), Refuse
     // A run that could not begin has no verdict of its own.
     if let Ok(mut verdict) = super::verdict_in(&place) {
         verdict.apply(terms.clone());
-        crate::run::write_verdict(&verdict, &place).map_err(Refused::failed)?;
+        crate::run::write_verdict(&verdict, &place)?;
         html::write_or_warn(&place);
     }
     Ok(())

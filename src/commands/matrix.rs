@@ -22,7 +22,7 @@ use crate::run::phases;
 use crate::run::recorder::Recorder;
 use crate::run::simulate::record;
 use crate::settings;
-use crate::store::{self, HISTORY, Journal, PLAN, Recording, StoreError, VERDICT};
+use crate::store::{self, HISTORY, Journal, PLAN, Recording, VERDICT};
 use crate::suites::matrix::{self, Cell, document, grid, notes};
 use crate::suites::selection::{STORM, modes, select, simulate_all};
 use crate::trial::Scenario;
@@ -99,7 +99,7 @@ pub(crate) fn run(args: &MatrixArgs, console: &Console) -> Result<(String, u8), 
                 let verdicts = simulate_all(&plans);
                 let cell = Cell::new(trial, &TrialRuns::group(&plans, &verdicts)[0]);
                 keep(&trial.plan, cell.kept, &place)?;
-                store::write_json(&place.join(CELL), &cell).map_err(Refused::failed)?;
+                store::write_json(&place.join(CELL), &cell)?;
                 cell
             }
         };
@@ -120,7 +120,7 @@ pub(crate) fn run(args: &MatrixArgs, console: &Console) -> Result<(String, u8), 
     let verdicts = verdicts.map(|verdict| verdict.map(RunVerdict::row));
     let verdicts = verdicts.collect::<Result<Vec<_>, _>>()?;
     let verdict = summarise(&directory, verdicts, None);
-    verdict.write_to(&directory).map_err(Refused::failed)?;
+    verdict.write_to(&directory)?;
     let runs = format!("{runs} simulated runs in {took:.1} s{resumed}");
     write_tables(args, &trials, &cells, &directory, &runs, console)
 }
@@ -161,17 +161,14 @@ fn write_tables(
     );
     let document = document(cells);
     let page = directory.join(PAGE);
-    let write = || -> Result<(), StoreError> {
-        store::write_file(
-            &directory.join("matrix.md"),
-            document.to_markdown().as_bytes(),
-        )?;
-        store::write_json(&directory.join("matrix.json"), &cells)?;
-        let (text, picture) = matrix::page(cells, &about, &commands[1]);
-        store::write_file(&page.with_extension("svg"), picture.as_bytes())?;
-        store::write_file(&page, text.as_bytes())
-    };
-    write().map_err(Refused::failed)?;
+    store::write_file(
+        &directory.join("matrix.md"),
+        document.to_markdown().as_bytes(),
+    )?;
+    store::write_json(&directory.join("matrix.json"), &cells)?;
+    let (text, picture) = matrix::page(cells, &about, &commands[1]);
+    store::write_file(&page.with_extension("svg"), picture.as_bytes())?;
+    store::write_file(&page, text.as_bytes())?;
     let notes = notes(cells)
         .iter()
         .map(|note| format!("\n  {note}"))
@@ -201,15 +198,11 @@ pub(super) fn keep(trial: &Scenario, seed: u64, place: &Path) -> Result<(), Refu
         seed,
         ..trial.clone()
     };
-    let begin = || -> Result<Journal, StoreError> {
-        store::make(place)?;
-        store::write_file(&place.join(PLAN), plan.to_toml().as_bytes())?;
-        Journal::create(&place.join(HISTORY))
-    };
-    let journal = begin().map_err(Refused::failed)?;
+    store::make(place)?;
+    store::write_file(&place.join(PLAN), plan.to_toml().as_bytes())?;
+    let journal = Journal::create(&place.join(HISTORY))?;
     let recorded = record(&plan, Recorder::new(Some(journal)));
-    let loaded = Recording::File(place.join(HISTORY)).load();
-    let loaded = loaded.map_err(Refused::failed)?;
+    let loaded = Recording::File(place.join(HISTORY)).load()?;
     let mut verdict = phases::judge(&plan, recorded, Ok(&loaded.calls), Source::Run);
     let directory = place.display();
     verdict.reproduce = vec![

@@ -73,15 +73,14 @@ fn gather(args: &MergeArgs) -> Result<(PathBuf, Option<String>), Refused> {
         }
         found.extend(runs);
     }
-    let directory = store::new_run(&args.runs, "merged").map_err(Refused::failed)?;
+    let directory = store::new_run(&args.runs, "merged")?;
     let mut checklist = Checklist::default();
     args.from
         .iter()
         .for_each(|from| checklist.add(Checklist::read(from)));
-    checklist.write_to(&directory).map_err(Refused::failed)?;
+    checklist.write_to(&directory)?;
     for run in found {
-        let read = Scenario::load(&run.join(store::PLAN));
-        let plan = read.map_err(|error| Refused::usage(error.to_string()))?;
+        let plan = Scenario::load(&run.join(store::PLAN))?;
         let mut places = directories_of(&plan.name, plan.seed).map(|name| directory.join(name));
         let place = places.find(|place| !place.exists() || is_same_run(place, &run));
         let place = place.expect("the numbers do not end");
@@ -97,7 +96,7 @@ fn gather(args: &MergeArgs) -> Result<(PathBuf, Option<String>), Refused> {
             .map_err(|error| Refused::failed(format!("copy {}: {error}", run.display())))?;
     }
     if !list.trials.is_empty() {
-        list.write_to(&directory).map_err(Refused::failed)?;
+        list.write_to(&directory)?;
     }
     Ok((directory, (!missing.is_empty()).then(|| missing.join("; "))))
 }
@@ -158,7 +157,7 @@ pub(super) fn conclude(
         .then(|| table(&places, &verdicts, console))
         .transpose()?;
     let merged = campaign::summarise(directory, verdicts, missing);
-    merged.write_to(directory).map_err(Refused::failed)?;
+    merged.write_to(directory)?;
     draw(directory, &places, &merged.runs)?;
     let table = table.map_or_else(String::new, |table| format!("{table}\n\n"));
     let sentence = format!("{table}  {} runs in {}", places.len(), directory.display());
@@ -168,10 +167,7 @@ pub(super) fn conclude(
 
 /// The runs of each trial counted together.
 fn table(places: &[PathBuf], runs: &[RunVerdict], console: &Console) -> Result<String, Refused> {
-    let plan = |place: &PathBuf| -> Result<Scenario, Refused> {
-        let plan = Scenario::load(&place.join(store::PLAN));
-        plan.map_err(|error| Refused::usage(error.to_string()))
-    };
+    let plan = |place: &PathBuf| Scenario::load(&place.join(store::PLAN));
     let plans = places.iter().map(plan).collect::<Result<Vec<_>, _>>()?;
     let results = TrialRuns::group(&plans, runs);
     Ok(console.table(&COLUMNS, &rows(&results)))
@@ -212,8 +208,8 @@ pub(crate) fn draw(
             Set::of(directory, runs, code).map_or(page, |set| crate::report::html::set::page(&set));
     }
     let path = directory.join(REPORT);
-    store::write_file(&path, page.as_bytes()).map_err(Refused::failed)?;
-    store::write_file(&path.with_extension("svg"), picture.as_bytes()).map_err(Refused::failed)?;
+    store::write_file(&path, page.as_bytes())?;
+    store::write_file(&path.with_extension("svg"), picture.as_bytes())?;
     Ok(path)
 }
 

@@ -79,8 +79,7 @@ pub(super) fn choose(options: &[(String, Word)], plan: &mut Scenario) -> Result<
 /// An option may be a password.
 fn hide(options: &[(String, Word)], plan: &mut Scenario) -> Result<(), Refused> {
     if !options.is_empty() {
-        let hidden = plan.clone().without_secrets("".as_ref());
-        *plan = hidden.map_err(|error| Refused::usage(error.to_string()))?;
+        *plan = plan.clone().without_secrets("".as_ref())?;
     }
     Ok(())
 }

@@ -156,13 +156,12 @@ fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<
             let trial = Portable::of(&trial, Vec::new(), portable.consent)
                 .plan
                 .to_toml();
-            store::write_file(&target, trial.as_bytes()).map_err(Refused::failed)?;
+            store::write_file(&target, trial.as_bytes())?;
         }
         if (file.starts_with("clients/") || file.starts_with("findings/") || file == FINDING)
             && let Ok(text) = fs::read_to_string(&target)
         {
-            store::write_file(&target, portable.scrub(&text).as_bytes())
-                .map_err(Refused::failed)?;
+            store::write_file(&target, portable.scrub(&text).as_bytes())?;
         }
     }
     for (from, place) in &portable.files {
@@ -179,7 +178,7 @@ fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<
         .system
         .is(|system| system.directory == Path::new(SYSTEM))
     {
-        store::make(&to.join(SYSTEM)).map_err(Refused::failed)?;
+        store::make(&to.join(SYSTEM))?;
     }
     let plan = portable.plan.to_toml();
     (recorded.plan, recorded.plan_text) = (plan.parse().ok(), Some(plan.clone()));
@@ -203,7 +202,7 @@ fn fill(run: &Path, portable: &Portable, with_disks: bool, to: &Path) -> Result<
     );
     texts.extend(certificate.map(|text| (CERTIFICATE, text)));
     for (file, text) in texts {
-        store::write_file(&to.join(file), text.as_bytes()).map_err(Refused::failed)?;
+        store::write_file(&to.join(file), text.as_bytes())?;
     }
     Ok(())
 }

@@ -46,10 +46,10 @@ pub(crate) fn run(args: &QuorumArgs, console: &Console) -> Result<(String, u8), 
         .map(Point::new)
         .collect();
     let took = begun.elapsed().as_secs_f64();
-    let directory = store::new_run(&args.runs, "quorum").map_err(Refused::failed)?;
-    store::write_json(&directory.join("quorum.json"), &points).map_err(Refused::failed)?;
+    let directory = store::new_run(&args.runs, "quorum")?;
+    store::write_json(&directory.join("quorum.json"), &points)?;
     let picture = directory.join("quorum.svg");
-    store::write_file(&picture, svg(n, &points).as_bytes()).map_err(Refused::failed)?;
+    store::write_file(&picture, svg(n, &points).as_bytes())?;
     let mut text = tables(n, &points, console.charset);
     text += &fold(
         &format!(

@@ -110,7 +110,7 @@ fn has_left_data(run: &Path) -> bool {
 
 /// Moves a run, in place of what was there, and writes its page.
 pub(super) fn move_run(from: &Path, to: &Path) -> Result<(), Refused> {
-    store::renew(to).map_err(Refused::failed)?;
+    store::renew(to)?;
     std::fs::rename(from, to)
         .map_err(|error| Refused::failed(format!("move a run to {}: {error}", to.display())))?;
     let (mut verdict, [old, new]) = (verdict_in(to)?, [from, to].map(run::printed));
@@ -118,7 +118,7 @@ pub(super) fn move_run(from: &Path, to: &Path) -> Result<(), Refused> {
         .reproduce
         .iter_mut()
         .for_each(|command| *command = command.replace(&old, &new));
-    run::write_verdict(&verdict, to).map_err(Refused::failed)?;
+    run::write_verdict(&verdict, to)?;
     html::write_or_warn(to);
     Ok(())
 }

@@ -23,11 +23,11 @@ pub(crate) fn run(args: &ReportArgs) -> Result<String, Refused> {
     let mut written = Vec::new();
     for run in &args.run {
         match find_recorded(run, &args.runs)? {
-            Found::Run(run) => written.push(html::write(&run).map_err(Refused::failed)?),
+            Found::Run(run) => written.push(html::write(&run)?),
             Found::Campaign(directory, runs) => {
                 let mut rows = Vec::new();
                 for run in &runs {
-                    written.push(html::write(run).map_err(Refused::failed)?);
+                    written.push(html::write(run)?);
                     rows.push(verdict_in(run).unwrap_or_default().row());
                 }
                 written.push(merge::draw(&directory, &runs, &rows)?);

@@ -123,8 +123,7 @@ fn on_hosts(
     let consent = console.consent()?;
     image::equip_clients(&mut plans, &images, consent, console.stderr)?;
     let [trial] = &plans;
-    let directory =
-        store::new_run(&args.runs, &format!("{}-smallest", trial.name)).map_err(Refused::failed)?;
+    let directory = store::new_run(&args.runs, &format!("{}-smallest", trial.name))?;
     let is_named = |finding: &Signature| match args.claim {
         Some(asked) => asked == finding.claim,
         None => {
@@ -264,7 +263,7 @@ impl Shown {
     /// Writes the smaller trial; returns a text that compares the two.
     pub(super) fn write(&self, smaller: &Self, place: &Path) -> Result<String, Refused> {
         let (claim, least) = (self.claim, smaller.trial());
-        store::write_file(place, least.to_toml().as_bytes()).map_err(Refused::failed)?;
+        store::write_file(place, least.to_toml().as_bytes())?;
         let place = place.display();
         let again = match least.is_simulated() {
             true => format!("schism sim {place} --seeds {0}..{0}", least.seed),

@@ -120,14 +120,14 @@ pub(crate) fn run(args: &SimArgs, console: &Console) -> Result<(String, u8), Ref
         conclude(directory, None, false, console)?;
     }
     if let (Some(directory), Some(file)) = (&args.into, &file) {
-        store::make(directory).map_err(Refused::failed)?;
+        store::make(directory)?;
         let counted = Counted {
             command,
             digest,
             part,
             trials: counts.clone(),
         };
-        store::write_json(file, &counted).map_err(Refused::failed)?;
+        store::write_json(file, &counted)?;
     }
     let runs: usize = counts.iter().map(|trial| trial.runs).sum();
     let (text, code) = table(&counts, console);

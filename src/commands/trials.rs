@@ -192,8 +192,7 @@ impl TrialArgs {
                 return Ok(plan);
             }
             self.options.apply(&mut plan)?;
-            plan.validated(word)
-                .map_err(|error| Refused::usage(error.to_string()))
+            plan.validated(word).map_err(Refused::from)
         };
         if compose::is_file(word) && std::io::stderr().is_terminal() {
             console.warn(&format!(

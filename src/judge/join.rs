@@ -102,7 +102,7 @@ pub(super) fn load(files: &[Recording], hints: &Hints) -> Result<(Loaded, Inferr
     let (mut joined, mut all) = (Read::default(), Inferred::default());
     for file in files {
         let name = file.path().display();
-        let (read, inferred) = file.history(&hints).map_err(Refused::failed)?;
+        let (read, inferred) = file.history(&hints)?;
         joined.format = joined.format.or(read.format);
         let (history, warnings) = read
             .history()

@@ -795,8 +795,8 @@ pub(crate) fn read_calls(what: &Path) -> Result<Calls, Refused> {
 
 /// A history that follows the rules, and what was repaired.
 pub(crate) fn read_lawful(what: &Path, hints: &Hints) -> Result<(History, Vec<Warning>), Refused> {
-    let recording = Recording::named(what).map_err(Refused::failed)?;
-    let (read, _) = recording.history(hints).map_err(Refused::failed)?;
+    let recording = Recording::named(what)?;
+    let (read, _) = recording.history(hints)?;
     read.history()
         .map_err(|error| Refused::not_valid(format!("{}: {error}", what.display())))
 }

@@ -67,7 +67,7 @@ impl Check {
 
     fn read(&self, files: &[Recording], hints: &Hints) -> Result<Loaded, Refused> {
         let (loaded, inferred) = match files {
-            [file] => file.load_with(hints).map_err(Refused::failed)?,
+            [file] => file.load_with(hints)?,
             files => join::load(files, hints)?,
         };
         let mut calls = loaded.calls;

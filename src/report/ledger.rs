@@ -23,8 +23,6 @@ pub(crate) fn write(
 
 /// Writes the table of a run to its directory.
 pub(crate) fn write_to(calls: &Calls, directory: &Path) -> Result<(), StoreError> {
-    let mut table = Vec::new();
     let wanted = |fate| !matches!(fate, Fate::Present | Fate::Replaced);
-    write(calls, &mut table, wanted).expect("memory can be written to");
-    store::write_file(&directory.join(LEDGER), &table)
+    store::write_with(&directory.join(LEDGER), |out| write(calls, out, wanted))
 }

@@ -35,10 +35,7 @@ pub(in crate::commands) fn run(
         consent,
         console.stderr,
     )?;
-    let calls = Recording::File(run.join(HISTORY))
-        .load()
-        .map_err(Refused::failed)?
-        .calls;
+    let calls = Recording::File(run.join(HISTORY)).load()?.calls;
     let mut acknowledged = BTreeMap::<String, Vec<Value>>::new();
     for call in (0..)
         .take(calls.len())
@@ -78,8 +75,7 @@ pub(in crate::commands) fn run(
         ),
     );
     // The count outlasts the data.
-    crate::store::write_file(&run.join("finished.txt"), said.as_bytes())
-        .map_err(Refused::failed)?;
+    crate::store::write_file(&run.join("finished.txt"), said.as_bytes())?;
     console.print(said.trim_end());
     if !system.keeps_data() {
         let cleaned = runtime.block_on(described::clean(system, &nodes, run, false));

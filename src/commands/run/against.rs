@@ -197,8 +197,7 @@ pub(super) fn run(
                 let has_failed = is_other && Signature::of_run(verdict).is_some();
                 if has_failed {
                     let place =
-                        store::new_run(&common.output.runs, &format!("{}-against", verdict.name))
-                            .map_err(Refused::failed)?;
+                        store::new_run(&common.output.runs, &format!("{}-against", verdict.name))?;
                     repeater.keep(&attempt, &place)?;
                     kept = line("its run", &place.display().to_string());
                 }

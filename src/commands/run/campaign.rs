@@ -128,9 +128,7 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
     if destination.is_shared() {
         job.checklist.add(Checklist::read(&directory));
     }
-    job.checklist
-        .write_to(&directory)
-        .map_err(Refused::failed)?;
+    job.checklist.write_to(&directory)?;
     let campaign = Campaign {
         plans: &job.plans,
         directory: &directory,
@@ -140,9 +138,7 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
         reuses_cluster: job.reuses_cluster,
     };
     if job.plans.is_empty() {
-        campaign
-            .record(&summarise(&directory, Vec::new(), None))
-            .map_err(Refused::failed)?;
+        campaign.record(&summarise(&directory, Vec::new(), None))?;
         return Err(Refused {
             code: Status::NothingToCheck.exit_code(),
             sentence: "this part holds none of the runs".to_owned(),

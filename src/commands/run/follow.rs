@@ -243,8 +243,7 @@ impl Case {
             // The first fails while the bug is there, and the second expects the bug.
             let smallest = (name == BUG).then(|| (SMALLEST, shown.trial()));
             for (name, trial) in [(&**name, shown.plan.clone())].into_iter().chain(smallest) {
-                store::write_file(&self.place.join(name), trial.to_toml().as_bytes())
-                    .map_err(Refused::failed)?;
+                store::write_file(&self.place.join(name), trial.to_toml().as_bytes())?;
             }
         }
         if causes.smallest.is_some() {
@@ -262,7 +261,7 @@ impl Case {
                 verdict.reproduce.push(boot.clone());
             }
         }
-        run::write_verdict(&whole, &self.place).map_err(Refused::failed)?;
+        run::write_verdict(&whole, &self.place)?;
         html::write_or_warn(&self.place);
         Ok(())
     }
