@@ -194,10 +194,7 @@ pub(super) fn keep(trial: &Scenario, seed: u64, place: &Path) -> Result<(), Refu
             place.display()
         )));
     }
-    let plan = Scenario {
-        seed,
-        ..trial.clone()
-    };
+    let plan = trial.with_seed(seed);
     store::make(place)?;
     store::write_file(&place.join(PLAN), plan.to_toml().as_bytes())?;
     let journal = Journal::create(&place.join(HISTORY))?;
@@ -272,10 +269,7 @@ pub(crate) fn summary(
 /// own latency, and there is one seed. So a violation that needs slow links, or that wrong clocks
 /// cause with most seeds, need not happen.
 fn for_hosts(plan: &Scenario, seed: u64) -> Option<Scenario> {
-    let mut plan = Scenario {
-        seed,
-        ..plan.clone()
-    };
+    let mut plan = plan.with_seed(seed);
     let is_of_network = |fault: &Fault| fault.effect.kind().is_of_network();
     let by_chance = |fault: &Fault| is_of_network(fault) || fault.effect.kind() == Kind::Clock;
     if plan.faults.iter().any(by_chance) {

@@ -1,5 +1,6 @@
 //! `schism shrink`: the smallest trial that still violates a claim.
 
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -64,19 +65,8 @@ pub(crate) struct ShrinkArgs {
 
 /// Writes the smallest trial of a run into its directory.
 pub(crate) fn of_run(run_directory: &Path) -> Result<String, Refused> {
-    let args = ShrinkArgs {
-        what: run_directory.to_owned(),
-        claim: None,
-        seeds: SeedRange(1..=100),
-        tries: 400,
-        time: Duration::ZERO,
-        yes: false,
-        jobs: Default::default(),
-        out: None,
-        runs: PathBuf::new(),
-    };
     let trial = Scenario::load(&run_directory.join(PLAN))?;
-    simulated(&args, &trial, &run_directory.join(SMALLEST))
+    simulated(&trial, None, 1..=100, 400, &run_directory.join(SMALLEST))
 }
 
 /// A run that refuted a claim.
@@ -99,7 +89,8 @@ pub(crate) fn run(args: &ShrinkArgs, console: &Console) -> Result<u8, Refused> {
     if !trial.is_simulated() {
         return on_hosts(args, (trial, run.as_deref()), &place, console);
     }
-    console.print(&plain(&simulated(args, &trial, &place)?, console.charset));
+    let text = simulated(&trial, args.claim, args.seeds.0.clone(), args.tries, &place)?;
+    console.print(&plain(&text, console.charset));
     Ok(0)
 }
 
@@ -190,18 +181,23 @@ fn on_hosts(
     })
 }
 
-fn simulated(args: &ShrinkArgs, trial: &Scenario, place: &Path) -> Result<String, Refused> {
-    let seeds = args.seeds.0.clone();
+/// Writes the smallest trial that still refutes the claim to `place`, after at most so many tries; returns a text
+/// that says how small it is.
+fn simulated(
+    trial: &Scenario,
+    claim: Option<Claim>,
+    seeds: RangeInclusive<u64>,
+    tries: usize,
+    place: &Path,
+) -> Result<String, Refused> {
     // The seed of the run first: it showed something once.
     let seeds = std::iter::once(trial.seed).chain(seeds.filter(|seed| *seed != trial.seed));
     let seeds: Vec<u64> = seeds.collect();
     let first = seeds
         .chunks(16)
-        .find_map(|seeds| shows(trial, seeds, args.claim));
+        .find_map(|seeds| shows(trial, seeds, claim));
     let first = first.ok_or_else(|| {
-        let what = args
-            .claim
-            .map_or("nothing".to_owned(), |claim| format!("{claim} is not"));
+        let what = claim.map_or("nothing".to_owned(), |claim| format!("{claim} is not"));
         let (name, count) = (&trial.name, seeds.len());
         Refused {
             code: 1,
@@ -210,7 +206,14 @@ fn simulated(args: &ShrinkArgs, trial: &Scenario, place: &Path) -> Result<String
             ),
         }
     })?;
-    first.write_smallest(args.tries, place)
+    let (mut tries, mut least) = (0..tries, first.clone());
+    smallest(&first.plan, |plan| {
+        tries.next()?;
+        let seeds = Vec::from_iter(plan.seed..plan.seed + SEEDS);
+        least = shows(plan, &seeds, Some(first.claim))?;
+        Some(least.plan.seed)
+    });
+    first.write(&least, place)
 }
 
 impl Shown {
@@ -230,6 +233,30 @@ impl Shown {
         }
     }
 
+    pub(super) fn size(&self) -> String {
+        let (plan, operations) = (&self.plan, self.operations);
+        match plan.random_rounds().map(|all| &all.round[..]) {
+            Some([round]) if !round.notable().is_empty() => {
+                return format!(
+                    "1 round ({})",
+                    crate::nemesis::rounds::phrase(&round.notable())
+                );
+            }
+            Some(all) => return many(all.len(), "round"),
+            None => {}
+        }
+        format!(
+            "seed {}: {}, {}, {}, {}, {} in {:.2} s",
+            plan.seed,
+            many(plan.faults.len(), "fault"),
+            many(plan.node_count(), "node"),
+            many(plan.load.clients, "client"),
+            many(plan.load.keys, "key"),
+            many(operations, "operation"),
+            self.time.as_secs_f64(),
+        )
+    }
+
     /// Its trial, which expects the violation.
     pub(super) fn trial(&self) -> Scenario {
         let mut trial = self.plan.clone();
@@ -242,22 +269,6 @@ impl Shown {
         trial.label = None;
         trial.expect = [(self.claim, Expected::Violated)].into();
         trial
-    }
-
-    /// Writes the smallest trial that still refutes the claim to `place`, after at most so many tries; returns a text
-    /// that says how small it is.
-    pub(crate) fn write_smallest(&self, tries: usize, place: &Path) -> Result<String, Refused> {
-        let (mut tries, mut least) = (0..tries, self.clone());
-        smallest(&self.plan, |plan| {
-            tries.next()?;
-            least = shows(
-                plan,
-                &Vec::from_iter(plan.seed..plan.seed + SEEDS),
-                Some(self.claim),
-            )?;
-            Some(least.plan.seed)
-        });
-        self.write(&least, place)
     }
 
     /// Writes the smaller trial; returns a text that compares the two.
@@ -320,11 +331,7 @@ fn trial(args: &ShrinkArgs, consent: Consent) -> Result<(Scenario, Option<PathBu
 
 /// The first of these seeds with which the claim, or any, is refuted.
 fn shows(plan: &Scenario, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> {
-    let with_seed = |&seed| Scenario {
-        seed,
-        ..plan.clone()
-    };
-    let plans: Vec<Scenario> = seeds.iter().map(with_seed).collect();
+    let plans = Vec::from_iter(seeds.iter().map(|seed| plan.with_seed(*seed)));
     let verdicts = simulate_all(&plans);
     plans
         .into_iter()
@@ -339,30 +346,4 @@ fn shows(plan: &Scenario, seeds: &[u64], claim: Option<Claim>) -> Option<Shown> 
                 verdict,
             ))
         })
-}
-
-impl Shown {
-    pub(super) fn size(&self) -> String {
-        let (plan, operations) = (&self.plan, self.operations);
-        match plan.random_rounds().map(|all| &all.round[..]) {
-            Some([round]) if !round.notable().is_empty() => {
-                return format!(
-                    "1 round ({})",
-                    crate::nemesis::rounds::phrase(&round.notable())
-                );
-            }
-            Some(all) => return many(all.len(), "round"),
-            None => {}
-        }
-        format!(
-            "seed {}: {}, {}, {}, {}, {} in {:.2} s",
-            plan.seed,
-            many(plan.faults.len(), "fault"),
-            many(plan.node_count(), "node"),
-            many(plan.load.clients, "client"),
-            many(plan.load.keys, "key"),
-            many(operations, "operation"),
-            self.time.as_secs_f64(),
-        )
-    }
 }

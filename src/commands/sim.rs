@@ -144,12 +144,7 @@ fn count(
 ) -> Result<Option<Counts>, Refused> {
     let mut counts: Option<Counts> = None;
     let mut kept: Option<(bool, u64)> = None;
-    let mut all = seeds
-        .map(|seed| Scenario {
-            seed,
-            ..plan.clone()
-        })
-        .peekable();
+    let mut all = seeds.map(|seed| plan.with_seed(seed)).peekable();
     while all.peek().is_some() {
         let plans: Vec<Scenario> = all.by_ref().take(BATCH).collect();
         let verdicts = checkers::on_cores(plans.iter().collect(), |plan| {

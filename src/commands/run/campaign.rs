@@ -104,10 +104,8 @@ pub(super) fn run_job(mut job: Job<'_>, common: &Common, console: &Console) -> R
                 .iter()
                 .min_by_key(|plan| crate::run::order::position(plan))
                 .expect("a job has a plan");
-            let firsts = Vec::from_iter((0..part.of as u64).map(|other| Scenario {
-                seed: first.seed.wrapping_add(other),
-                ..first.clone()
-            }));
+            let seeds = (0..part.of as u64).map(|other| first.seed.wrapping_add(other));
+            let firsts = Vec::from_iter(seeds.map(|seed| first.with_seed(seed)));
             job.plans
                 .iter_mut()
                 .for_each(|plan| plan.seed = plan.seed.wrapping_add(part.number as u64 - 1));
