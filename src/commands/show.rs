@@ -18,7 +18,6 @@ use crate::report::recorded::Recorded;
 use crate::report::set::Set;
 use crate::report::table::{Charset, plain};
 use crate::report::terminal::{self, Summary};
-use crate::report::timeline;
 use crate::suggest;
 
 /// Flags of `schism show`.
@@ -78,7 +77,6 @@ fn summary(recorded: &Recorded, width: usize, charset: Charset) -> String {
     Summary {
         missing: &recorded.missing,
         run: Some(recorded),
-        bars: &|finding| timeline::recorded_bars(recorded, finding),
         ..Summary::of_run(&recorded.verdict, page.exists().then_some(&page))
     }
     .render(width, charset)

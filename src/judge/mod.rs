@@ -705,7 +705,7 @@ pub(crate) fn summary(result: &CheckResult, width: usize, charset: Charset) -> S
     });
     let summary = Summary {
         run: run.as_ref(),
-        bars: &|finding| result.bars.get(&finding.id).cloned().unwrap_or_default(),
+        bars: Some(&result.bars),
         ..Summary::of_run(&result.verdict, page.exists().then_some(&page))
     };
     match result.format {

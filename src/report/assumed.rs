@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::escape::one_line;
+use super::lines::{fold, line};
 use super::verdict::RunVerdict;
 use crate::trial::Scenario;
 use crate::trial::claim::{Claim, Expected};
@@ -36,10 +38,18 @@ pub(crate) fn notice(runs: &[RunVerdict]) -> Option<(String, String)> {
     let all = Vec::from_iter(BTreeSet::from_iter(
         assumed.flat_map(|assumed| assumed.claims),
     ));
-    let line = format!("promises.claims = {all:?}");
+    let key = format!("promises.claims = {all:?}");
     let sentence = format!(
         "The system file states no claims, so these were assumed: {}. To state them:",
         all.join(", ")
     );
-    (!all.is_empty()).then_some((sentence, line))
+    (!all.is_empty()).then_some((sentence, key))
+}
+
+/// The same for a terminal; empty if they assumed nothing.
+pub(super) fn text(runs: &[RunVerdict], width: usize) -> String {
+    notice(runs).map_or_else(String::new, |(sentence, key)| {
+        let sentence = fold(&line("claims", &sentence), width);
+        format!("{sentence}  {}\n", one_line(&key))
+    })
 }

@@ -12,7 +12,6 @@ use crate::report::set::Set;
 use crate::report::set::brief::Style;
 use crate::report::table::plain;
 use crate::report::terminal::{self, Summary};
-use crate::report::timeline;
 use crate::report::verdict::RunVerdict;
 use crate::run::campaign::Campaign;
 use crate::store;
@@ -96,11 +95,6 @@ fn single(verdict: &RunVerdict, directory: &Path, console: &Console) -> String {
         ..Recorded::read(directory)
     });
     let summary = Summary {
-        bars: &|finding| {
-            run.iter()
-                .flat_map(|run| timeline::recorded_bars(run, finding))
-                .collect()
-        },
         run: run.as_ref(),
         ..Summary::of_run(verdict, page.exists().then_some(&page))
     };

@@ -3,10 +3,10 @@
 use super::{Found, MOST_LISTED, Set, WIDEST};
 use crate::report::escape::one_line;
 use crate::report::rounds::Played;
-use crate::report::situations;
 use crate::report::table::Charset;
 use crate::report::terminal::{self, fold, line};
 use crate::report::verdict::word::Word;
+use crate::report::{assumed, situations};
 
 impl Found {
     /// Returns its story, its advice, and the command that repeats it.
@@ -63,14 +63,7 @@ impl Set<'_> {
         text.extend(self.found.is_empty().then_some("\n"));
         text.extend(self.remedies().iter().map(|(what, step)| line(what, step)));
         text.extend(self.found.is_empty().then(|| self.checklist.text()));
-        let mut text = fold(&text, width);
-        if let Some((sentence, key)) = self.assumption() {
-            text += &format!(
-                "{}  {}\n",
-                fold(&line("claims", &sentence), width),
-                one_line(&key)
-            );
-        }
+        let text = fold(&text, width) + &assumed::text(self.runs, width);
         (told + &text).trim_end().to_owned() + "\n"
     }
 
