@@ -330,7 +330,6 @@ fn append(file: &PathBuf, text: &str) -> Result<(), Refused> {
 }
 
 fn context(args: &CiArgs) -> Result<Context, Refused> {
-    let known = args.known.as_ref().map(|file| KnownFile::load(file));
     let previous = match &args.previous {
         None => None,
         Some(previous) => {
@@ -340,10 +339,7 @@ fn context(args: &CiArgs) -> Result<Context, Refused> {
         }
     };
     Ok(Context {
-        known: known
-            .transpose()
-            .map_err(Refused::usage)?
-            .unwrap_or_default(),
+        known: KnownFile::load(args.known.as_deref()).map_err(Refused::usage)?,
         today: store::utc_stamp(SystemTime::now())[..10].to_owned(),
         previous,
     })

@@ -24,6 +24,7 @@ use super::{Console, Format, Refused, campaign_commands, matrix};
 use crate::hosts::doctor;
 use crate::hosts::remote::quote;
 use crate::report::campaign::Part;
+use crate::report::known::KnownFile;
 use crate::report::terminal;
 use crate::run::budget::{DEFAULT_TIME, LEAST_FOLLOW_UP, Tried};
 use crate::run::progress::Mode;
@@ -249,14 +250,7 @@ fn run_trials(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
         .unzip();
     let seed = args.seed.or(last_seed.map(|last| last.wrapping_add(1)));
 
-    let known = args
-        .known
-        .as_deref()
-        .map(crate::report::known::KnownFile::load);
-    let known = known
-        .transpose()
-        .map_err(Refused::usage)?
-        .unwrap_or_default();
+    let known = KnownFile::load(args.known.as_deref()).map_err(Refused::usage)?;
     let (mut plans, mut own_hosts) = (Vec::new(), String::new());
     let mut sources = Vec::new();
     let (images, mut doubts) = (&args.images, Vec::new());

@@ -33,20 +33,12 @@ pub(crate) struct KnownIssue {
     pub reason: String,
 }
 
-/// What a file says about a finding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IssueStatus<'k> {
-    /// Nothing.
-    Unknown,
-    /// It is known.
-    Known(&'k KnownIssue),
-    /// The entry has expired.
-    Expired(&'k KnownIssue),
-}
-
 impl KnownFile {
-    /// Reads a file.
-    pub(crate) fn load(path: &Path) -> Result<Self, String> {
+    /// Reads a file. Without one no finding is known.
+    pub(crate) fn load(path: Option<&Path>) -> Result<Self, String> {
+        let Some(path) = path else {
+            return Ok(Self::default());
+        };
         let text = crate::store::read_text(path)
             .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
         Self::parse(&text).map_err(|error| format!("{}: {error}", path.display()))
@@ -127,18 +119,14 @@ impl KnownFile {
         warnings
     }
 
-    /// The status of a fingerprint on a day, given as 2026-12-31.
-    pub(crate) fn status(&self, fingerprint: &str, today: &str) -> IssueStatus<'_> {
+    /// The entry for a fingerprint that expires last.
+    pub(crate) fn entry(&self, fingerprint: &str) -> Option<&KnownIssue> {
         let entries = self
             .known
             .iter()
             .filter(|known| known.fingerprint == fingerprint);
         // Days in this form are in the order of their letters.
-        match entries.max_by(|a, b| a.expires.cmp(&b.expires)) {
-            None => IssueStatus::Unknown,
-            Some(known) if known.expires.as_str() < today => IssueStatus::Expired(known),
-            Some(known) => IssueStatus::Known(known),
-        }
+        entries.max_by(|a, b| a.expires.cmp(&b.expires))
     }
 }
 
@@ -173,10 +161,15 @@ mod tests {
     fn a_known_finding_expires() {
         let text = "[[known]]\nfingerprint = \"ab\"\nowner = \"x\"\nexpires = \"2026-03-31\"\n";
         let file = KnownFile::parse(text).expect("it is right");
-        let known = &file.known[0];
-        assert_eq!(file.status("ab", "2026-03-31"), IssueStatus::Known(known));
-        assert_eq!(file.status("ab", "2026-04-01"), IssueStatus::Expired(known));
-        assert_eq!(file.status("cd", "2026-03-31"), IssueStatus::Unknown);
+        let mut context = crate::report::markdown::Context {
+            known: file,
+            today: "2026-03-31".into(),
+            previous: None,
+        };
+        assert_eq!(context.state("ab"), " [known until 2026-03-31, x]");
+        assert_eq!(context.state("cd"), "");
+        context.today = "2026-04-01".into();
+        assert_eq!(context.state("ab"), " [known, EXPIRED on 2026-03-31, x]");
     }
 
     #[test]

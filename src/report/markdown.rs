@@ -2,7 +2,7 @@
 
 use super::describe::{CLAIMS, claim_rows, headline};
 use super::distinct;
-use super::known::{IssueStatus, KnownFile};
+use super::known::KnownFile;
 use super::verdict::{Finding, RunVerdict};
 use crate::trial::checklist::Checklist;
 
@@ -29,16 +29,13 @@ impl Context {
             let is_ongoing = previous.iter().any(|other| other == fingerprint);
             if is_ongoing { "ongoing" } else { "new" }.to_owned()
         });
-        let known = match self.known.status(fingerprint, &self.today) {
-            IssueStatus::Unknown => None,
-            IssueStatus::Known(known) => {
-                Some(format!("known until {}, {}", known.expires, known.owner))
+        let known = self.known.entry(fingerprint).map(|known| {
+            let (day, owner) = (&known.expires, &known.owner);
+            match *day < self.today {
+                true => format!("known, EXPIRED on {day}, {owner}"),
+                false => format!("known until {day}, {owner}"),
             }
-            IssueStatus::Expired(known) => Some(format!(
-                "known, EXPIRED on {}, {}",
-                known.expires, known.owner
-            )),
-        };
+        });
         let parts: Vec<String> = age.into_iter().chain(known).collect();
         if parts.is_empty() {
             return String::new();
