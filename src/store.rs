@@ -361,14 +361,17 @@ fn logs_in(directory: &Path) -> io::Result<Option<Vec<u8>>> {
     Ok((!logs.is_empty()).then_some(all))
 }
 
+/// What a directory holds, sorted by name; nothing if it cannot be read.
+pub(crate) fn entries(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut paths = Vec::from_iter(entries.map(|entry| entry.path()));
+    paths.sort();
+    paths
+}
+
 /// Whether the directory holds logs of Cobra.
 pub(crate) fn is_of_cobra(directory: &Path) -> bool {
-    let mut files = fs::read_dir(directory)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path());
-    files.any(|file| {
+    entries(directory).into_iter().any(|file| {
         file.extension().is_some_and(|kind| kind == "log")
             && matches!(
                 Recording::File(file).read(|_, _| Ok(())),

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::image::{self, ImagesArgs};
+use super::repeat::has_left_data;
 use super::{Console, Refused};
 use crate::consent::Consent;
 use crate::hosts::connect;
 use crate::store::PLAN;
-use crate::systems::clients::left::{ELSEWHERE, LEFT, UNFINISHED};
+use crate::systems::clients::left::ELSEWHERE;
 use crate::systems::described;
 use crate::trial::Scenario;
 
@@ -38,11 +39,7 @@ pub(crate) fn run(args: &CleanArgs, console: &Console) -> Result<String, Refused
         .filter(|run| !run.is_symlink())
         .chain([args.run.clone()])
         .collect();
-    runs.retain(|run| {
-        [LEFT, UNFINISHED]
-            .iter()
-            .any(|file| run.join(file).exists())
-    });
+    runs.retain(|run| has_left_data(run));
     if runs.is_empty() {
         return Ok(format!("{} has left no keys anywhere", args.run.display()));
     }

@@ -58,7 +58,7 @@ use crate::report::terminal;
 use crate::report::verdict::RunVerdict;
 use crate::report::verdict::word::Word;
 use crate::run::live::HeldLog;
-use crate::store::{HISTORY, PLAN, VERDICT};
+use crate::store::{self, HISTORY, PLAN, VERDICT};
 
 impl From<crate::trial::PlanError> for Refused {
     fn from(error: crate::trial::PlanError) -> Self {
@@ -194,15 +194,9 @@ pub(crate) fn find_recorded(named: &Path, runs: &Path) -> Result<Found, Refused>
     {
         return Ok(Found::Run(directory));
     }
-    let files = std::fs::read_dir(&directory)
-        .into_iter()
-        .flatten()
-        .flatten();
-    let mut files: Vec<String> = files
-        .map(|file| file.file_name().to_string_lossy().into_owned())
-        .collect();
-    files.sort();
-    files.truncate(5);
+    let files = store::entries(&directory);
+    let names = files.iter().take(5).filter_map(|file| file.file_name());
+    let files = Vec::from_iter(names.map(|name| name.to_string_lossy()));
     let holds = match files.as_slice() {
         [] => "is empty".to_owned(),
         files => format!("holds no run, only {}", files.join(", ")),
@@ -324,16 +318,13 @@ pub(crate) fn runs_in(directory: &Path) -> Vec<PathBuf> {
     if directory.join(PLAN).exists() {
         return vec![directory.to_owned()];
     }
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut runs: Vec<PathBuf> = entries
-        .map(|entry| entry.path())
-        .filter(|path| path.join(PLAN).exists())
-        .collect();
+    let mut runs = store::entries(directory);
+    runs.retain(|path| path.join(PLAN).exists());
     // Searches up to 0.4.0 stored a run without faults, which comes after their findings.
     let is_calibration = |run: &PathBuf| {
         run.file_name()
             .is_some_and(|name| name.to_string_lossy().starts_with("calibration"))
     };
-    runs.sort_by_cached_key(|run| (is_calibration(run), run.clone()));
+    runs.sort_by_key(is_calibration);
     runs
 }

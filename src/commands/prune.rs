@@ -8,7 +8,7 @@ use clap::Args;
 use walkdir::WalkDir;
 
 use super::Refused;
-use crate::report::campaign::{self, AnyVerdict};
+use crate::report::campaign::read_runs;
 use crate::report::catalogue::{self, Entry};
 use crate::report::verdict::{RunVerdict, Status};
 use crate::store::VERDICT;
@@ -87,11 +87,9 @@ fn is_anywhere(directory: &Path, test: &dyn Fn(&Path) -> bool) -> bool {
 fn may_be_violated(directory: &Path) -> bool {
     let is_violated = |run: &RunVerdict| run.status == Status::Violated || run.refutes();
     directory.join(VERDICT).exists()
-        && match campaign::read(directory) {
-            Ok(AnyVerdict::Run(run)) => is_violated(&run),
-            Ok(AnyVerdict::Campaign(all)) => all.runs.iter().any(is_violated),
-            Err(_) => true,
-        }
+        && read_runs(directory)
+            .ok()
+            .is_none_or(|runs| runs.iter().any(is_violated))
 }
 
 /// Only what this program named is removed: `2026-11-22T23-15-16Z-…`.

@@ -102,7 +102,7 @@ pub(super) fn with_hosts(
     store::remove(&scratch).map_err(Refused::failed).and(code)
 }
 
-fn has_left_data(run: &Path) -> bool {
+pub(super) fn has_left_data(run: &Path) -> bool {
     [LEFT, UNFINISHED]
         .iter()
         .any(|file| run.join(file).exists())

@@ -23,7 +23,7 @@ use super::trials::TrialArgs;
 use super::{Console, Format, Refused, campaign_commands, matrix};
 use crate::hosts::doctor;
 use crate::hosts::remote::quote;
-use crate::report::campaign::Part;
+use crate::report::campaign::{Part, read_runs};
 use crate::report::known::KnownFile;
 use crate::report::terminal;
 use crate::run::budget::{DEFAULT_TIME, LEAST_FOLLOW_UP, Tried};
@@ -213,7 +213,6 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
 
 /// The last seed of a campaign, and what it has tried. The first nightly job has none before it.
 fn continued(directory: &Path, console: &Console) -> Result<(u64, Tried), Refused> {
-    use crate::report::campaign::{AnyVerdict, read};
     if !directory.exists() {
         console.warn(&format!(
             "{} is not there, so this is the first campaign",
@@ -221,14 +220,11 @@ fn continued(directory: &Path, console: &Console) -> Result<(u64, Tried), Refuse
         ));
         return Ok((0, Tried::default()));
     }
-    let runs = match read(directory).map_err(|why| {
+    let runs = read_runs(directory).map_err(|why| {
         Refused::usage(format!(
             "--after needs the directory of a campaign: failed to {why}"
         ))
-    })? {
-        AnyVerdict::Run(run) => vec![*run],
-        AnyVerdict::Campaign(all) => all.runs,
-    };
+    })?;
     let hit = crate::report::crashes::coverage(&runs)
         .into_iter()
         .flat_map(|all| all.hit);

@@ -174,13 +174,9 @@ fn count(
 
 /// The files with counts in a directory.
 fn files_in(directory: &Path) -> Vec<PathBuf> {
-    let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let is_counted = |name: &str| name.starts_with("sim-") && name.ends_with(".json");
-    let mut files: Vec<PathBuf> = files
-        .filter(|file| is_counted(&file.file_name().to_string_lossy()))
-        .map(|file| file.path())
-        .collect();
-    files.sort();
+    let mut files = store::entries(directory);
+    files.retain(|file| is_counted(&file.file_name().unwrap_or_default().to_string_lossy()));
     files
 }
 

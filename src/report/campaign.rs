@@ -395,6 +395,14 @@ pub(crate) fn read_run(directory: &Path) -> Option<RunVerdict> {
     }
 }
 
+/// Returns the verdict of the run in a directory, or those of the runs of its campaign.
+pub(crate) fn read_runs(directory: &Path) -> Result<Vec<RunVerdict>, String> {
+    Ok(match read(directory)? {
+        AnyVerdict::Run(run) => vec![*run],
+        AnyVerdict::Campaign(campaign) => campaign.runs,
+    })
+}
+
 /// Refuses a run or campaign whose verdict has a newer format.
 pub(crate) fn refuse_newer(directory: &Path) -> Result<(), String> {
     #[derive(Deserialize)]

@@ -9,6 +9,7 @@ use checkers::history::Nanos;
 use serde::{Deserialize, Serialize};
 
 use super::luck::Luck;
+use super::recorded::phase;
 use super::remedy::{self, labelled};
 use super::table::thousands;
 use super::verdict::RunVerdict;
@@ -110,16 +111,8 @@ impl Figures {
 
 /// None unless the load ran to its end.
 pub(super) fn figures(calls: &Calls) -> Option<Figures> {
-    let phase = |name| {
-        Some(
-            calls
-                .nemesis()
-                .iter()
-                .find(|op| op.f == "phase" && op.value.as_str() == Some(name))?
-                .time,
-        )
-    };
-    let (load, observed) = ((phase("load")?, phase("heal")?), Observed::of(calls)?);
+    let load = (phase(calls, "load")?, phase(calls, "heal")?);
+    let observed = Observed::of(calls)?;
     let (durability, layout) = (
         observed.seen.durability?,
         observed.layout.unwrap_or_default(),

@@ -38,6 +38,12 @@ pub(super) fn nodes<'r>(verdict: &'r RunVerdict, calls: &'r Calls) -> Vec<&'r st
     names
 }
 
+/// When a phase of the run began.
+pub(super) fn phase(calls: &Calls, name: &str) -> Option<u64> {
+    let mut phases = calls.nemesis().iter().filter(|op| op.f == *"phase");
+    Some(phases.find(|op| op.value.as_str() == Some(name))?.time)
+}
+
 impl Recorded {
     /// Reads a run's directory. Nothing that is wrong with it is an error.
     #[must_use]
@@ -71,14 +77,6 @@ impl Recorded {
             let base = directory.file_name().unwrap_or_default().to_string_lossy();
             verdict.name = named.map_or(base.into_owned(), str::to_owned);
         }
-        if !calls.is_empty() && verdict.section::<super::bugs::Bugs>().is_none() {
-            let responses = store::read_file(&directory.join(crate::systems::notebook::RESPONSES))
-                .unwrap_or_default();
-            verdict.note_bugs(
-                &calls,
-                &serde_json::from_slice(&responses).unwrap_or_default(),
-            );
-        }
         // A URL gives no logs.
         let has_hosts =
             !verdict.environment.hosts.is_empty() || verdict.environment.began.is_none();
@@ -86,14 +84,19 @@ impl Recorded {
             missing.push("no logs of the nodes were kept".to_owned());
         }
 
-        Self {
+        let mut run = Self {
             directory: directory.to_owned(),
             plan_text,
             plan,
             verdict,
             calls,
             missing,
+        };
+        if !run.calls.is_empty() && run.verdict.section::<super::bugs::Bugs>().is_none() {
+            let responses = super::account::responses::read(&run);
+            run.verdict.note_bugs(&run.calls, &responses);
         }
+        run
     }
 
     /// A history that another program recorded, and the verdict on it.

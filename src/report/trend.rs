@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::campaign::{self, AnyVerdict};
+use super::campaign::read_runs;
 use super::metric::Metric;
 use super::table::thousands;
 use super::verdict::{RunVerdict, Status};
@@ -35,11 +35,7 @@ pub(crate) type Trends = BTreeMap<String, Vec<RunVerdict>>;
 pub(crate) fn trends<'p>(directories: impl Iterator<Item = &'p Path>) -> Trends {
     let mut trends = Trends::new();
     for directory in directories {
-        let runs = match campaign::read(directory) {
-            Ok(AnyVerdict::Run(run)) => vec![*run],
-            Ok(AnyVerdict::Campaign(campaign)) => campaign.runs,
-            Err(_) => Vec::new(),
-        };
+        let runs = read_runs(directory).unwrap_or_default();
         for mut run in runs.into_iter().filter(|run| !run.name.is_empty()) {
             run.findings = Vec::new();
             trends.entry(run.name.clone()).or_default().push(run);

@@ -39,6 +39,6 @@ pub(crate) fn write_to(directory: &Path, all: &Responses) -> Result<(), StoreErr
     }
 }
 
-pub(super) fn read(run: &Recorded) -> Responses {
+pub(crate) fn read(run: &Recorded) -> Responses {
     run.json(RESPONSES)
 }

@@ -6,7 +6,7 @@ use checkers::{loss, stale};
 
 use super::markup::{Cell, Markup, number, table, text};
 use super::{chart, data, pages};
-use crate::report::recorded::Recorded;
+use crate::report::recorded::{Recorded, phase};
 use crate::report::sides::Sides;
 use crate::report::terminal::{MODES, comparison_title};
 use crate::report::verdict::RunVerdict;
@@ -50,13 +50,9 @@ pub(crate) fn page(directory: &Path, places: &[String], runs: &[RunVerdict]) -> 
 /// Plots the load of one run.
 fn over_time(run: &Recorded, name: &str) -> Markup {
     let (calls, faults) = (&run.calls, &run.verdict.faults);
-    let phase = |name| {
-        let mut phases = calls.nemesis().iter().filter(|op| op.f == *"phase");
-        Some(phases.find(|op| op.value.as_str() == Some(name))?.time)
-    };
     let span = (
-        phase("load").unwrap_or(0),
-        phase("heal").unwrap_or(run.length()),
+        phase(calls, "load").unwrap_or(0),
+        phase(calls, "heal").unwrap_or(run.length()),
     );
     let (lags, ledger) = (stale::lags(calls), loss::ledger(calls));
     let is_stale = |call: &u32| {
