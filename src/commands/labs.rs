@@ -10,7 +10,6 @@ use crate::consent::Consent;
 use crate::hosts::image::Layer;
 use crate::hosts::inventory::Host;
 use crate::hosts::{connect, doctor};
-use crate::report::terminal::fold;
 use crate::report::words::many;
 use crate::run::Context;
 use crate::run::budget::Budget;
@@ -144,8 +143,7 @@ pub(super) fn meet(
     let consent = console.consent()?;
     image::equip_clients(&mut plans, images, consent, console.stderr)?;
     let layers = layers(&plans, images, console)?;
-    let warn =
-        |text: &str| console.warn(fold(&text.replace('\n', "\n  "), console.width).trim_end());
+    let warn = |text: &str| console.warn(&console.folded(&text.replace('\n', "\n  ")));
     let begun = std::time::Instant::now();
     let Some(contact) = runner::meet(
         &plans[0],

@@ -100,6 +100,11 @@ impl Console {
         render_within(head, rows, self.width, self.charset)
     }
 
+    /// A text that is not wider than the terminal, without a line end after its last line.
+    pub(crate) fn folded(&self, text: &str) -> String {
+        terminal::fold(text, self.width).trim_end().to_owned()
+    }
+
     /// Prints a warning or an error.
     pub(crate) fn warn(&self, text: &str) {
         (self.stderr)(text);

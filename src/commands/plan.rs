@@ -9,7 +9,6 @@ use super::trials::TrialArgs;
 use super::{Console, Refused};
 use crate::nemesis::fault::Fault;
 use crate::nemesis::timetable::Step;
-use crate::report::terminal::fold;
 use crate::trial::Scenario;
 
 /// Flags of `schism plan`.
@@ -51,11 +50,7 @@ pub(crate) fn run(args: &PlanArgs, console: &Console) -> Result<String, Refused>
         }));
     }
     let needed = checklist.unchecked().filter(|_| !args.toml);
-    tables.extend(needed.map(|names| {
-        fold(&format!("A pass needs: {names}."), console.width)
-            .trim_end()
-            .to_owned()
-    }));
+    tables.extend(needed.map(|names| console.folded(&format!("A pass needs: {names}."))));
     tables.extend(risks);
     Ok(tables.join("\n\n"))
 }

@@ -6,7 +6,7 @@ use std::time::Instant;
 use super::image::ImagesArgs;
 use super::labs::{self, JobsArgs};
 use super::{Console, Refused, verdict_in};
-use crate::report::{html, terminal};
+use crate::report::html;
 use crate::run;
 use crate::run::episodes::Tenancy;
 use crate::run::progress::Mode;
@@ -134,9 +134,7 @@ impl Repeater<'_> {
             Mode::Json => self
                 .console
                 .warn(&serde_json::json!({"event": "progress", "text": text.trim()}).to_string()),
-            _ => self
-                .console
-                .warn(terminal::fold(text, self.console.width).trim_end()),
+            _ => self.console.warn(&self.console.folded(text)),
         }
     }
 

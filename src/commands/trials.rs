@@ -11,7 +11,6 @@ use super::options::OptionsArgs;
 use super::{Console, Refused};
 use crate::hosts::docker::compose;
 use crate::hosts::remote::quote;
-use crate::report::terminal::fold;
 use crate::suites::promises::Promises;
 use crate::suites::standard::{self, Standard, modes};
 use crate::trial::checklist::{Checklist, Entry, State, Topic};
@@ -134,13 +133,7 @@ impl TrialArgs {
         })
         .lines()
         {
-            console.warn(
-                fold(
-                    &format!("no pass is possible without {text}"),
-                    console.width,
-                )
-                .trim_end(),
-            );
+            console.warn(&console.folded(&format!("no pass is possible without {text}")));
         }
         match all.is_empty() {
             true => Err(Refused::usage("--skip leaves no trial; name fewer")),
@@ -268,7 +261,7 @@ impl TrialArgs {
             )];
         }
         for why in &set.left_out {
-            console.warn(fold(why, console.width).trim_end());
+            console.warn(&console.folded(why));
         }
         checklist.add(set.checklist);
         if let claims @ [_, ..] = &self.claims[..] {

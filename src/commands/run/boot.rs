@@ -13,7 +13,6 @@ use crate::hosts::lab::Entered;
 use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::{DbError, Node, connect, disks};
 use crate::report::recorded::Recorded;
-use crate::report::terminal::fold;
 use crate::report::words::many;
 use crate::run::runner::station::Shape;
 use crate::store::PLAN;
@@ -100,7 +99,7 @@ pub(super) fn run(directory: &Path, args: &RunArgs, console: &Console) -> Result
         Entered::Outside(code) => return Ok(code),
         Entered::Inside(lab) => lab,
     };
-    let say = |text: &str| console.print(fold(text, console.width).trim_end());
+    let say = |text: &str| console.print(&console.folded(text));
     tokio::runtime::Runtime::new().map_err(Refused::failed)?.block_on(async {
         let nodes = connect::nodes(&plan.hosts(lab.hosts()), consent).map_err(Refused::not_valid)?;
         let system = plan.system_on(&nodes, &args.common.node_binary()).map_err(Refused::failed)?;

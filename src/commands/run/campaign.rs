@@ -14,7 +14,6 @@ use crate::report::escape::one_line;
 use crate::report::known::KnownFile;
 use crate::report::set::MOST_LISTED;
 use crate::report::table::plain;
-use crate::report::terminal::fold;
 use crate::report::verdict::decision::Terms;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{RunVerdict, Status};
@@ -221,10 +220,7 @@ fn run_campaign(
                 new.iter()
                     .map(|bug| format!("\n  new bug: {}", one_line(&bug.name()))),
             );
-            console.warn(&plain(
-                fold(&text, console.width).trim_end(),
-                console.charset,
-            ));
+            console.warn(&plain(&console.folded(&text), console.charset));
         }
         has_failed && (job.fails_fast || plan.policy().is_of_set && common.stop_on_first)
     };
@@ -331,10 +327,7 @@ fn run_campaign(
     match missed.filter(|_| code == 0 && common.output.format == Format::Human) {
         Some([headline, sentence]) => {
             let text = format!("✓ {}   exit 0\n  {sentence}", capital(&headline));
-            console.print(&plain(
-                fold(&text, console.width).trim_end(),
-                console.charset,
-            ));
+            console.print(&plain(&console.folded(&text), console.charset));
         }
         None => print_verdict(
             campaign,
