@@ -1,5 +1,6 @@
 //! `schism init`: the files of a system of the user's own, to be filled in.
 
+use std::fs::File;
 use std::io::Write;
 use std::path::{Component, Path, PathBuf};
 
@@ -92,9 +93,9 @@ impl ClientKind {
         }
     }
 
-    /// The client to be filled in, and the library that it needs.
-    fn files(self) -> &'static [(&'static str, &'static str)] {
-        match self {
+    /// The system file that begins with `head`, the client to be filled in, and the library that it needs.
+    fn files(self, head: String) -> Files {
+        let own: &[(&'static str, &'static str)] = match self {
             Self::Python => &[
                 ("client.py", include_str!("init/client.py")),
                 ("schism.py", crate::systems::described::LIBRARY),
@@ -129,7 +130,10 @@ impl ClientKind {
                 ),
             ],
             Self::Http | Self::Sql | Self::Redis => &[],
-        }
+        };
+        let mut files = vec![("system.toml", head + self.section())];
+        files.extend(own.iter().map(|(file, text)| (*file, (*text).to_owned())));
+        files
     }
 }
 
@@ -272,27 +276,14 @@ fn of_compose(
     let client = args.client.unwrap_or_default();
     text += "\n# Exit status 0: this node leads; 1: it does not. For faults that hit the leader.\n\
              # steps.leads = \"@get /leader\"\n\n";
-    let files = client
-        .files()
-        .iter()
-        .map(|(file, text)| (*file, (*text).to_owned()));
-    Ok((
-        [("system.toml", text + client.section())]
-            .into_iter()
-            .chain(files)
-            .collect(),
-        "Fill in the client",
-    ))
+    Ok((client.files(text), "Fill in the client"))
 }
 
 fn templates(args: &InitArgs) -> Files {
     let system = if args.attach { ATTACHED } else { DEPLOYED };
-    let system = format!("{system}\n{}", args.client.unwrap_or_default().section());
-    let files = [("system.toml", system.as_str()), ("trial.toml", TRIAL)];
-    let files = files.iter().chain(args.client.unwrap_or_default().files());
+    let mut files = args.client.unwrap_or_default().files(format!("{system}\n"));
+    files.insert(1, ("trial.toml", TRIAL.to_owned()));
     files
-        .map(|(file, text)| (*file, (*text).to_owned()))
-        .collect()
 }
 
 /// Writes the files, and says what to do next.
@@ -328,7 +319,8 @@ pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused>
     })?;
     for (name, text) in &files {
         let path = args.directory.join(name);
-        write_new(&path, text).map_err(|error| {
+        let written = File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
+        written.map_err(|error| {
             Refused::not_valid(format!("cannot write {}: {error}", path.display()))
         })?;
     }
@@ -348,12 +340,4 @@ pub(crate) fn run(args: &InitArgs, console: &Console) -> Result<String, Refused>
             "system.toml"
         })
     ))
-}
-
-fn write_new(path: &Path, text: &str) -> std::io::Result<()> {
-    let file = std::fs::File::options()
-        .write(true)
-        .create_new(true)
-        .open(path);
-    file?.write_all(text.as_bytes())
 }
