@@ -7,11 +7,10 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Component, Path, PathBuf};
-use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::{Method, StatusCode, Uri, header};
 use axum::response::Response;
 use clap::Args;
@@ -49,25 +48,13 @@ pub(crate) fn run(args: &ServeArgs, print: impl FnOnce(&str)) -> Result<(), Refu
         let listener = TcpListener::bind(args.listen).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
         print(&format!("http://{address}/"));
-        axum::serve(listener, router(runs, address))
-            .await
-            .map_err(failed)
+        let router = Router::new().fallback(move |request: Request| answer(runs, address, request));
+        axum::serve(listener, router).await.map_err(failed)
     })
 }
 
-#[derive(Debug)]
-struct Shared {
-    runs: PathBuf,
-    address: SocketAddr,
-}
-
-/// What answers; `runs` is canonical.
-pub(crate) fn router(runs: PathBuf, address: SocketAddr) -> Router {
-    let shared = Arc::new(Shared { runs, address });
-    Router::new().fallback(answer).with_state(shared)
-}
-
-async fn answer(State(shared): State<Arc<Shared>>, request: Request) -> Response {
+/// `runs` is canonical.
+async fn answer(runs: PathBuf, address: SocketAddr, request: Request) -> Response {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return plain(
             StatusCode::METHOD_NOT_ALLOWED,
@@ -78,12 +65,12 @@ async fn answer(State(shared): State<Arc<Shared>>, request: Request) -> Response
         .headers()
         .get(header::HOST)
         .and_then(|host| host.to_str().ok());
-    if !is_own(host.unwrap_or_default(), shared.address) {
+    if !is_own(host.unwrap_or_default(), address) {
         return plain(StatusCode::FORBIDDEN, "this is not the name of this server");
     }
     let uri = request.uri().clone();
     // Reading files and drawing pages would hold up the other requests.
-    let found = tokio::task::spawn_blocking(move || find(&shared.runs, &uri)).await;
+    let found = tokio::task::spawn_blocking(move || find(&runs, &uri)).await;
     match found {
         Ok(Some(response)) => response,
         Ok(None) => plain(StatusCode::NOT_FOUND, "there is nothing of that name"),
