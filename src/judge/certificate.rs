@@ -53,8 +53,7 @@ pub fn certificate(
                 model: order.model.to_string(),
                 absent: (order.absent != Value::Nil).then_some(order.absent),
                 order: Some(order.calls),
-                contradiction: None,
-                circle: None,
+                ..Line::default()
             });
             ("held", lines.collect())
         }
@@ -80,9 +79,8 @@ pub fn certificate(
             let line = Line {
                 model: model.to_string(),
                 absent: (absent != Value::Nil).then_some(absent),
-                order: None,
                 contradiction: Some(anomaly.ops.clone()),
-                circle: None,
+                ..Line::default()
             };
             ("violated", vec![line])
         }
@@ -169,10 +167,8 @@ pub fn of_isolation(report: &Report) -> Result<String, String> {
     };
     let line = Line {
         model: report.checker.clone(),
-        absent: None,
-        order: None,
-        contradiction: None,
         circle: Some(circle.iter().map(link).collect()),
+        ..Line::default()
     };
     Ok(written("violated", &[line]))
 }

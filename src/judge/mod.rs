@@ -371,17 +371,6 @@ impl Check {
         let reading = readings.swap_remove(assessment.reading);
         drop(readings);
         let evidence = evidence(&reading.calls);
-        Self::conclude(assessment, plan, what, reading, recovery, evidence)
-    }
-
-    fn conclude(
-        assessment: Assessment,
-        plan: &Scenario,
-        what: &Path,
-        reading: Reading,
-        recovery: Recovery,
-        evidence: Evidence,
-    ) -> CheckResult {
         let Assessment {
             check,
             reports,
@@ -572,7 +561,8 @@ impl Check {
 
     /// A weaker promise that a refuted object may have made, unless a flag says what to judge.
     fn weaker(&self, calls: &Calls, reports: &[Report]) -> Option<String> {
-        let refuted = reports.iter().find(|report| is_refuted(report))?;
+        let mut violated = (reports.iter()).filter(|report| report.verdict == Verdict::Violated);
+        let refuted = violated.find(|report| report.checker == Claim::LINEARIZABLE.checker())?;
         if !self.claims.is_empty() || self.model_program.is_some() || calls.has_phases() {
             return None;
         }
@@ -611,10 +601,6 @@ impl Check {
             None => judge(&budget),
         })
     }
-}
-
-fn is_refuted(report: &Report) -> bool {
-    report.checker == Claim::LINEARIZABLE.checker() && report.verdict == Verdict::Violated
 }
 
 /// How little a pass rests on, if most operations or most writes were not acknowledged.

@@ -45,7 +45,7 @@ impl Workload {
             judged(&["linearizable", "sequential"])
         } else if used.only(&["txn"]) || calls.has_appends() {
             Some(Self::Transactions)
-        } else if used.only(&["read", "transfer"]) && reads_are(calls, is_map) {
+        } else if used.only(&["read", "transfer"]) && reads_maps(calls) {
             judged(&["bank", "bank-overdraft"])
         } else if used.has("drain") && used.only(&["enqueue", "dequeue", "drain"]) {
             judged(&["queue"])
@@ -103,8 +103,8 @@ impl<'c> Used<'c> {
     }
 }
 
-/// Whether some read returned something, and all that did returned such a value.
-fn reads_are(calls: &Calls, is: fn(&Calls, u32) -> bool) -> bool {
+/// Whether some read returned something, and all that did returned a map.
+fn reads_maps(calls: &Calls) -> bool {
     let read = calls.function("read");
     let count = u32::try_from(calls.len()).expect("calls are numbered with 32 bits");
     let mut returned = (0..count)
@@ -115,11 +115,8 @@ fn reads_are(calls: &Calls, is: fn(&Calls, u32) -> bool) -> bool {
         .map(|call| calls.result(call))
         .filter(|&result| result != NIL)
         .peekable();
-    returned.peek().is_some() && returned.all(|result| is(calls, result))
-}
-
-fn is_map(calls: &Calls, value: u32) -> bool {
-    matches!(calls.values.get(value), Interned::Map(_))
+    let is_map = |value: u32| matches!(calls.values.get(value), Interned::Map(_));
+    returned.peek().is_some() && returned.all(is_map)
 }
 
 /// Whether the first transaction begins with a send or a poll.

@@ -32,7 +32,7 @@ pub struct Head {
 }
 
 /// A further line.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Line {
     /// The model, by its name; with a circle, the level of isolation.
@@ -460,13 +460,16 @@ fn halves(calls: &[Call<'_>], inside: &HashSet<usize>, call: &Call<'_>) -> bool 
     other.is_some_and(|other| inside.contains(&other.invoke.index))
 }
 
+/// What a call returned, if it succeeded.
+fn result_of<'h>(call: &Call<'h>) -> Option<&'h Value> {
+    let ok = call.complete.filter(|op| op.kind == Kind::Ok);
+    ok.map(|op| &op.value)
+}
+
 /// The values that a call names.
 fn values(call: &Call<'_>) -> Vec<Value> {
     let mut values = Vec::new();
-    let ok = call
-        .complete
-        .filter(|op| op.kind == Kind::Ok)
-        .map(|op| &op.value);
+    let ok = result_of(call);
     for value in [Some(&call.invoke.value), ok].into_iter().flatten() {
         match value {
             Value::List(items) => values.extend(items.iter().cloned()),

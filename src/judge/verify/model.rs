@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use checkers::history::{Call, Kind, Process, Value};
 
+use super::result_of;
+
 /// The state of one copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum State {
@@ -157,10 +159,7 @@ impl Sort {
     /// The state after the call; none if it could not have happened here.
     pub(super) fn step(self, state: &State, call: &Call<'_>) -> Option<State> {
         let argument = &call.invoke.value;
-        let result = call
-            .complete
-            .filter(|op| op.kind == Kind::Ok)
-            .map(|op| &op.value);
+        let result = result_of(call);
         let f = call.invoke.f.as_str();
         match (self, state) {
             (Self::Register { .. }, State::Value(held)) => {
@@ -270,10 +269,7 @@ impl Sort {
 fn set(held: &BTreeSet<Value>, call: &Call<'_>) -> Option<BTreeSet<Value>> {
     let mut next = held.clone();
     let argument = &call.invoke.value;
-    let result = call
-        .complete
-        .filter(|op| op.kind == Kind::Ok)
-        .map(|op| &op.value);
+    let result = result_of(call);
     let fits = match (call.invoke.f.as_str(), result) {
         ("add", _) => {
             next.insert(argument.clone());
