@@ -27,8 +27,7 @@ pub(crate) fn convergence(story: &Story<'_>) -> Markup {
             "the limit",
         ),
     };
-    let mut page = Markup::default();
-    page.add(r#"<p class="plain">{}</p>"#, &[&sentence]);
+    let mut page = Markup::with(r#"<p class="plain">{}</p>"#, &[&sentence]);
     let phase = |name: &str| story.phases.iter().find(|(phase, _)| phase == name);
     if let (Some((_, heal)), Some((_, equal))) = (phase("recover"), phase("final")) {
         let took = i64::try_from(equal.saturating_sub(*heal) / 1_000_000).unwrap_or(i64::MAX);

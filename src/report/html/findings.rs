@@ -237,8 +237,7 @@ fn of_transactions(story: &Story<'_>, finding: &Finding) -> Option<Markup> {
         0 => finding.argument.last()?.clone(),
         length => format!("A dependency cycle of {}.", many(length, "transaction")),
     };
-    let mut page = Markup::default();
-    page.add(
+    let mut page = Markup::with(
         r#"<p class="plain">{} This violates {} and every stronger level, as the literature defines
         them.</p>{}"#,
         &[

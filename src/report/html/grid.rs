@@ -130,8 +130,7 @@ pub(crate) fn picture(squares: &[Square]) -> String {
     let (modes, faults) = axes(squares);
     let place = |column: usize, row: usize| (MODE + column as f64 * WIDE, row as f64 * HIGH);
     let (width, height) = place(faults.len(), modes.len() + 1);
-    let mut page = Markup::default();
-    page.add(
+    let mut page = Markup::with(
         r##"<svg xmlns="http://www.w3.org/2000/svg" width="{}" height="{}" font-family="sans-serif"
         font-size="12"><rect width="100%" height="100%" fill="#fff"/>"##,
         &[&width, &height],

@@ -32,8 +32,7 @@ pub(crate) fn page(directory: &Path, runs: &[RunVerdict]) -> String {
     let began = began
         .min()
         .map_or(String::new(), |began| format!(" Tested {began}."));
-    let mut content = Markup::default();
-    content.add(
+    let mut content = Markup::with(
         r#"<p class="plain">Concurrent transactions read lists and appended to them, in {}.{}</p>{}
         <p class="note">Each anomaly that was found has a counterexample below. “Not seen” is no
         proof: another run may find it. The names of anomalies and of the levels below are those

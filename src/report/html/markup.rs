@@ -87,8 +87,13 @@ impl Shown for Markup {
 impl Markup {
     /// Markup of this program.
     pub(crate) fn of(markup: &'static str) -> Self {
+        Self::with(markup, &[])
+    }
+
+    /// The same with values, as in [`Self::add`].
+    pub(crate) fn with(markup: &'static str, values: &[&dyn Shown]) -> Self {
         let mut page = Self::default();
-        page.add(markup, &[]);
+        page.add(markup, values);
         page
     }
 
@@ -231,8 +236,7 @@ mod tests {
 
     #[test]
     fn code_in_a_sentence_is_marked_and_stays_text() {
-        let mut page = Markup::default();
-        page.add("{}", &[&Prose("after `write <b>` and `x")]);
+        let page = Markup::with("{}", &[&Prose("after `write <b>` and `x")]);
         assert_eq!(
             page.into_string(),
             "after <code>write &lt;b&gt;</code> and `x"
@@ -241,15 +245,12 @@ mod tests {
 
     #[test]
     fn a_sentence_with_much_code_is_cut_as_a_whole() {
-        let mut page = Markup::default();
-        page.add("{}", &[&Prose(&"`x` ".repeat(1000))]);
+        let page = Markup::with("{}", &[&Prose(&"`x` ".repeat(1000))]);
         assert!(page.into_string().ends_with("… (4000 characters)"));
     }
 
     fn shown(text: &str) -> String {
-        let mut page = Markup::default();
-        page.add("{}", &[&text]);
-        page.into_string()
+        Markup::with("{}", &[&text]).into_string()
     }
 
     #[test]

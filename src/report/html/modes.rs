@@ -35,8 +35,7 @@ pub(crate) fn page(directory: &Path, places: &[String], runs: &[RunVerdict]) -> 
     }
     let head = MODES.map(|(name, _)| name.replace("/\n", "/").replace('\n', " "));
     let head = format!("run|verdict|#{}", head.join("|#"));
-    let mut content = Markup::default();
-    content.add(
+    let content = Markup::with(
         r#"{}<p class="note">A write is lost in a conflict if one side of a partition acknowledged it, and the other
         side's writes replaced it. The latencies are medians. Each run below has its operations a second (blue if
         they succeeded, orange if they failed, purple if the outcome is unknown), its latency

@@ -148,9 +148,7 @@ pub(crate) fn tag(verdict: &str) -> Markup {
         "held" | "checked" => "tag ok",
         _ => "tag unk",
     };
-    let mut page = Markup::default();
-    page.add(r#"<span class="{}">{}</span>"#, &[&class, &verdict]);
-    page
+    Markup::with(r#"<span class="{}">{}</span>"#, &[&class, &verdict])
 }
 
 /// Every claim with its verdict.
@@ -160,8 +158,7 @@ pub(crate) fn claims(story: &Story<'_>) -> Markup {
         return Markup::of("<p>No claim was checked.</p>");
     }
     let rows = verdict.claims.iter().map(|claim| {
-        let mut name = Markup::default();
-        name.add("<b>{}</b>", &[&claim.claim]);
+        let mut name = Markup::with("<b>{}</b>", &[&claim.claim]);
         if let Ok(known) = claim.claim.parse::<Claim>() {
             name.add(r#"<br><span class="note">{}</span>"#, &[&known.meaning()]);
         }

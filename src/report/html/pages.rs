@@ -121,19 +121,11 @@ pub(crate) fn with_checklist(
 /// The situations that were reached and missed.
 pub(super) fn situations_table(all: &Situations) -> Markup {
     let rows = situations::rows(all).map(|row| row.map(Cell::Prose).into());
-    let mut shown = Markup::default();
-    if let Some(caveat) = all.caveat() {
-        shown.add(r#"<p class="plain">{}</p>"#, &[&caveat]);
+    let table = table("Situations", "situation|result|evidence or remedy", rows);
+    match all.caveat() {
+        Some(caveat) => Markup::with(r#"<p class="plain">{}</p>{}"#, &[&caveat, &table]),
+        None => table,
     }
-    shown.add(
-        "{}",
-        &[&table(
-            "Situations",
-            "situation|result|evidence or remedy",
-            rows,
-        )],
-    );
-    shown
 }
 
 /// `seed 1`, or `seeds 1 to 10`.
@@ -147,8 +139,7 @@ fn seeds(all: impl Iterator<Item = u64> + Clone) -> String {
 /// Modes and faults: a headline, when and how they were tested, the table, the price of each mode,
 /// more, and how to repeat it.
 fn overview(squares: &[Square], about: &str, command: &str, more: &Markup) -> Markup {
-    let mut content = Markup::default();
-    content.add(
+    Markup::with(
         r#"<p class="plain">{}</p><p class="note">{}</p>{}{}{}<section><h2>Run it again</h2><pre
         class="cmd" tabindex="0" role="region" aria-label="Command">{}</pre></section>"#,
         &[
@@ -159,8 +150,7 @@ fn overview(squares: &[Square], about: &str, command: &str, more: &Markup) -> Ma
             more,
             &Long(command, 2000),
         ],
-    );
-    content
+    )
 }
 
 fn square(directory: &str, run: &RunVerdict) -> Square {
@@ -203,8 +193,7 @@ pub(crate) fn matrix(
     command: &str,
     document: &Document,
 ) -> String {
-    let mut figures = Markup::default();
-    figures.add(
+    let figures = Markup::with(
         "<details><summary>All figures</summary>{}</details>",
         &[&tables(document)],
     );
@@ -265,8 +254,7 @@ pub(crate) fn index(entries: &[Entry], wanted: &str) -> String {
         "Run|Verdict|#Operations|#Claims held|First findings",
         rows,
     );
-    let mut content = Markup::default();
-    content.add(
+    let mut content = Markup::with(
         r#"<form method="get"><label>Only those with <input name="q" value="{}"></label> <button
         class="btn">Show</button></form><section><h2>{}</h2>{}</section>"#,
         &[&wanted, &many(shown.len(), "run"), &runs],

@@ -26,8 +26,7 @@ pub(crate) fn staleness(story: &Story<'_>) -> Markup {
         let [stale, reads] = [stale, reads].map(|name| of.get(name).and_then(Value::as_u64));
         share(stale.unwrap_or(0), reads.unwrap_or(0))
     };
-    let mut page = Markup::default();
-    page.add(
+    let mut page = Markup::with(
         r#"<p class="plain">{} of {} reads were certainly stale ({}); {} may have been.</p>"#,
         &[
             &count("stale_reads"),

@@ -23,8 +23,7 @@ pub(crate) fn put(directory: &Path, sentence: &str) -> Result<(), StoreError> {
         .strip_prefix(DECISION)
         .and_then(|rest| rest.split_once("</p>"));
     let after = earlier.map_or(after, |(_, after)| after);
-    let mut text = Markup::default();
-    text.add("<b>CI:</b> {}</p>", &[&Long(sentence, 1000)]);
+    let text = Markup::with("<b>CI:</b> {}</p>", &[&Long(sentence, 1000)]);
     let page = [before, MAIN, DECISION, &text.into_string(), after].concat();
     store::write_file(&path, page.as_bytes())
 }
