@@ -57,12 +57,7 @@ fn label(invoke: &Op, complete: Option<&Op>) -> String {
         .map(|key| format!(" {key}"))
         .unwrap_or_default();
     let outcome = complete.map_or(Kind::Info, |op| op.kind).as_str();
-    let value = complete.map_or(&invoke.value, |op| {
-        if op.value == checkers::history::Value::Nil {
-            &invoke.value
-        } else {
-            &op.value
-        }
-    });
+    let answered = complete.filter(|op| op.value != checkers::history::Value::Nil);
+    let value = &answered.unwrap_or(invoke).value;
     format!("{} {}{key} {value} ({outcome})", invoke.process, invoke.f)
 }

@@ -150,11 +150,7 @@ pub(crate) fn checklist(list: &Checklist) -> String {
 
 /// The beginning of a text, as much as a build server takes.
 pub(crate) fn shortened(text: &str) -> &str {
-    let mut end = text.len().min(LIMIT);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    &text[..end]
+    &text[..text.floor_char_boundary(LIMIT)]
 }
 
 /// A table; `escape` makes the text of a cell safe.

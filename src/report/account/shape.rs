@@ -162,9 +162,9 @@ impl Shape {
                 miss: read,
                 last: later,
             }
-            | Self::Uncommitted {
-                write, read, later, ..
-            } => [write, read].into_iter().chain(later).collect(),
+            | Self::Uncommitted { write, read, later } => {
+                [write, read].into_iter().chain(later).collect()
+            }
             Self::Stale { newer, read } => vec![newer, read],
             Self::Other(all) => all.iter().collect(),
         }
@@ -234,9 +234,9 @@ impl Shape {
                 miss: read,
                 last: later,
             }
-            | Self::Uncommitted {
-                write, read, later, ..
-            } => [write, read].into_iter().chain(later).collect(),
+            | Self::Uncommitted { write, read, later } => {
+                [write, read].into_iter().chain(later).collect()
+            }
             Self::Stale { newer, read } => vec![newer, read],
             Self::Other(all) => all.iter_mut().collect(),
         };

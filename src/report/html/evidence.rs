@@ -98,7 +98,6 @@ pub(crate) fn merged(bins: &[Bin], count: usize) -> Vec<Bin> {
             whole.ok += bin.ok;
             whole.fail += bin.fail;
             whole.info += bin.info;
-            whole.max_us = whole.max_us.max(bin.max_us);
             whole.p99_us = whole.p99_us.max(bin.p99_us);
         }
         let mut middles: Vec<u32> = bins.iter().filter(|b| b.ok > 0).map(|b| b.p50_us).collect();

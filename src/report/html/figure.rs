@@ -143,8 +143,7 @@ fn letters(text: &str) -> f64 {
 }
 
 fn label(interval: &Interval) -> String {
-    let text: String = interval.what.chars().take(28).collect();
-    text
+    interval.what.chars().take(28).collect()
 }
 
 fn width(interval: &Interval) -> f64 {

@@ -29,7 +29,9 @@ const CAMPAIGN: [(&str, Column); 6] = [
         cell(verdict, Claim::NO_STALE_READS, &stale(verdict))
     }),
     ("other\nclaims", other_claims),
-    ("write\np99 ms", latency),
+    ("write\np99 ms", |verdict| {
+        latency(verdict, Metric::WriteP99Us)
+    }),
     ("writ-\nable", writable),
 ];
 
@@ -54,16 +56,8 @@ pub(in crate::report) const MODES: [(&str, Column); 6] = [
             &thousands(verdict.total(Metric::StaleReads)),
         )
     }),
-    ("read\nms", |verdict| {
-        verdict
-            .metric(Metric::ReadP50Us)
-            .map_or_else(|| NOTHING.into(), ms)
-    }),
-    ("write\nms", |verdict| {
-        verdict
-            .metric(Metric::WriteP50Us)
-            .map_or_else(|| NOTHING.into(), ms)
-    }),
+    ("read\nms", |verdict| latency(verdict, Metric::ReadP50Us)),
+    ("write\nms", |verdict| latency(verdict, Metric::WriteP50Us)),
     ("writable,\nmajority/\nminority", writable_sides),
 ];
 
@@ -299,9 +293,8 @@ fn ms(us: i64) -> String {
     }
 }
 
-fn latency(verdict: &RunVerdict) -> String {
-    let p99 = verdict.metric(Metric::WriteP99Us);
-    p99.map_or_else(|| NOTHING.into(), ms)
+fn latency(verdict: &RunVerdict, metric: Metric) -> String {
+    verdict.metric(metric).map_or_else(|| NOTHING.into(), ms)
 }
 
 fn writable(verdict: &RunVerdict) -> String {
