@@ -39,6 +39,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use checkers::history::Value;
+use serde::{Deserialize, Serialize};
 
 use crate::hosts::daemon::Daemon;
 use crate::hosts::remote::{Remote, RemoteError};
@@ -371,7 +372,7 @@ pub trait Clocks: Send + Sync {
 }
 
 /// How clocks are to go wrong from now on; zeros set them right.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockOrder {
     /// The wall clock is ahead of the right time by so many milliseconds.
     pub ahead_ms: i64,

@@ -23,7 +23,7 @@ pub(super) use self::host::delay::DelayHere;
 use super::footprint::{HOME, as_root};
 use super::lab::tools::on_path;
 use super::remote::{Command, Exit, RemoteError};
-use super::{DbError, Node, wrong};
+use super::{ClockOrder, DbError, Node, wrong};
 
 /// Has the agent's socket and a link to its binary. It is in memory, because disks may fail.
 const PLACE: &str = "/run/schism-agent";
@@ -52,9 +52,8 @@ pub(crate) enum Job {
     /// Offsets the clocks of the node's processes.
     Clock {
         find: String,
-        ahead_ms: i64,
-        rate_percent: i64,
-        strobe_ms: u64,
+        #[serde(flatten)]
+        order: ClockOrder,
     },
     /// Delays each of their system calls that waits for the disk.
     SlowSync {

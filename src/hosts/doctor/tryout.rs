@@ -13,7 +13,7 @@ use crate::hosts::agent::{self, Job, files};
 use crate::hosts::image::Layer;
 use crate::hosts::lab::{self, Entered, Lab, LabSpec, UserNamespace, find_tool, place};
 use crate::hosts::remote::{Command, RemoteError, quote};
-use crate::hosts::{DbError, Node, connect};
+use crate::hosts::{ClockOrder, DbError, Node, connect};
 
 /// What was seen, or an error that ends with its remedy.
 pub(super) type Outcome = Result<String, String>;
@@ -188,9 +188,10 @@ async fn clock(node: &Node) -> Outcome {
     let find = format!("pid={}\n", shell(node, START).await?);
     let job = Job::Clock {
         find,
-        ahead_ms: 3_600_000,
-        rate_percent: 0,
-        strobe_ms: 0,
+        order: ClockOrder {
+            ahead_ms: 3_600_000,
+            ..ClockOrder::default()
+        },
     };
     agent::start(node, "clock", job, Duration::from_secs(60))
         .await

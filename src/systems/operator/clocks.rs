@@ -9,22 +9,12 @@ use crate::hosts::{ClockOrder, Clocks, Job, Node, Processes, Shown, agent, wrong
 impl Clocks for Operator {
     fn set<'a>(&'a self, node: &'a Node, order: ClockOrder, lasts: Duration) -> Job<'a, ()> {
         Box::pin(async move {
-            let ClockOrder {
-                ahead_ms,
-                rate_percent,
-                strobe_ms,
-            } = order;
             self.directory.set_clock(&node.name, order);
             if order == ClockOrder::default() {
                 return agent::end(node, agent::CLOCK).await.map(drop);
             }
             let find = self.first_control(node).daemon(node).find();
-            let job = agent::Job::Clock {
-                find,
-                ahead_ms,
-                rate_percent,
-                strobe_ms,
-            };
+            let job = agent::Job::Clock { find, order };
             agent::start(node, agent::CLOCK, job, lasts).await
         })
     }

@@ -17,7 +17,6 @@ use super::job::{MainProcess, Running};
 use super::sys::{self, Event, Resume, Tracee, Until};
 use super::syscalls;
 use super::vdso::{self, Vdso};
-use crate::hosts::ClockOrder;
 use crate::hosts::agent::{Job, PLACE, Response, files};
 use crate::hosts::lab::place;
 use crate::procfs;
@@ -280,21 +279,11 @@ impl Tracer {
             _ if !cfg!(any(target_arch = "x86_64", target_arch = "aarch64")) => {
                 return running.finish(Err(io::Error::other("this fault needs x86-64 or arm64")));
             }
-            Job::Clock {
-                find,
-                ahead_ms,
-                rate_percent,
-                strobe_ms,
-            } => {
+            Job::Clock { find, order } => {
                 match Vdso::new() {
                     Ok(vdso) => self.vdso = Some(vdso),
                     Err(error) => return running.finish(Err(error)),
                 }
-                let order = ClockOrder {
-                    ahead_ms,
-                    rate_percent,
-                    strobe_ms,
-                };
                 self.change = Some(
                     self.change
                         .unwrap_or_default()

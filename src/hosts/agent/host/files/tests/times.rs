@@ -4,6 +4,7 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 
 use super::*;
+use crate::hosts::ClockOrder;
 use crate::hosts::agent::Job;
 use crate::hosts::agent::host::job::{Running, Stage};
 
@@ -13,9 +14,10 @@ fn set_clock(tracer: &tracer::Handle, process: i32, days: i64) -> Arc<Running> {
     let running = Arc::new(Running::new(10 * LIMIT));
     let job = Job::Clock {
         find: format!("pid={process}; "),
-        ahead_ms: days * DAY * 1000,
-        rate_percent: 0,
-        strobe_ms: 0,
+        order: ClockOrder {
+            ahead_ms: days * DAY * 1000,
+            ..ClockOrder::default()
+        },
     };
     tracer.start(job, Arc::clone(&running)).unwrap();
     running.reach(Stage::InForce, LIMIT).unwrap();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rustix::process::Signal;
 
 use super::*;
+use crate::hosts::ClockOrder;
 use crate::hosts::agent::Job;
 use crate::hosts::agent::files::Visited;
 use crate::hosts::agent::host::job::{Running, Stage};
@@ -165,9 +166,10 @@ fn a_watched_server_can_have_a_wrong_clock_and_a_slow_disk() {
     let jobs = [
         Job::Clock {
             find: find.clone(),
-            ahead_ms: 86_400_000,
-            rate_percent: 0,
-            strobe_ms: 0,
+            order: ClockOrder {
+                ahead_ms: 86_400_000,
+                ..ClockOrder::default()
+            },
         },
         Job::SlowSync {
             find,
