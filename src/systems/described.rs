@@ -339,11 +339,14 @@ impl SystemFile {
         };
         let trouble = Arc::<OnceLock<String>>::default();
         let start = |program: &[String], directory: &Path| {
-            let about = program::About {
+            let hello = program::Hello {
+                protocol: program::PROTOCOL,
                 run,
                 tables: &tables,
                 access: of_url.as_ref(),
-                names: &names,
+                workload: names.workload,
+                prefix: &names.prefix,
+                accounts: names.accounts(),
                 nodes: &targets,
                 options: &self.chosen(),
             };
@@ -357,7 +360,7 @@ impl SystemFile {
                     program.to_vec(),
                     surroundings,
                     slots,
-                    &about,
+                    &hello,
                     trouble,
                 ))
             })

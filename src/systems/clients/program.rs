@@ -17,20 +17,21 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
+use serde::Serialize;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use self::pipes::{Input, Output, ended, keep, last_words, lines_of, next_line};
-use self::protocol::{Hello, Invoke, Line, LineKind, PROTOCOL, line, parse, ready};
+pub(crate) use self::protocol::{Hello, PROTOCOL};
+use self::protocol::{Invoke, Line, LineKind, line, parse, ready};
 use super::Answer;
-use super::request::{Names, Request};
+use super::request::Request;
 use super::scratch::new_client;
 use super::template::Target;
 use crate::hosts::held;
 use crate::secrets::scrub;
-use crate::systems::attach::access::Access;
 use crate::systems::client::NoAnswer;
 use crate::systems::error::{ErrorKind, OpError};
 use crate::wait::Clock;
@@ -96,22 +97,18 @@ impl Programs {
         program: Vec<String>,
         surroundings: Surroundings,
         slots: usize,
-        about: &About<'_>,
+        hello: &impl Serialize,
         trouble: Arc<OnceLock<String>>,
     ) -> Self {
-        let hello = Hello {
-            kind: "hello",
-            protocol: PROTOCOL,
-            run: about.run,
-            workload: about.names.workload,
-            prefix: &about.names.prefix,
-            accounts: about.names.accounts(),
-            tables: about.tables,
-            access: about.access,
-            nodes: about.nodes,
-            options: about.options,
-        };
-        Self::greeted(program, surroundings, slots, line(&hello), trouble)
+        Self {
+            program,
+            surroundings,
+            hello: line(hello),
+            slots,
+            ids: AtomicU64::new(1),
+            trouble,
+            ..Self::default()
+        }
     }
 
     /// New processes that are told only of these nodes. A driver may keep what it knows of a cluster for a whole process.
@@ -119,31 +116,13 @@ impl Programs {
         let mut hello: serde_json::Value =
             serde_json::from_str(&self.hello).expect("it was written as JSON");
         hello["nodes"] = serde_json::json!(nodes);
-        Self::greeted(
+        Self::new(
             self.program.clone(),
             self.surroundings.clone(),
             nodes.len(),
-            line(&hello),
+            &hello,
             Arc::default(),
         )
-    }
-
-    fn greeted(
-        program: Vec<String>,
-        surroundings: Surroundings,
-        slots: usize,
-        hello: String,
-        trouble: Arc<OnceLock<String>>,
-    ) -> Self {
-        Self {
-            program,
-            surroundings,
-            hello,
-            slots,
-            ids: AtomicU64::new(1),
-            trouble,
-            ..Self::default()
-        }
     }
 
     /// Starts as many processes as the clients need, and a spare one unless the first has room for many that hang; what the program speaks.
@@ -419,16 +398,6 @@ impl Programs {
     }
 }
 
-/// What programs are told of a run.
-pub(crate) struct About<'a> {
-    pub(crate) run: &'a str,
-    pub(crate) tables: &'a str,
-    pub(crate) access: Option<&'a Access>,
-    pub(crate) names: &'a Names,
-    pub(crate) nodes: &'a [Target],
-    pub(crate) options: &'a BTreeMap<String, String>,
-}
-
 /// Where programs of this machine start, and what they find there.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Surroundings {
@@ -537,7 +506,6 @@ impl Seat {
         };
         let id = self.programs.ids.fetch_add(1, Ordering::Relaxed);
         let order = line(&Invoke {
-            kind: "invoke",
             id,
             client: self.client,
             f: request.f,

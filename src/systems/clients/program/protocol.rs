@@ -11,13 +11,12 @@ use crate::systems::clients::template::Target;
 use crate::systems::error::OpError;
 
 /// The version of the protocol.
-pub(super) const PROTOCOL: u32 = 1;
+pub(crate) const PROTOCOL: u32 = 1;
 
 /// The first line that a program gets.
 #[derive(Serialize)]
-pub(super) struct Hello<'h> {
-    #[serde(rename = "type")]
-    pub kind: &'static str,
+#[serde(tag = "type", rename = "hello")]
+pub(crate) struct Hello<'h> {
     pub protocol: u32,
     pub run: &'h str,
     pub workload: &'h str,
@@ -35,9 +34,8 @@ pub(super) struct Hello<'h> {
 
 /// An operation for a program.
 #[derive(Serialize)]
+#[serde(tag = "type", rename = "invoke")]
 pub(super) struct Invoke<'r> {
-    #[serde(rename = "type")]
-    pub kind: &'static str,
     pub id: u64,
     pub client: u32,
     pub f: &'r str,

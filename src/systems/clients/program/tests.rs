@@ -15,14 +15,14 @@ done
 "#;
 
 fn programs_of(script: &str, place: &Path) -> Arc<Programs> {
-    Arc::new(Programs::greeted(
+    Arc::new(Programs::new(
         ["sh", "-c", script].map(str::to_owned).to_vec(),
         Surroundings {
             directory: place.to_owned(),
             environment: BTreeMap::new(),
         },
         1,
-        "{}\n".to_owned(),
+        &serde_json::json!({}),
         Arc::default(),
     ))
 }
