@@ -154,12 +154,7 @@ impl Shared {
                 "a step is \"@client {name}\", and the client is no program that takes steps"
             ));
         };
-        let request = Request {
-            f: STEP,
-            key: Some(name.to_owned()),
-            value: variables,
-            ..Request::default()
-        };
+        let request = Request::new(STEP, Some(name.to_owned()), variables);
         let seats = || held(&self.seats);
         let free = seats().pop();
         let mut seat = free.unwrap_or_else(|| Seat::new(Arc::clone(programs), new_client()));

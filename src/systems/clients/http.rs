@@ -351,11 +351,7 @@ impl Http {
         timeout: Duration,
     ) -> Answer {
         let begun = Instant::now();
-        let read = Request {
-            f: "read",
-            key: request.key.clone(),
-            ..Request::default()
-        };
+        let read = Request::new("read", request.key.clone(), Value::Nil);
         let old = request.value.as_list().and_then(<[_]>::first);
         let version = match self.send(client, target, &read, timeout).await {
             (Answer::Ok(Value::Str(text)), _) => {
@@ -668,10 +664,7 @@ mod tests {
         let store: Http = settings::read(STORE).unwrap();
         store.check().unwrap();
         let judge = |f: &'static str, status, body: Json| {
-            let request = Request {
-                f,
-                ..Request::default()
-            };
+            let request = Request::new(f, None, Value::Nil);
             store.judge(store.of(&request).unwrap(), &request, status, &body)
         };
         use serde_json::json;
@@ -698,10 +691,7 @@ mod tests {
         let store: Http =
             settings::read(&format!("{more}{STORE}[[error]]\nmeans = 'info'")).unwrap();
         let judge = |f: &'static str, body: Json| {
-            let request = Request {
-                f,
-                ..Request::default()
-            };
+            let request = Request::new(f, None, Value::Nil);
             store.judge(store.of(&request).unwrap(), &request, 200, &body)
         };
         for f in ["read", "write", "cas", "dequeue"] {

@@ -412,10 +412,7 @@ mod tests {
     #[test]
     fn replies_say_what_happened() {
         let said = |f: &'static str, reply| {
-            let request = Request {
-                f,
-                ..Request::default()
-            };
+            let request = Request::new(f, None, Value::Nil);
             answer(&request, reply)
         };
         let error = |text: &str| RedisReply::Error(text.into());

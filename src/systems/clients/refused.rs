@@ -24,15 +24,12 @@ impl Shared {
         directory: Arc<Directory>,
     ) {
         // Nobody writes this key, so a compare-and-set cannot match.
-        let request = Request {
-            f,
-            key: Some(format!("{}unwritten", self.names.prefix)),
-            value: match f {
-                "cas" => Value::List(vec![Value::Int(1), Value::Int(2)]),
-                _ => Value::Nil,
-            },
-            ..Request::default()
+        let key = format!("{}unwritten", self.names.prefix);
+        let value = match f {
+            "cas" => Value::List(vec![Value::Int(1), Value::Int(2)]),
+            _ => Value::Nil,
         };
+        let request = Request::new(f, Some(key), value);
         let (steering, mut link) = (&directory.steering, self.fresh_link(None));
         loop {
             while !steering.has(Load::Refused) {

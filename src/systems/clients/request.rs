@@ -370,6 +370,15 @@ fn in_range(keys: &[Value], long: &[Value], held: &[Value]) -> Option<Value> {
 }
 
 impl Request {
+    pub(crate) fn new(f: &'static str, key: Option<String>, value: Value) -> Self {
+        Self {
+            f,
+            key,
+            value,
+            ..Self::default()
+        }
+    }
+
     /// Whether it is for a step, and not for a workload.
     pub(crate) fn is_step(&self) -> bool {
         matches!(self.f, "describe" | "prepare" | "finish")

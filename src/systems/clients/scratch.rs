@@ -46,12 +46,7 @@ impl Shared {
             BATCH => (None, Value::Nil),
             _ => (Some(key), Value::Int(1)),
         };
-        Some(Request {
-            f,
-            key,
-            value,
-            ..Request::default()
-        })
+        Some(Request::new(f, key, value))
     }
 
     /// A client that shares no connection with any other; of these processes, if there are any.

@@ -175,14 +175,11 @@ impl Link {
         if newest == Some(None) {
             return Some(session);
         }
-        let request = Request {
-            f: "describe",
-            value: Value::map([
-                ("keys", Value::List(Vec::new())),
-                ("brief", Value::Bool(true)),
-            ]),
-            ..Request::default()
-        };
+        let brief = Value::map([
+            ("keys", Value::List(Vec::new())),
+            ("brief", Value::Bool(true)),
+        ]);
+        let request = Request::new("describe", None, brief);
         let server = match self.send(session.node, &request, limit).await {
             Answer::Ok(said) => Description::of(&said).unwrap_or_default(),
             _ => Description::default(),

@@ -413,12 +413,11 @@ mod tests {
     use super::*;
 
     fn cas() -> Request {
-        Request {
-            f: "cas",
-            key: Some("p-r1".into()),
-            value: Value::List(vec![Value::Int(1), Value::Int(2)]),
-            ..Request::default()
-        }
+        Request::new(
+            "cas",
+            Some("p-r1".into()),
+            Value::List(vec![Value::Int(1), Value::Int(2)]),
+        )
     }
 
     #[test]

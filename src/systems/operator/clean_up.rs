@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use checkers::history::Value;
+
 use super::attached::unrecorded;
 use super::{Operator, step_limit};
 use crate::hosts::{DbError, Node, wrong};
@@ -137,11 +139,7 @@ impl Operator {
         let mut link = self.shared.open(u32::MAX);
         let (mut left, mut keys, mut unanswered) = (Vec::new(), keys.into_iter(), 0);
         for key in keys.by_ref() {
-            let request = Request {
-                f: "delete",
-                key: Some(key.clone()),
-                ..Request::default()
-            };
+            let request = Request::new("delete", Some(key.clone()), Value::Nil);
             match link
                 .ask(
                     self.shared

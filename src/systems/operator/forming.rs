@@ -356,12 +356,7 @@ impl Operator {
                 .proxy(0)
                 .or(self.directory.last_of(shard).map(|(_, leader)| leader))
                 .unwrap_or(group[0]);
-            let request = Request {
-                f: write,
-                key: key.clone(),
-                value: Value::Int(1),
-                ..Request::default()
-            };
+            let request = Request::new(write, key.clone(), Value::Int(1));
             let written = until(limit, || async {
                 ask(at, &request)
                     .await

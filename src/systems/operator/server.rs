@@ -5,6 +5,8 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use checkers::history::Value;
+
 use super::EVERY;
 use super::stage::Stage;
 use crate::hosts::agent::{direct, files};
@@ -168,11 +170,8 @@ impl Stage {
             Some(shard) => shared.names.shards.name(pinned(key, shard)),
             None => key.to_owned(),
         };
-        let request = Request {
-            f,
-            key: Some(format!("{}{key}", shared.names.prefix)),
-            ..Request::default()
-        };
+        let key = format!("{}{key}", shared.names.prefix);
+        let request = Request::new(f, Some(key), Value::Nil);
         match shared.open(u32::MAX).ask(at, &request, EVERY * 2).await {
             Answer::Ok(held)
                 if held.as_int().is_some() || held.as_list().is_some_and(|all| !all.is_empty()) =>

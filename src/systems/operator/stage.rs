@@ -572,12 +572,7 @@ impl Stage {
     pub(super) async fn ask(&self, step: &Step, node: &Node) -> Said {
         if let Some(f) = step.operation() {
             // Without the run's prefix, under which a client may look for accounts.
-            let write = Request {
-                f,
-                key: Some("schism-leads".to_owned()),
-                value: Value::Int(1),
-                ..Request::default()
-            };
+            let write = Request::new(f, Some("schism-leads".to_owned()), Value::Int(1));
             return match self
                 .shared
                 .fresh_link(None)
