@@ -148,8 +148,9 @@ impl fmt::Debug for Entries<'_> {
 }
 
 /// One value on a [`Tape`]; what a list or a map holds stands right after it.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) enum Node<'t> {
+    #[default]
     Nil,
     Bool(bool),
     Int(i64),

@@ -29,7 +29,8 @@ impl fmt::Display for Process {
 }
 
 /// Which end of an operation an entry records, and how the operation ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Kind {
     /// It was asked for.
     Invoke,
@@ -45,12 +46,7 @@ impl Kind {
     /// The word that histories use.
     #[must_use]
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Invoke => "invoke",
-            Self::Ok => "ok",
-            Self::Fail => "fail",
-            Self::Info => "info",
-        }
+        self.into()
     }
 }
 

@@ -81,7 +81,7 @@ pub const FIRST: &str = "first";
 pub const NO_KEY: &str = "none";
 
 /// One way to understand a history.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Reading {
     /// The calls, with the functions of the table.
@@ -114,16 +114,7 @@ impl Reading {
     pub fn literal(calls: Calls) -> Self {
         Self {
             calls,
-            said: Vec::new(),
-            flags: Vec::new(),
-            warnings: Vec::new(),
-            alternatives: Vec::new(),
-            key: Vec::new(),
-            is_guess: false,
-            complete_until: None,
-            doubts: Doubts::default(),
-            unknown: Vec::new(),
-            profiles: Vec::new(),
+            ..Self::default()
         }
     }
 

@@ -4,7 +4,8 @@ use crate::history::event::{Event, Node, Tape, ValueRef};
 use crate::history::{FINAL, Kind, Nanos, Process, REWINDS};
 
 /// A field that an entry may have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub(super) enum Field {
     Index,
     Time,
@@ -20,37 +21,16 @@ pub(super) enum Field {
 impl Field {
     #[inline]
     pub(super) fn named(name: &str) -> Option<Self> {
-        Some(match name {
-            "index" => Self::Index,
-            "time" => Self::Time,
-            "process" => Self::Process,
-            "type" => Self::Type,
-            "f" => Self::F,
-            "key" => Self::Key,
-            "value" => Self::Value,
-            "node" => Self::Node,
-            "error" => Self::Error,
-            _ => return None,
-        })
+        name.parse().ok()
     }
 
     pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Index => "index",
-            Self::Time => "time",
-            Self::Process => "process",
-            Self::Type => "type",
-            Self::F => "f",
-            Self::Key => "key",
-            Self::Value => "value",
-            Self::Node => "node",
-            Self::Error => "error",
-        }
+        self.into()
     }
 }
 
 /// What was read of an entry so far.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Fields<'a> {
     /// The line at which the entry began.
     pub(super) line: usize,
@@ -76,19 +56,7 @@ impl<'a> Fields<'a> {
     pub(super) fn new(line: usize) -> Self {
         Self {
             line,
-            index: None,
-            time: None,
-            process: None,
-            name: None,
-            mark: None,
-            others: Vec::new(),
-            kind: None,
-            f: None,
-            key: None,
-            value: Node::Nil,
-            node: None,
-            error: None,
-            seen: 0,
+            ..Self::default()
         }
     }
 

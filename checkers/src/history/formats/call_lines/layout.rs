@@ -277,6 +277,7 @@ impl Column {
     }
 }
 
+#[derive(Default)]
 pub(super) struct Layout {
     /// Every name that was seen.
     pub(super) columns: Vec<(String, Option<Field>)>,
@@ -303,12 +304,8 @@ impl Layout {
                 .map(|one| (one.name.clone(), None))
                 .collect(),
             sampled: sample.columns.len(),
-            reads_have_results: false,
-            unit: None,
-            duration_unit: None,
-            scoped: Vec::new(),
             may_have_key: hints.key.is_none(),
-            said: Vec::new(),
+            ..Self::default()
         };
         if sample.rows == 0 {
             return Ok(layout);

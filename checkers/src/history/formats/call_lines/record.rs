@@ -50,6 +50,7 @@ struct Form {
     compares: bool,
 }
 
+#[derive(Default)]
 pub(super) struct Records {
     layout: Layout,
     rows: Vec<Row>,
@@ -115,18 +116,9 @@ impl Records {
                 .filter(|all| all.len() > 1)
                 .unwrap_or_default(),
             layout,
-            rows: Vec::new(),
-            values: Dictionary::default(),
-            fs: Names::default(),
-            forms: Vec::new(),
-            notation: None,
-            open: FxHashMap::default(),
-            ignored: BTreeMap::new(),
-            spare: Spare::default(),
-            conditions: Conditions::default(),
             remarks: vec![Remarks::default()],
             hints: hints.clone(),
-            remark: None,
+            ..Self::default()
         }
     }
 
