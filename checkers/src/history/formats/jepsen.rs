@@ -395,10 +395,7 @@ const SCOUTED: usize = 1 << 16;
 
 /// The beginning of a text, cut between characters.
 fn beginning(text: &str) -> &str {
-    let end = (0..=SCOUTED.min(text.len()))
-        .rev()
-        .find(|end| text.is_char_boundary(*end));
-    &text[..end.unwrap_or(0)]
+    &text[..text.floor_char_boundary(SCOUTED)]
 }
 
 /// A parser of one of Jepsen's formats.

@@ -18,7 +18,7 @@ use super::fields::{Field, Fields};
 use super::jepsen::{self, Conventions, Entries, Options};
 use super::jepsen_edn::{self, is_keyword};
 use super::scan::{Stop, seen};
-use super::stream::Parse;
+use super::stream::{self, Parse};
 use crate::history::event::{Node, Tape};
 use crate::history::read::{Ending, ReadError, UNTIMED, Warning};
 use crate::history::{Kind, Op, Process, Sink};
@@ -99,21 +99,13 @@ impl Entries for Lines {
         sink: &mut impl Sink,
     ) -> Result<usize, ReadError> {
         let mut tape = Tape::default();
-        let mut at = 0;
-        while at < text.len() {
-            let rest = &text[at..];
-            let end = rest.find('\n');
-            if end.is_none() && !last {
-                break;
-            }
-            let line = &rest[..end.unwrap_or(rest.len())];
+        stream::lines(text, last, |line, is_last| {
             tape.clear();
             self.report = self.report.after(line, self.line, self.entries);
             if let Report::Ignored { repeated, .. } = &mut self.report {
                 *repeated += usize::from(head(line).is_some());
                 self.line += 1;
-                at += line.len() + usize::from(end.is_some());
-                continue;
+                return Ok(());
             }
             let handed = match entry(line, self.line, &mut tape) {
                 Ok(Some(mut fields)) => self
@@ -126,20 +118,19 @@ impl Entries for Lines {
             match handed {
                 Ok(true) => self.entries += 1,
                 Ok(false) => self.others += usize::from(!line.trim().is_empty()),
-                Err(_) if end.is_none() => {}
+                Err(_) if is_last => {}
                 Err(reason) => {
                     let line = self.line;
                     return Err(ReadError::Line { line, reason });
                 }
             }
-            if end.is_none() {
+            if is_last {
                 self.unfinished(handed == Ok(true));
-                return Ok(text.len());
+            } else {
+                self.line += 1;
             }
-            self.line += 1;
-            at += line.len() + 1;
-        }
-        Ok(at)
+            Ok(())
+        })
     }
 }
 

@@ -96,10 +96,10 @@ pub(super) fn stream(
 
 /// Hands on the whole lines of a text, each with whether the file ends in it; of the `last` text also
 /// what follows the last line break. Returns how many bytes that are.
-pub(super) fn lines(
-    text: &str,
+pub(super) fn lines<'t>(
+    text: &'t str,
     last: bool,
-    mut each: impl FnMut(&str, bool) -> Result<(), ReadError>,
+    mut each: impl FnMut(&'t str, bool) -> Result<(), ReadError>,
 ) -> Result<usize, ReadError> {
     let mut at = 0;
     while at < text.len() {
