@@ -132,28 +132,19 @@ impl Findings {
         weight: u64,
         describe: impl FnOnce() -> Anomaly,
     ) {
-        if let Some(order) = self.place(name, weight) {
-            let anomaly = describe();
-            self.list(name, Listed { order, anomaly });
-        }
-    }
-
-    /// Counts a contradiction; its place in the order of the list, if it may be listed.
-    fn place(&mut self, name: &'static str, weight: u64) -> Option<Place> {
         self.violations += 1;
         let order = (Reverse(weight), self.object, self.violations);
-        let listed = self.anomalies.get(name).map_or(&[][..], Vec::as_slice);
-        let fits = listed.len() < LISTED || listed.iter().any(|listed| order < listed.order);
-        fits.then_some(order)
-    }
-
-    /// Lists it, if need be instead of the last.
-    fn list(&mut self, name: &'static str, new: Listed) {
+        let new = || Listed {
+            order,
+            anomaly: describe(),
+        };
         let listed = self.anomalies.entry(name).or_default();
         if listed.len() < LISTED {
-            listed.push(new);
-        } else if let Some(last) = listed.iter_mut().max_by_key(|listed| listed.order) {
-            *last = new;
+            listed.push(new());
+        } else if let Some(last) = listed.iter_mut().max_by_key(|listed| listed.order)
+            && order < last.order
+        {
+            *last = new();
         }
     }
 

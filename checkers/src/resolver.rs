@@ -136,12 +136,14 @@ fn read(calls: &Calls) -> (Vec<Resolved>, usize) {
             }
             (second, _) => vec![argument, second],
         };
-        let result = match result(calls, call, &given) {
-            Merged::Same => Outcome::Merged(sorted(&given)),
-            Merged::Number(number) => match calls.values.get(number) {
-                Interned::List(items) => Outcome::Merged(sorted(items)),
-                _ => Outcome::One(number),
-            },
+        let number = calls.result(call);
+        // A result that is the argument's pair once more has no number of its own.
+        let result = if number as usize >= calls.values.len() && given.len() == 2 {
+            Outcome::Merged(sorted(&given))
+        } else if let Interned::List(items) = calls.values.get(number) {
+            Outcome::Merged(sorted(items))
+        } else {
+            Outcome::One(number)
         };
         let siblings = sorted(&given);
         let mut set = siblings.clone();
@@ -159,22 +161,6 @@ fn read(calls: &Calls) -> (Vec<Resolved>, usize) {
     (all, unreadable)
 }
 
-enum Merged {
-    /// All siblings as they were given.
-    Same,
-    Number(u32),
-}
-
-fn result(calls: &Calls, call: u32, given: &[u32]) -> Merged {
-    let number = calls.result(call);
-    // A result that is the argument's pair once more has no number of its own.
-    if number as usize >= calls.values.len() && given.len() == 2 {
-        Merged::Same
-    } else {
-        Merged::Number(number)
-    }
-}
-
 fn sorted(values: &[u32]) -> Siblings {
     let mut values = values.to_vec();
     values.sort_unstable();
@@ -188,30 +174,31 @@ fn laws(resolved: &[Resolved], tested: &mut Tested) -> Vec<Broken> {
     let mut multisets: HashMap<&[u32], usize> = HashMap::new();
     let mut sets: HashMap<&[u32], usize> = HashMap::new();
     for (at, own) in resolved.iter().enumerate() {
+        let mut breaks = |first: usize, count: &mut usize, name: &'static str, why| {
+            *count += 1;
+            let differs = resolved[first].result != own.result;
+            if differs {
+                let calls = vec![resolved[first].call, own.call];
+                broken.push(Broken { name, calls, why });
+            }
+            differs
+        };
         // The sharpest law first: what breaks it says nothing of the others.
-        let mut differs = false;
-        if let Some(&first) = given.get(own.given.as_slice()) {
-            tested.determinism += 1;
-            differs = resolved[first].result != own.result;
-            if differs {
-                let why = "Merging the same siblings in the same order gave two different results.";
-                broken.push(pair("resolver-not-deterministic", resolved, first, at, why));
-            }
+        let differs = if let Some(&first) = given.get(own.given.as_slice()) {
+            let name = "resolver-not-deterministic";
+            let why = "Merging the same siblings in the same order gave two different results.";
+            breaks(first, &mut tested.determinism, name, why)
         } else if let Some(&first) = multisets.get(own.siblings.as_slice()) {
-            tested.commutativity += 1;
-            differs = resolved[first].result != own.result;
-            if differs {
-                let why = "Merging the same siblings in another order gave a different result.";
-                broken.push(pair("resolver-not-commutative", resolved, first, at, why));
-            }
+            let name = "resolver-not-commutative";
+            let why = "Merging the same siblings in another order gave a different result.";
+            breaks(first, &mut tested.commutativity, name, why)
         } else if let Some(&first) = sets.get(own.set.as_slice()) {
-            tested.idempotence += 1;
-            differs = resolved[first].result != own.result;
-            if differs {
-                let why = "Repeating a sibling changed the result of the merge.";
-                broken.push(pair("resolver-not-idempotent", resolved, first, at, why));
-            }
-        }
+            let name = "resolver-not-idempotent";
+            let why = "Repeating a sibling changed the result of the merge.";
+            breaks(first, &mut tested.idempotence, name, why)
+        } else {
+            false
+        };
         if let [only] = own.set[..] {
             tested.idempotence += 1;
             let itself =
@@ -232,20 +219,6 @@ fn laws(resolved: &[Resolved], tested: &mut Tested) -> Vec<Broken> {
         associativity(resolved, &sets, tested, &mut broken);
     }
     broken
-}
-
-fn pair(
-    name: &'static str,
-    resolved: &[Resolved],
-    first: usize,
-    second: usize,
-    why: &'static str,
-) -> Broken {
-    Broken {
-        name,
-        calls: vec![resolved[first].call, resolved[second].call],
-        why,
-    }
 }
 
 /// Conflicts of which one sibling is the result of another conflict, opened up: however the same

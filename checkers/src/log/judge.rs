@@ -299,7 +299,7 @@ impl<'a> Judge<'a> {
                     is_asked: true,
                 };
                 positions.insert(process, asked);
-                passed.choose(process);
+                passed.chosen.insert(process);
                 continue;
             }
             let Some(place) = self.places.find(poll.offset) else {
@@ -390,7 +390,7 @@ impl<'a> Judge<'a> {
 
     /// What became of each message.
     fn messages(&mut self, passed: &Passed, findings: &mut Findings) {
-        let passed = passed.places(narrow(self.values.len()));
+        let is_passed = passed.places(narrow(self.values.len()));
         let seen = self.messages.iter().filter(|message| message.is_polled);
         findings.count("seen", seen.count());
         let gone = self.finally_missing(findings);
@@ -410,7 +410,7 @@ impl<'a> Judge<'a> {
             } else if message.is_sure && !message.is_polled && !gone.contains(&message.value) {
                 let last = self.again.get(&message.value).copied();
                 let last = last.unwrap_or(message.place);
-                let is_lost = last != NO_CALL && !message.is_sent_again && passed.is_passed(last);
+                let is_lost = last != NO_CALL && !message.is_sent_again && is_passed(last);
                 findings.count(if is_lost { "lost" } else { "unseen" }, 1);
                 if is_lost {
                     self.violation(findings, "lost-write", || {
@@ -536,10 +536,6 @@ impl Passed {
         !self.chosen.is_empty() && self.chosen.contains(&process)
     }
 
-    fn choose(&mut self, process: u32) {
-        self.chosen.insert(process);
-    }
-
     fn note(&mut self, from: u32, to: u32) {
         if from == 0 {
             self.until = self.until.max(to);
@@ -548,9 +544,9 @@ impl Passed {
         }
     }
 
-    /// The same, to be asked.
-    fn places(&self, count: u32) -> PassedPlaces {
-        let mut depth = Vec::new();
+    /// Tells of each of so many places whether it was passed.
+    fn places(&self, count: u32) -> impl Fn(u32) -> bool {
+        let mut inside: Vec<bool> = Vec::new();
         if !self.stretches.is_empty() {
             let mut changes = vec![0_i64; count as usize + 1];
             for &(from, to) in &self.stretches {
@@ -558,25 +554,11 @@ impl Passed {
                 changes[to as usize] -= 1;
             }
             let mut sum = 0;
-            depth.extend(changes.into_iter().map(|change| {
+            inside.extend(changes.into_iter().map(|change| {
                 sum += change;
                 sum > 0
             }));
         }
-        PassedPlaces {
-            until: self.until,
-            inside: depth,
-        }
-    }
-}
-
-struct PassedPlaces {
-    until: u32,
-    inside: Vec<bool>,
-}
-
-impl PassedPlaces {
-    fn is_passed(&self, place: u32) -> bool {
-        place < self.until || self.inside.get(place as usize).copied().unwrap_or(false)
+        move |place: u32| place < self.until || inside.get(place as usize) == Some(&true)
     }
 }
