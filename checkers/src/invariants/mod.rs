@@ -12,7 +12,7 @@ mod leader_terms;
 mod locks;
 mod long_fork;
 mod monotonic;
-mod ordered;
+pub(crate) mod ordered;
 mod ordered_ids;
 mod places;
 mod sequential_keys;

@@ -4,16 +4,16 @@ use crate::calls::{Calls, Rank};
 
 /// A number that an object had, as a call shows that began and ended at these moments.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Entry<V> {
-    pub(super) value: V,
-    pub(super) call: u32,
+pub(crate) struct Entry<V> {
+    pub(crate) value: V,
+    pub(crate) call: u32,
     pub(super) begins: u64,
     pub(super) ends: u64,
 }
 
 impl<V> Entry<V> {
     /// With the order of the entries as moments.
-    pub(super) fn new(calls: &Calls, call: u32, value: V) -> Self {
+    pub(crate) fn new(calls: &Calls, call: u32, value: V) -> Self {
         let moment = |ranks: &[Rank]| u64::from(ranks[call as usize]);
         Self {
             value,
@@ -41,7 +41,7 @@ pub(super) fn repeated<V: Ord>(all: &[Entry<V>], each: &mut dyn FnMut(&Entry<V>,
 /// it began, if there was any. `later` stand in the order of their starts.
 ///
 /// **Cost**: O(n log n).
-pub(super) fn sweep<V: Copy + Ord>(
+pub(crate) fn sweep<V: Copy + Ord>(
     evidence: &[Entry<V>],
     later: &[Entry<V>],
     each: &mut dyn FnMut(&Entry<V>, &Entry<V>),

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::calls::{Calls, Rank};
+use crate::calls::Calls;
+use crate::invariants::ordered::{Entry, sweep};
 use crate::sorting::sort_by_number;
 
 /// Two calls that show what cannot both be prefixes of one order, or a node that went back.
@@ -54,39 +55,25 @@ pub(super) fn not_prefixes(calls: &Calls, reads: &[(u32, u64)]) -> (usize, Vec<C
 ///
 /// **Cost**: that of sorting.
 pub(super) fn shrunk(calls: &Calls, reads: &[(u32, u64)]) -> (usize, Vec<Conflict>) {
-    let mut by_node: Vec<Vec<(u32, u64)>> = vec![Vec::new(); calls.nodes().len()];
+    let mut by_node: Vec<Vec<Entry<u64>>> = vec![Vec::new(); calls.nodes().len()];
     for &(call, size) in reads {
         if let Some(node) = calls.node(call) {
-            by_node[usize::from(node)].push((call, size));
+            by_node[usize::from(node)].push(Entry::new(calls, call, size));
         }
     }
     let mut compared = 0;
     let mut conflicts = Vec::new();
-    for begun in &by_node {
-        let end = |call: u32| -> Rank { calls.ends[call as usize] };
-        let mut ended = begun.clone();
-        sort_by_number(&mut ended, |(call, _)| end(*call));
-        let (mut over, mut most) = (0, None::<(u32, u64)>);
-        for &(call, size) in begun {
-            let i = calls.begins[call as usize];
-            while over < ended.len() && end(ended[over].0) < i {
-                if most.is_none_or(|(_, most)| ended[over].1 > most) {
-                    most = Some(ended[over]);
-                }
-                over += 1;
-            }
-            let Some((first, most)) = most else {
-                continue;
-            };
+    for sizes in &by_node {
+        sweep(sizes, sizes, &mut |most: &Entry<u64>, read: &Entry<u64>| {
             compared += 1;
-            if size < most {
+            if read.value < most.value {
                 conflicts.push(Conflict {
-                    first,
-                    second: call,
-                    at: usize::try_from(size).unwrap_or(usize::MAX),
+                    first: most.call,
+                    second: read.call,
+                    at: usize::try_from(read.value).unwrap_or(usize::MAX),
                 });
             }
-        }
+        });
     }
     (compared, conflicts)
 }

@@ -16,6 +16,7 @@
 use super::found::{Finding, Found, read_value, who, written};
 use super::index::{INITIAL, NONE, Rows, narrow};
 use crate::calls::Calls;
+use crate::sorting::grouped;
 
 /// Since when the writes of a session are visible: up to that one, since that place, by that
 /// read.
@@ -45,20 +46,9 @@ pub(super) struct Firsts {
 impl Firsts {
     pub(super) fn of(rows: &Rows, previous: &[u32]) -> Self {
         let is_first = |row: &u32| rows.writes(*row) && previous[*row as usize] == NONE;
-        let mut starts = vec![0_u32; rows.keys.len() + 1];
-        for row in (0..narrow(rows.len())).filter(is_first) {
-            starts[rows.key[row as usize] as usize + 1] += 1;
-        }
-        for place in 1..starts.len() {
-            starts[place] += starts[place - 1];
-        }
-        let mut next = starts.clone();
-        let mut writes = vec![NONE; starts.last().map_or(0, |all| *all as usize)];
-        for row in (0..narrow(rows.len())).filter(is_first) {
-            let next = &mut next[rows.key[row as usize] as usize];
-            writes[*next as usize] = row;
-            *next += 1;
-        }
+        let firsts = (0..narrow(rows.len())).filter(is_first);
+        let by_key = firsts.map(|row| (rows.key[row as usize], row));
+        let (starts, writes) = grouped(narrow(rows.keys.len()), by_key);
         Self { starts, writes }
     }
 

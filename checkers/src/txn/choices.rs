@@ -447,19 +447,9 @@ mod tests {
     use super::Choices;
 
     /// Whether these edges have a circle.
-    fn has_circle(nodes: u32, edges: &[(u32, u32)]) -> bool {
-        let mut left: Vec<u32> = (0..nodes).collect();
-        loop {
-            let before = left.len();
-            let is_free = |node: &u32| {
-                let mut edges = edges.iter();
-                !edges.any(|(from, to)| to == node && left.contains(from))
-            };
-            left = left.iter().copied().filter(|node| !is_free(node)).collect();
-            if left.len() == before {
-                return before > 0;
-            }
-        }
+    fn has_circle(edges: &[(u32, u32)]) -> bool {
+        let graph = petgraph::graph::DiGraph::<(), ()>::from_edges(edges.iter().copied());
+        petgraph::algo::is_cyclic_directed(&graph)
     }
 
     #[test]
@@ -483,7 +473,7 @@ mod tests {
                 let ways = ways.flat_map(|(at, ways)| &ways[which >> at & 1]);
                 base.iter().chain(ways).copied().collect::<Vec<_>>()
             };
-            let truth = (0..1 << ways.len()).any(|which| !has_circle(nodes, &combined(which)));
+            let truth = (0..1 << ways.len()).any(|which| !has_circle(&combined(which)));
             let next = |node| {
                 let own = base.iter().filter(move |(from, _)| *from == node);
                 own.map(|(_, to)| *to)

@@ -5,6 +5,7 @@
 //! between many readers and many writers. A **barrier** stands for a moment: what ended before it
 //! leads to it, and it leads to what began after it and to the next barrier.
 
+pub(super) use crate::by_key::narrow;
 use crate::calls::{Calls, NEVER};
 use crate::cores::on_cores;
 use crate::history::Kind;
@@ -520,8 +521,4 @@ impl Core {
         }
         only
     }
-}
-
-pub(super) fn narrow(number: usize) -> u32 {
-    u32::try_from(number).expect("transactions are numbered with 32 bits")
 }
