@@ -41,16 +41,9 @@ use crate::calls::Calls;
 /// How many contradictions of a kind are traced back.
 const TRACED: usize = 12;
 
-/// A direct overwriter, in a list.
-#[derive(Clone, Copy)]
-struct Overwriter {
-    write: u32,
-    next: u32,
-}
-
-/// A write that must come before another one, in the list of that one.
+/// A write in a list: a direct overwriter of another one, or one that must come before it.
 #[derive(Clone, Copy, Debug)]
-struct Passed {
+struct Link {
     write: u32,
     next: u32,
 }
@@ -59,7 +52,7 @@ struct Passed {
 #[derive(Debug, Default)]
 pub(super) struct PassedOver {
     heads: Vec<u32>,
-    list: Vec<Passed>,
+    list: Vec<Link>,
     /// Whether some of them was taken after the one that it must come before.
     pub(super) against: bool,
 }
@@ -85,7 +78,7 @@ impl PassedOver {
             }
             next = passed.next;
         }
-        self.list.push(Passed {
+        self.list.push(Link {
             write,
             next: self.heads[over as usize],
         });
@@ -111,7 +104,7 @@ struct ByOne {
 struct OnKey {
     by: Vec<ByOne>,
     /// The lists of direct overwriters of its writes.
-    overwriters: Vec<Overwriter>,
+    overwriters: Vec<Link>,
     /// How many rows are still to be taken.
     left: u32,
 }
@@ -540,7 +533,7 @@ impl Sweep<'_> {
         let (slot, at) = (state.slot, state.own);
         for &write in &among {
             let on = &mut self.keys[key];
-            on.overwriters.push(Overwriter {
+            on.overwriters.push(Link {
                 write: row,
                 next: self.overwritten[write as usize],
             });

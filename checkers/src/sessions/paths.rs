@@ -63,24 +63,18 @@ pub(super) fn path(
                 };
                 for source in read.into_iter().chain(further) {
                     let session = rows.session[source as usize];
-                    if source == from {
-                        hops.push(Hop {
-                            read: row,
-                            write: source,
-                            after: hop,
-                        });
-                        let last = u32::try_from(hops.len() - 1).unwrap_or(NONE);
-                        return Some(listed(from, to, &hops, last));
-                    }
                     let upto = rows.place(source) + 1;
                     let visited = visited.entry(session).or_insert(0);
-                    if upto > *visited {
+                    if source == from || upto > *visited {
                         hops.push(Hop {
                             read: row,
                             write: source,
                             after: hop,
                         });
                         let hop = u32::try_from(hops.len() - 1).unwrap_or(NONE);
+                        if source == from {
+                            return Some(listed(from, to, &hops, hop));
+                        }
                         next.push((session, *visited, upto, hop));
                         *visited = upto;
                     }

@@ -37,6 +37,7 @@ pub(super) enum Order {
     Open,
 }
 
+#[derive(Clone)]
 struct Building<'a> {
     rows: &'a Rows,
     passed: Option<&'a PassedOver>,
@@ -273,16 +274,16 @@ fn search(
     states: &mut usize,
     budget: &Budget,
 ) -> Option<bool> {
-    let mut building = Building::new(rows, None, left_out);
+    let building = Building::new(rows, None, left_out);
     let mut failed = HashSet::new();
-    deeper(&mut building, left_out, &mut failed, states, budget)
+    deeper(building, left_out, &mut failed, states, budget)
 }
 
 /// How far the sessions got and what the keys hold.
 type State = (Vec<u32>, Vec<u32>);
 
 fn deeper(
-    building: &mut Building<'_>,
+    mut building: Building<'_>,
     left_out: &HashSet<u32>,
     failed: &mut HashSet<State>,
     states: &mut usize,
@@ -292,12 +293,6 @@ fn deeper(
     if *states > STATES || budget.is_spent() {
         return None;
     }
-    let saved = (
-        building.cursor.clone(),
-        building.holds.clone(),
-        building.readers.clone(),
-        building.initial.clone(),
-    );
     // What never does harm is taken at once.
     let sessions = narrow(building.rows.sessions());
     loop {
@@ -324,43 +319,24 @@ fn deeper(
     let heads: Vec<u32> = (0..sessions)
         .filter_map(|session| building.head(session))
         .collect();
-    let mut answer = Some(heads.is_empty());
+    if heads.is_empty() {
+        return Some(true);
+    }
     let state = (building.cursor.clone(), building.holds.clone());
-    if answer == Some(false) && !failed.contains(&state) {
+    if !failed.contains(&state) {
         for row in heads {
             if building.waits(row).is_some() {
                 continue;
             }
-            let before = (
-                building.cursor.clone(),
-                building.holds.clone(),
-                building.readers.clone(),
-                building.initial.clone(),
-            );
-            building.take(row);
-            let found = deeper(building, left_out, failed, states, budget);
-            (
-                building.cursor,
-                building.holds,
-                building.readers,
-                building.initial,
-            ) = before;
-            if found != Some(false) {
-                answer = found;
-                break;
+            let mut next = building.clone();
+            next.take(row);
+            if deeper(next, left_out, failed, states, budget)? {
+                return Some(true);
             }
         }
-        if answer == Some(false) {
-            failed.insert(state);
-        }
+        failed.insert(state);
     }
-    (
-        building.cursor,
-        building.holds,
-        building.readers,
-        building.initial,
-    ) = saved;
-    answer
+    Some(false)
 }
 
 /// Compare-and-sets that happened and found the same value: each replaced it.
