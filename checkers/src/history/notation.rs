@@ -61,15 +61,9 @@ pub fn ops(text: &str) -> Vec<Op> {
         let (process, word) = word.split_once(':').expect("an entry is process:word");
         let key = key.map(Value::str);
         let mut op = Op {
-            index: ops.len(),
-            time,
-            process: Process::Nemesis,
-            kind: Kind::Info,
-            f: F::new("read"),
             key,
-            value: Value::Nil,
             node: node.map(Into::into),
-            error: None,
+            ..Op::nemesis(ops.len(), time, "read", Value::Nil)
         };
         if process == "n" {
             let (f, argument) = cut(word, '=');

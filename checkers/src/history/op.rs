@@ -157,3 +157,21 @@ pub struct Op {
     /// Why not, when fail or info.
     pub error: Option<String>,
 }
+
+impl Op {
+    /// An entry of the nemesis.
+    #[must_use]
+    pub fn nemesis(index: usize, time: Nanos, f: &'static str, value: Value) -> Self {
+        Self {
+            index,
+            time,
+            process: Process::Nemesis,
+            kind: Kind::Info,
+            f: F::new(f),
+            key: None,
+            value,
+            node: None,
+            error: None,
+        }
+    }
+}

@@ -180,19 +180,10 @@ impl Period {
 mod tests {
     use super::*;
     use crate::faults;
-    use crate::history::{F, Kind, Process};
 
     fn entries(entries: &[(&'static str, Value)]) -> Vec<Op> {
-        let op = |(index, (f, value)): (usize, &(&'static str, Value))| Op {
-            index,
-            time: 10 * index as u64,
-            process: Process::Nemesis,
-            kind: Kind::Info,
-            f: F::new(f),
-            key: None,
-            value: value.clone(),
-            node: None,
-            error: None,
+        let op = |(index, (f, value)): (usize, &(&'static str, Value))| {
+            Op::nemesis(index, 10 * index as u64, f, value.clone())
         };
         entries.iter().enumerate().map(op).collect()
     }

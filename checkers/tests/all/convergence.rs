@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkers::history::notation::h;
-use checkers::history::{F, History, Kind, Op, Process, Value};
+use checkers::history::{History, Kind, Op, Value};
 use checkers::{Budget, Checker, Convergence, Loss, Report, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
@@ -342,17 +342,8 @@ fn where_replicas_may_lag_a_remove_takes_only_what_its_node_added() {
             );
         }
         let mut ops = history(&recorder.calls).into_ops();
-        ops.push(Op {
-            index: ops.len(),
-            time: recorder.time,
-            process: Process::Nemesis,
-            kind: Kind::Info,
-            f: F::new("evidence"),
-            key: None,
-            value: Value::map([("settling", Value::map([("may-lag", Value::Bool(true))]))]),
-            node: None,
-            error: None,
-        });
+        let lag = Value::map([("settling", Value::map([("may-lag", Value::Bool(true))]))]);
+        ops.push(Op::nemesis(ops.len(), recorder.time, "evidence", lag));
         has(
             &judge(&History::new(ops).expect("lawful")),
             "resurrected-delete",

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::{F, Kind, NO_ORDER, Op, Process, Value, Warning};
+use crate::history::{Kind, NO_ORDER, Op, Process, Value, Warning};
 
 /// Gives each completion an invocation, if the history has none. Nothing then shows which operations
 /// overlapped, so only the order within each process counts.
@@ -11,17 +11,7 @@ pub(super) fn invoke(ops: &mut Vec<Op>, lines: &mut Vec<usize>) -> Option<Warnin
     if clients().any(|op| op.kind == Kind::Invoke) || clients().all(|op| op.kind != Kind::Ok) {
         return None;
     }
-    let unordered = Op {
-        index: 0,
-        time: 0,
-        process: Process::Nemesis,
-        kind: Kind::Info,
-        f: F::new(NO_ORDER),
-        key: None,
-        value: Value::Nil,
-        node: None,
-        error: None,
-    };
+    let unordered = Op::nemesis(0, 0, NO_ORDER, Value::Nil);
     let mut all = vec![(unordered, 1)];
     for (op, line) in ops.drain(..).zip(lines.drain(..)) {
         if op.process != Process::Nemesis {

@@ -1,6 +1,6 @@
 //! Leaders and terms.
 
-use checkers::history::{F, History, Kind, Op, Process, Value};
+use checkers::history::{History, Op, Value};
 use checkers::invariants::LeaderTerms;
 use checkers::{Budget, Checker, Verdict};
 use rand::RngExt;
@@ -45,16 +45,8 @@ fn one_entry_of_the_nemesis_tells_of_several_nodes() {
             let answers = answers.iter().map(|(node, said)| (*node, said.clone()));
             [Value::Nil, Value::map(answers)]
         });
-        let op = |(index, value): (usize, Value)| Op {
-            index,
-            time: 1_000 * index as u64,
-            process: Process::Nemesis,
-            kind: Kind::Info,
-            f: F::new("status"),
-            key: None,
-            value,
-            node: None,
-            error: None,
+        let op = |(index, value): (usize, Value)| {
+            Op::nemesis(index, 1_000 * index as u64, "status", value)
         };
         let history = History::new(ops.enumerate().map(op).collect()).unwrap();
         LeaderTerms.check(&history, &Budget::unlimited())
@@ -98,16 +90,10 @@ fn leaders_agree_with_their_definition() {
 }
 
 fn entry(index: usize, time: u64, node: &str, role: &str, epoch: i64) -> Op {
+    let said = Value::map([("role", Value::str(role)), ("epoch", int(epoch))]);
     Op {
-        index,
-        time,
-        process: Process::Nemesis,
-        kind: Kind::Info,
-        f: F::new("status"),
-        key: None,
-        value: Value::map([("role", Value::str(role)), ("epoch", int(epoch))]),
         node: Some(node.into()),
-        error: None,
+        ..Op::nemesis(index, time, "status", said)
     }
 }
 
