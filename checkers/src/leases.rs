@@ -146,7 +146,7 @@ mod tests {
 
     use super::*;
     use crate::Verdict;
-    use crate::history::{F, History, Kind, Op, Process};
+    use crate::made::{Made, history};
 
     /// Invocation, completion and TTL, in units of `CERTAIN_MS`.
     type Renewal = (u64, u64, Option<u8>);
@@ -168,32 +168,17 @@ mod tests {
     }
 
     fn check(renewals: &[Renewal], f: &'static str) -> Report {
-        let mut events = Vec::new();
+        let time = |units: u64| (units + 1) * CERTAIN_MS;
+        let mut made = Vec::new();
         for (process, &(invoked, completed, ttl)) in (0..).zip(renewals) {
-            events.push((invoked, process, Kind::Invoke, Value::Nil));
-            events.push((
-                completed,
+            let ttl = ttl.map_or(Value::Nil, |ttl| Value::Int(ttl.into()));
+            made.push(Made::keyless(f, Value::Nil, ttl).at(
                 process,
-                Kind::Ok,
-                ttl.map_or(Value::Nil, |ttl| Value::Int(ttl.into())),
+                time(invoked),
+                time(completed),
             ));
         }
-        events.sort_by_key(|event| event.0);
-        let ops = events
-            .into_iter()
-            .enumerate()
-            .map(|(index, (time, process, kind, value))| Op {
-                index,
-                time: (time + 1) * CERTAIN_MS,
-                process: Process::Client(process),
-                kind,
-                f: F::new(f),
-                key: None,
-                value,
-                node: None,
-                error: None,
-            });
-        Leases.check(&History::new(ops.collect()).unwrap(), &Budget::unlimited())
+        Leases.check(&history(&made), &Budget::unlimited())
     }
 
     #[test]

@@ -273,8 +273,7 @@ mod tests {
                 .chain(watches)
                 .map(|(f, argument, kind, result)| Made {
                     kind,
-                    key: Value::Nil,
-                    ..Made::of(f, Value::Int(argument), result)
+                    ..Made::keyless(f, Value::Int(argument), result)
                 }),
         )
     }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::Verdict;
 use crate::history::{F, History, Kind, Op, Process, Value};
+use crate::made::{Made, in_turn};
 
 /// Histories of sends and polls: "0 send 5 7" says that process 0 sent 5 and it got offset 7, "1
 /// poll 7:5 8:6" what process 1 polled; each begins after the one before it is over.
@@ -162,10 +163,7 @@ fn micro_operations_are_read_as_well() {
     let pair = |offset: i64, value: i64| Value::List(vec![Value::Int(offset), Value::Int(value)]);
     let seen = Value::map([("3", Value::List(vec![pair(0, 5)]))]);
     let txn = |f: &'static str, asked: Vec<Value>, answered: Vec<Value>| {
-        [
-            (f, Kind::Invoke, Value::List(asked)),
-            (f, Kind::Ok, Value::List(answered)),
-        ]
+        Made::keyless(f, Value::List(asked), Value::List(answered))
     };
     let both = txn(
         "txn",
@@ -173,21 +171,7 @@ fn micro_operations_are_read_as_well() {
         vec![send(pair(0, 5)), poll(Some(seen.clone()))],
     );
     let again = txn("poll", vec![poll(None)], vec![poll(Some(seen))]);
-    let ops = both.into_iter().chain(again).enumerate();
-    let ops: Vec<Op> = ops
-        .map(|(index, (f, kind, value))| Op {
-            index,
-            time: index as u64,
-            process: Process::Client(u32::from(index > 1)),
-            kind,
-            f: F::new(f),
-            key: None,
-            value,
-            node: None,
-            error: None,
-        })
-        .collect();
-    let report = Log.check(&History::new(ops).expect("lawful"), &Budget::unlimited());
+    let report = Log.check(&in_turn([both, again]), &Budget::unlimited());
     assert_eq!(report.verdict, Verdict::Held, "{report:#?}");
     assert_eq!(report.number("logs"), Some(1), "3 and \"3\" are one");
     assert_eq!(report.number("polled"), Some(2));

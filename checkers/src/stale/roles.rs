@@ -188,6 +188,11 @@ mod tests {
         entries.iter().enumerate().map(op).collect()
     }
 
+    fn role_at<'r>(roles: &'r Roles, time: Nanos, node: &str) -> &'r str {
+        let at = roles.periods.iter().rfind(|period| period.from <= time);
+        at.map_or("", |period| period.role(node))
+    }
+
     #[test]
     fn faults_promotions_and_statuses_tell_who_leads() {
         let nodes = |list: &[&str]| Value::List(list.iter().map(|node| (*node).into()).collect());
@@ -206,12 +211,7 @@ mod tests {
         ]);
         let roles = Roles::of(&entries, &faults::events_of(entries.iter()));
         assert!(!roles.is_silent());
-        let role = |time: Nanos, node: &str| {
-            let periods = roles.periods.iter();
-            let at = periods.rev().find(|period| period.from <= time);
-            at.map(|period| period.role(node).to_owned())
-                .unwrap_or_default()
-        };
+        let role = |time: Nanos, node: &'static str| role_at(&roles, time, node);
         assert_eq!([role(5, "n1"), role(5, "n2")], ["leader", "other"]);
         assert_eq!(role(15, "n1"), "unknown", "while it is killed");
         assert_eq!(role(25, "n1"), "unknown", "nobody said who leads then");
@@ -243,12 +243,7 @@ mod tests {
             observed(&[("n1", 1), ("n2", 2)]),
         ]);
         let roles = Roles::of(&entries, &faults::events_of(entries.iter()));
-        let role = |time: Nanos, node: &str| {
-            let periods = roles.periods.iter();
-            let at = periods.rev().find(|period| period.from <= time);
-            at.map(|period| period.role(node).to_owned())
-                .unwrap_or_default()
-        };
+        let role = |time: Nanos, node: &'static str| role_at(&roles, time, node);
         assert_eq!(role(5, "n1"), "leader");
         assert_eq!(role(25, "n1"), "leader");
         assert_eq!(

@@ -6,7 +6,7 @@ use checkers::{Budget, Checker, Prefix, Report, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{Made, history, in_turn, int, seeds};
+use crate::support::{Made, history, in_turn, int, permuted, seeds};
 
 /// The number of a value; zero is the initial one.
 fn number(value: &Value) -> i64 {
@@ -102,28 +102,8 @@ fn possible(made: &[Made]) -> bool {
         }
         true
     };
-    fn orders(
-        left: &mut Vec<usize>,
-        order: &mut Vec<usize>,
-        found: &mut dyn FnMut(&[usize]) -> bool,
-    ) -> bool {
-        if left.is_empty() {
-            return found(order);
-        }
-        for at in 0..left.len() {
-            let next = left.remove(at);
-            order.push(next);
-            let done = orders(left, order, found);
-            order.pop();
-            left.insert(at, next);
-            if done {
-                return true;
-            }
-        }
-        false
-    }
     let mut left: Vec<usize> = (0..writes.len()).collect();
-    orders(&mut left, &mut Vec::new(), &mut |order| {
+    permuted(&mut left, 0, &mut |order: &[usize]| {
         let order: Vec<&Made> = order.iter().map(|&at| writes[at]).collect();
         let lawful = (0..order.len())
             .all(|late| (0..late).all(|early| f(order[late]) >= order[early].begins));

@@ -169,37 +169,16 @@ fn overdrafts_agree_with_their_definition() {
 }
 
 fn judged(kinds: [Kind; 2], seen: &[(&str, i64)]) -> checkers::Report {
-    let call = |process, begins, f, kind, argument: Value, result| Made {
-        process,
-        begins,
-        ends: begins + 1,
+    let read = |held: &[(&str, i64)]| Made::keyless("read", Value::Nil, balances(held));
+    let moved = |kind: Kind, asked: Value| Made {
         kind,
-        f,
-        key: Value::Nil,
-        argument,
-        result,
-        node: "n1",
+        ..Made::keyless("transfer", asked.clone(), asked)
     };
-    let start = balances(&[("0", 10), ("1", 10)]);
     let made = [
-        call(0, 0, "read", Kind::Ok, Value::Nil, start),
-        call(
-            1,
-            5,
-            "transfer",
-            kinds[0],
-            transfer(0, 1, 3),
-            transfer(0, 1, 3),
-        ),
-        call(
-            2,
-            10,
-            "transfer",
-            kinds[1],
-            transfer(1, 0, 4),
-            transfer(1, 0, 4),
-        ),
-        call(3, 20, "read", Kind::Ok, Value::Nil, balances(seen)),
+        read(&[("0", 10), ("1", 10)]).at(0, 0, 1),
+        moved(kinds[0], transfer(0, 1, 3)).at(1, 5, 6),
+        moved(kinds[1], transfer(1, 0, 4)).at(2, 10, 11),
+        read(seen).at(3, 20, 21),
     ];
     check(&Bank::default(), &made)
 }

@@ -1,6 +1,6 @@
 //! Laws that hold for every checker of invariants.
 
-use checkers::history::{History, Kind, Op, Process};
+use checkers::history::{History, Kind, Op, Process, Value};
 use checkers::invariants::{
     Bank, CausalReverse, FencingTokens, GuardedResource, LeaderTerms, Locks, LongFork, Monotonic,
     OrderedIds, Overdraft, SequentialKeys, UniqueIds, WriteSkew,
@@ -157,30 +157,9 @@ fn failed_calls_might_as_well_not_be_there() {
 
 #[test]
 fn processes_are_named_as_they_are() {
-    let made = Made {
-        process: 7,
-        begins: 0,
-        ends: 1,
-        kind: Kind::Ok,
-        f: "generate",
-        key: checkers::history::Value::Nil,
-        argument: checkers::history::Value::Nil,
-        result: checkers::history::Value::Int(5),
-        node: "n2",
-    };
-    let report = check(
-        &UniqueIds,
-        &[
-            made.clone(),
-            Made {
-                process: 8,
-                begins: 3,
-                ends: 4,
-                node: "n1",
-                ..made
-            },
-        ],
-    );
+    let made = Made::keyless("generate", Value::Nil, Value::Int(5));
+    let first = made.clone().at(7, 0, 1).on("n2");
+    let report = check(&UniqueIds, &[first, made.at(8, 3, 4)]);
     assert_eq!(Process::Client(7).to_string(), "p7");
     assert_eq!(
         report.anomalies[0].because,

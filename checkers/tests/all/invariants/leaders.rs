@@ -68,10 +68,7 @@ fn leaders_agree_with_their_definition() {
     agrees(&LeaderTerms, made, |made| {
         let answers: Vec<&Made> = made.iter().filter(|call| call.is_ok()).collect();
         let leads = |call: &Made| call.result.get("role") == Some(&Value::str("leader"));
-        let mut truth = Truth {
-            violated: false,
-            power: false,
-        };
+        let mut truth = Truth::default();
         for one in &answers {
             for other in &answers {
                 let (Some(first), Some(second)) = (term(one), term(other)) else {

@@ -78,17 +78,19 @@ fn of_one_lock(holds: &[Hold<'_>], permits: usize) -> bool {
     })
 }
 
+fn exclusive(made: &[Made], lease: Option<Nanos>) -> Truth {
+    let holds = holds(made, lease);
+    let pairs = |(place, one)| holds[..place].iter().any(|other| conflict(one, other));
+    Truth {
+        violated: holds.iter().enumerate().any(pairs),
+        power: of_one_lock(&holds, 1),
+    }
+}
+
 #[test]
 fn mutexes_and_shared_locks_agree_with_their_definition() {
     for make in [plain, shared] {
-        agrees(&Locks::default(), make, |made| {
-            let holds = holds(made, None);
-            let pairs = |(place, one)| holds[..place].iter().any(|other| conflict(one, other));
-            Truth {
-                violated: holds.iter().enumerate().any(pairs),
-                power: of_one_lock(&holds, 1),
-            }
-        });
+        agrees(&Locks::default(), make, |made| exclusive(made, None));
     }
 }
 
@@ -99,14 +101,7 @@ fn leases_agree_with_their_definition() {
         uncertainty: 2,
         ..Locks::default()
     };
-    agrees(&locks, plain, |made| {
-        let holds = holds(made, Some(4));
-        let pairs = |(place, one)| holds[..place].iter().any(|other| conflict(one, other));
-        Truth {
-            violated: holds.iter().enumerate().any(pairs),
-            power: of_one_lock(&holds, 1),
-        }
-    });
+    agrees(&locks, plain, |made| exclusive(made, Some(4)));
 }
 
 #[test]
@@ -142,22 +137,12 @@ fn semaphores_agree_with_their_definition() {
 
 #[test]
 fn a_lease_of_unknown_length_is_not_called_broken() {
-    let call = |process, begins, f, result| Made {
-        process,
-        begins,
-        ends: begins + 1,
-        kind: Kind::Ok,
-        f,
-        key: Value::Nil,
-        argument: Value::Nil,
-        result,
-        node: "n1",
-    };
+    let call = |f: &'static str, result: Value| Made::keyless(f, Value::Nil, result);
     let token = |token| Value::map([("token", int(token))]);
     let mut made = vec![
-        call(0, 0, "acquire", token(1)),
-        call(1, 10, "acquire", token(2)),
-        call(1, 20, "release", Value::Nil),
+        call("acquire", token(1)).at(0, 0, 1),
+        call("acquire", token(2)).at(1, 10, 11),
+        call("release", Value::Nil).at(1, 20, 21),
     ];
     let report = check(&Locks::default(), &made);
     assert_eq!(report.verdict, Verdict::Undecided, "{report:#?}");
@@ -208,10 +193,7 @@ fn token(value: &Value) -> Option<i64> {
 fn tokens_agree_with_their_definition() {
     agrees(&FencingTokens, tokens, |made| {
         let all: Vec<&Made> = made.iter().filter(|call| call.is_ok()).collect();
-        let mut truth = Truth {
-            violated: false,
-            power: false,
-        };
+        let mut truth = Truth::default();
         for (place, one) in all.iter().enumerate() {
             for (other_place, other) in all.iter().enumerate() {
                 let (Some(mine), Some(its)) = (token(&one.result), token(&other.result)) else {

@@ -69,10 +69,7 @@ fn increments_agree_with_their_definition() {
             let rows = values.into_iter().filter_map(parts);
             facts.extend(rows.map(|(value, stamp)| (value, stamp, *call)));
         }
-        let mut truth = Truth {
-            violated: false,
-            power: false,
-        };
+        let mut truth = Truth::default();
         for (value, stamp, call) in &facts {
             for (other, its, teller) in &facts {
                 let same_object = call.key == teller.key;

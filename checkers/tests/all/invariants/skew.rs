@@ -74,10 +74,7 @@ fn inserts_agree_with_their_definition() {
             let (key, id) = parts(call);
             call.is_ok() || call.kind == Kind::Info && seen(&key, &id)
         };
-        let mut truth = Truth {
-            violated: false,
-            power: false,
-        };
+        let mut truth = Truth::default();
         for (place, one) in inserts.iter().enumerate() {
             for other in &inserts[..place] {
                 if parts(one).0 != parts(other).0 {
@@ -162,10 +159,7 @@ fn pairs_agree_with_their_definition() {
             let same = |(place, one): (usize, &(Value, Value))| writes[..place].contains(one);
             writes.iter().enumerate().any(same)
         };
-        let mut truth = Truth {
-            violated: false,
-            power: false,
-        };
+        let mut truth = Truth::default();
         for (place, one) in made.iter().enumerate() {
             for other in &made[..place] {
                 let known = |call: &Made| call.kind != Kind::Info;

@@ -7,6 +7,7 @@ use checkers::Guarantee;
 use checkers::history::Kind;
 
 use super::made::Made;
+use crate::support::permuted;
 
 /// What happened, if just these of the operations of unknown outcome did: events by session, a
 /// compare-and-set being a read and a write.
@@ -132,26 +133,6 @@ impl World {
                 })
         })
     }
-}
-
-/// Whether any order will do.
-fn permuted(
-    list: &mut Vec<usize>,
-    from: usize,
-    will_do: &mut impl FnMut(&[usize]) -> bool,
-) -> bool {
-    if from + 1 >= list.len() {
-        return will_do(list);
-    }
-    for at in from..list.len() {
-        list.swap(from, at);
-        let found = permuted(list, from + 1, will_do);
-        list.swap(from, at);
-        if found {
-            return true;
-        }
-    }
-    false
 }
 
 /// The axioms on visible sets.

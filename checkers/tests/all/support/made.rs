@@ -62,6 +62,14 @@ impl Made {
         }
     }
 
+    /// The same without a key.
+    pub(crate) fn keyless(f: &'static str, argument: Value, result: Value) -> Self {
+        Self {
+            key: Value::Nil,
+            ..Self::of(f, argument, result)
+        }
+    }
+
     /// The same call of another process, at another time.
     pub(crate) fn at(self, process: u32, begins: Nanos, ends: Nanos) -> Self {
         Self {

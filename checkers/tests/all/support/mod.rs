@@ -16,7 +16,7 @@ pub(crate) fn check(checker: &dyn Checker, made: &[Made]) -> Report {
 }
 
 /// What a reference says: violated or not, and whether there was anything to find.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Truth {
     pub(crate) violated: bool,
     pub(crate) power: bool,
@@ -121,4 +121,24 @@ pub(crate) fn stays_unviolated(
         }
     }
     assert!(tried > seeds() / 200, "only {tried}");
+}
+
+/// Whether any order will do.
+pub(crate) fn permuted(
+    list: &mut Vec<usize>,
+    from: usize,
+    will_do: &mut impl FnMut(&[usize]) -> bool,
+) -> bool {
+    if from + 1 >= list.len() {
+        return will_do(list);
+    }
+    for at in from..list.len() {
+        list.swap(from, at);
+        let found = permuted(list, from + 1, will_do);
+        list.swap(from, at);
+        if found {
+            return true;
+        }
+    }
+    false
 }
