@@ -472,22 +472,14 @@ impl<'a> Analysis<'a> {
 
     /// Why not all keys were judged.
     fn left_out(&self) -> Option<String> {
-        let rows = &self.rows;
-        let keys = |count: usize| {
-            if count == 1 {
-                "1 key was".to_owned()
-            } else {
-                format!("{count} keys were")
-            }
+        let keys = match self.rows.repeated {
+            0 => return None,
+            1 => "1 key was".to_owned(),
+            count => format!("{count} keys were"),
         };
-        if rows.repeated > 0 {
-            Some(format!(
-                "needs unique values: {} written the same value twice and could not be checked",
-                keys(rows.repeated)
-            ))
-        } else {
-            None
-        }
+        Some(format!(
+            "needs unique values: {keys} written the same value twice and could not be checked"
+        ))
     }
 
     fn figures(&self, report: &mut Report) {

@@ -121,8 +121,7 @@ pub(super) fn read(mut reading: Reading, given: &Given) -> Vec<Reading> {
             let all = names.iter().zip(&choice);
             let all = all.map(|(name, candidate)| candidate.meaning.unwrap_or(name));
             reading.calls.rename(&all.collect::<Vec<_>>());
-            reading.survey();
-            reading.said.push((phrases.join(", "), "--as"));
+            reading.changed(phrases.join(", "), "--as");
         }
     })
 }
@@ -182,9 +181,8 @@ fn set_aside(reading: &mut Reading, given: &Given) {
     }
     if !gone.is_empty() {
         reading.calls.leave_out(&gone);
-        reading.survey();
         let phrase = format!("{} as not about the data", gone.join(" and "));
-        reading.said.push((phrase, "--as"));
+        reading.changed(phrase, "--as");
     }
 }
 

@@ -161,6 +161,12 @@ impl Reading {
         self.profiles = Profile::all(&self.calls);
     }
 
+    /// Says how the calls were changed and which flag decides that, and surveys them again.
+    fn changed(&mut self, phrase: String, flag: &'static str) {
+        self.said.push((phrase, flag));
+        self.survey();
+    }
+
     /// The profile of a function that is called.
     fn profile(&self, name: &str) -> Option<(u16, Profile)> {
         let f = self.calls.function(name)?;

@@ -158,8 +158,7 @@ fn acknowledgements(reading: &mut Reading, given: &Given) {
         }
         own.into_iter().for_each(|at| calls.result[at] = TRUE);
         let phrase = format!("{} from {name} as done", calls.value(word));
-        reading.said.push((phrase, "--refusal"));
-        reading.survey();
+        reading.changed(phrase, "--refusal");
     }
 }
 
@@ -213,8 +212,7 @@ fn observations(reading: &mut Reading, given: &Given) {
             }
         }
         let phrase = format!("false from {name} as having nothing to do");
-        reading.said.push((phrase, "--refusal"));
-        reading.survey();
+        reading.changed(phrase, "--refusal");
     }
 }
 
@@ -395,6 +393,5 @@ fn batches(reading: &mut Reading) {
         }
     }
     let phrase = "lists from dequeue as batches".to_owned();
-    reading.said.push((phrase, "--as"));
-    reading.survey();
+    reading.changed(phrase, "--as");
 }

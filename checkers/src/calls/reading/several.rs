@@ -59,8 +59,7 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
         calls.recast(at, "txn");
     }
     let phrase = "values with several keys as transactions".to_owned();
-    reading.said.push((phrase, "--key"));
-    reading.survey();
+    reading.changed(phrase, "--key");
 }
 
 /// Those of a map, or of a list of pairs.

@@ -182,8 +182,7 @@ fn rows(reading: &mut Reading) {
             }
         }
         let phrase = format!("lists from {read} as rows");
-        reading.said.push((phrase, "--as"));
-        reading.survey();
+        reading.changed(phrase, "--as");
     }
 }
 
@@ -238,8 +237,7 @@ fn absent_values(reading: &mut Reading, given: &Given) {
         };
         make_nil(calls, absent);
         let phrase = format!("{} from {read} as nil", calls.value(absent));
-        reading.said.push((phrase, "--as"));
-        reading.survey();
+        reading.changed(phrase, "--as");
     }
 }
 

@@ -33,8 +33,7 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
         };
         if let Some(phrase) = phrase {
             let phrase = format!("{phrase} from {name} as its result");
-            reading.said.push((phrase, "--as"));
-            reading.survey();
+            reading.changed(phrase, "--as");
         }
     }
 }

@@ -93,8 +93,5 @@ pub(super) fn read(reading: &mut Reading, given: &Given) {
     } else {
         return;
     };
-    reading
-        .said
-        .push((format!("the result of {name} as {what}"), "--field"));
-    reading.survey();
+    reading.changed(format!("the result of {name} as {what}"), "--field");
 }
