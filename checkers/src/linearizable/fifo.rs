@@ -228,12 +228,10 @@ fn scheduled(elements: &Elements, rows: &[Row], line: &[u32], filled: &Filled) -
 
 #[cfg(test)]
 mod tests {
-    use rand::RngExt;
-
     use super::super::trial::Trial;
     use super::*;
     use crate::history::Value;
-    use crate::made::{Made, int};
+    use crate::made::Made;
     use crate::model::FifoQueue;
 
     #[test]
@@ -244,18 +242,7 @@ mod tests {
                 _ => call.argument.clone(),
             })
         }
-        let queue = Trial {
-            initial: FifoQueue::default(),
-            ask: |rng, count| match rng.random_range(0..2) {
-                0 => ("enqueue", int(count + 1)),
-                _ => ("dequeue", Value::Nil),
-            },
-            answer,
-            any: |rng, _| match rng.random_range(0..9) {
-                0 => Value::Nil,
-                value => int(value),
-            },
-        };
+        let queue = Trial::of_queue(FifoQueue::default(), answer);
         queue.agrees("fifo queue", 1, Fifo::new, 0.0);
         queue.agrees_at_large("fifo queue", Fifo::new);
     }

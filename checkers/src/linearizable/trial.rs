@@ -9,7 +9,7 @@ use super::search::Item;
 use super::search::oracle::possible;
 use crate::calls::{Calls, NEVER};
 use crate::history::{Kind, Value};
-use crate::made::{Made, history, perform, seeds, spaced};
+use crate::made::{Made, history, int, perform, seeds, spaced};
 use crate::model::Model;
 use crate::{Budget, Checker, Search, Verdict};
 
@@ -61,6 +61,22 @@ pub(super) struct Trial<M> {
 }
 
 impl<M: Model> Trial<M> {
+    /// Enqueues of values that all differ, and dequeues.
+    pub(super) fn of_queue(initial: M, answer: fn(&M, &Made) -> Option<Value>) -> Self {
+        Self {
+            initial,
+            ask: |rng, count| match rng.random_range(0..2) {
+                0 => ("enqueue", int(count + 1)),
+                _ => ("dequeue", Value::Nil),
+            },
+            answer,
+            any: |rng, _| match rng.random_range(0..9) {
+                0 => Value::Nil,
+                value => int(value),
+            },
+        }
+    }
+
     /// A few processes that ask one thing after another; true answers but for a share.
     fn make(
         &self,

@@ -78,12 +78,10 @@ impl Exact for Unordered {
 
 #[cfg(test)]
 mod tests {
-    use rand::RngExt;
-
     use super::super::trial::Trial;
     use super::*;
     use crate::history::Value;
-    use crate::made::{Made, int};
+    use crate::made::Made;
     use crate::model::UnorderedQueue;
 
     #[test]
@@ -96,18 +94,7 @@ mod tests {
                 _ => call.argument.clone(),
             })
         }
-        let queue = Trial {
-            initial: UnorderedQueue::default(),
-            ask: |rng, count| match rng.random_range(0..2) {
-                0 => ("enqueue", int(count + 1)),
-                _ => ("dequeue", Value::Nil),
-            },
-            answer,
-            any: |rng, _| match rng.random_range(0..9) {
-                0 => Value::Nil,
-                value => int(value),
-            },
-        };
+        let queue = Trial::of_queue(UnorderedQueue::default(), answer);
         queue.agrees("unordered queue", 1, Unordered::new, 0.0);
     }
 }

@@ -71,25 +71,14 @@ fn history(writes: &[Write]) -> History {
     let number = |i: usize| int(i64::try_from(i).expect("few writes"));
     let mut made: Vec<Made> = Vec::new();
     for (i, write) in writes.iter().enumerate() {
+        let process = u32::try_from(i).expect("few writes");
         made.push(Made {
-            process: u32::try_from(i).expect("few writes"),
-            begins: write.begins,
-            ends: write.ends,
             kind: write.kind,
-            f: "write",
-            argument: number(i),
-            result: number(i),
-            ..Made::default()
+            ..Made::of("write", number(i), number(i)).at(process, write.begins, write.ends)
         });
     }
-    made.push(Made {
-        process: 99,
-        begins: 1_000,
-        ends: 1_001,
-        f: "final-read",
-        result: left(writes).map_or(Value::Nil, number),
-        ..Made::default()
-    });
+    let held = left(writes).map_or(Value::Nil, number);
+    made.push(Made::of("final-read", Value::Nil, held).at(99, 1_000, 1_001));
     crate::support::history(&made)
 }
 

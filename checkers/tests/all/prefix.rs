@@ -31,13 +31,8 @@ fn make(rng: &mut ChaCha8Rng) -> Vec<Made> {
         effects.push((rng.random_range(begins..=ends), written));
         let kind = [Kind::Ok, Kind::Info][usize::from(rng.random_bool(0.15))];
         made.push(Made {
-            begins,
-            ends,
             kind,
-            f: "write",
-            argument: int(written),
-            result: int(written),
-            ..Made::default()
+            ..Made::of("write", int(written), int(written)).at(0, begins, ends)
         });
     }
     effects.sort_unstable();
@@ -59,13 +54,9 @@ fn make(rng: &mut ChaCha8Rng) -> Vec<Made> {
             false => at + lags[node] <= begins,
         };
         let seen = effects.iter().rev().filter(is_shown).nth(skipped);
-        made.push(Made {
-            begins,
-            ends,
-            result: value(seen.map_or(0, |(_, written)| *written)),
-            node: ["n1", "n2"][node],
-            ..Made::default()
-        });
+        let shown = value(seen.map_or(0, |(_, written)| *written));
+        let read = Made::of("read", Value::Nil, shown).at(0, begins, ends);
+        made.push(read.on(["n1", "n2"][node]));
     }
     for (process, call) in (0..).zip(&mut made) {
         call.process = process;

@@ -93,15 +93,8 @@ fn some(rng: &mut ChaCha8Rng, number: usize) -> Value {
 
 fn with_finals(mut calls: Vec<Made>, f: &'static str, result: &Value) -> Vec<Made> {
     for (process, node) in (100..).zip(["n1", "n2", "n3"]) {
-        calls.push(Made {
-            process,
-            node,
-            f,
-            begins: 500,
-            ends: 501,
-            result: result.clone(),
-            ..Made::default()
-        });
+        let read = Made::of(f, Value::Nil, result.clone());
+        calls.push(read.at(process, 500, 501).on(node));
     }
     calls
 }

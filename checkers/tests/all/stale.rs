@@ -52,13 +52,8 @@ fn simulate_of(seed: u64, fresh: bool, kinds: Kinds) -> Simulated {
             Kinds::Counter => ("increment", 1),
         };
         made.push(Made {
-            begins,
-            ends: begins + length,
             kind: if is_known { Kind::Ok } else { Kind::Info },
-            f,
-            argument: int(argument),
-            result: int(argument),
-            ..Made::default()
+            ..Made::of(f, int(argument), int(argument)).at(0, begins, begins + length)
         });
     }
     // Of effects at the same time any may come last.
