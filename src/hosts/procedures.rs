@@ -8,7 +8,8 @@ use super::health::Health;
 use super::{Job, Node};
 
 /// One command of an operator.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Act {
     Action(String),
     Leave,
@@ -23,17 +24,7 @@ pub enum Act {
 
 impl Act {
     pub(crate) fn step(&self) -> &'static str {
-        match self {
-            Self::Action(_) => "action",
-            Self::Leave => "leave",
-            Self::Join => "join",
-            Self::Joined => "joined",
-            Self::Upgrade => "upgrade",
-            Self::Upgraded => "upgraded",
-            Self::Backup => "backup",
-            Self::Promote => "promote",
-            Self::Rejoin => "rejoin",
-        }
+        self.into()
     }
 }
 

@@ -172,7 +172,8 @@ impl fmt::Display for ErrorKind {
 }
 
 /// The error of an operation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
 pub(crate) struct OpError {
     pub kind: ErrorKind,
     /// As the history has it.
@@ -199,12 +200,6 @@ impl From<ErrorKind> for OpError {
             kind,
             text: kind.to_string(),
         }
-    }
-}
-
-impl fmt::Display for OpError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
     }
 }
 

@@ -26,13 +26,16 @@ os._exit(0)
 ";
 const CONDA_FORGE: [&str; 3] = ["--override-channels", "--channel", "conda-forge"];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub(crate) enum Manager {
+    #[strum(serialize = "apt-get")]
     Apt,
     Pip,
     Micromamba,
     Npm,
     Go,
+    #[strum(serialize = "mvn")]
     Maven,
 }
 
@@ -63,14 +66,7 @@ impl Recipe {
 
 impl Manager {
     pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Apt => "apt-get",
-            Self::Pip => "pip",
-            Self::Micromamba => "micromamba",
-            Self::Npm => "npm",
-            Self::Go => "go",
-            Self::Maven => "mvn",
-        }
+        self.into()
     }
 
     /// Downloads nothing.

@@ -17,7 +17,6 @@ pub(crate) mod ssh_config;
 
 pub use shell::quote;
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::task::Poll;
 use std::time::Duration;
@@ -129,21 +128,14 @@ pub struct Output {
 }
 
 /// How a command ended without success.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
 pub enum Exit {
     /// With a status other than zero.
+    #[strum(to_string = "exit status {0}")]
     Status(i32),
     /// By a signal.
+    #[strum(to_string = "killed by signal {0}")]
     Signal(String),
-}
-
-impl fmt::Display for Exit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Status(status) => write!(f, "exit status {status}"),
-            Self::Signal(name) => write!(f, "killed by signal {name}"),
-        }
-    }
 }
 
 /// Why a host did not do what it was asked. Continues "failed to …".

@@ -233,25 +233,18 @@ pub(crate) enum Choice {
 }
 
 /// A text, a number or a truth value.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display)]
 #[serde(untagged)]
 pub(crate) enum Word {
     /// A text.
+    #[strum(transparent)]
     Text(String),
     /// A whole number.
+    #[strum(transparent)]
     Number(i64),
     /// Yes or no.
+    #[strum(transparent)]
     Truth(bool),
-}
-
-impl fmt::Display for Word {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Text(text) => f.write_str(text),
-            Self::Number(number) => write!(f, "{number}"),
-            Self::Truth(truth) => write!(f, "{truth}"),
-        }
-    }
 }
 
 impl Choice {
