@@ -15,7 +15,6 @@ use super::{Answer, Link, Shared};
 use crate::hosts::durability::SplitBrain;
 use crate::hosts::held;
 use crate::systems::description::Permission;
-use crate::systems::error::ErrorKind;
 
 /// How often a client asks.
 const EVERY: Duration = Duration::from_millis(400);
@@ -145,24 +144,19 @@ impl Link {
         let answer = self
             .send(node, request, timeout.saturating_sub(began.elapsed()))
             .await;
-        let error = match &answer {
-            Answer::Ok(_) => {
-                let mut session = session.unwrap_or(Session {
-                    node,
-                    ..Session::default()
-                });
-                session.writes.get_or_insert((Instant::now(), sent)).1 = sent;
-                self.session = Some(session);
-                if let Err(error) = self.shared.left.acknowledge(request) {
-                    self.shared
-                        .trouble
-                        .get_or_init(|| format!("cannot record a write: {error}"));
-                }
-                return answer;
+        let Some(error) = answer.error().map(str::to_owned) else {
+            let mut session = session.unwrap_or(Session {
+                node,
+                ..Session::default()
+            });
+            session.writes.get_or_insert((Instant::now(), sent)).1 = sent;
+            self.session = Some(session);
+            if let Err(error) = self.shared.left.acknowledge(request) {
+                self.shared
+                    .trouble
+                    .get_or_init(|| format!("cannot record a write: {error}"));
             }
-            Answer::NotLeader(_) => ErrorKind::NotLeader.to_string(),
-            Answer::Fail(error) | Answer::Unknown(error) => error.text.clone(),
-            Answer::Nonsense(why) => why.clone(),
+            return answer;
         };
         *self.shared.servers().errors.entry(error).or_default() += 1;
         answer

@@ -18,20 +18,13 @@ impl Process {
     /// Shell definitions for steps and the launcher.
     pub(crate) fn container_variables(&self) -> String {
         let variables = self.env.iter().map(|(name, value)| {
-            format!("export {PASSED}{name}=\"$(cat <<SCHISM_END\n{value}\nSCHISM_END\n)\"\n")
+            if value.contains('"') {
+                format!("export {PASSED}{name}=\"$(cat <<SCHISM_END\n{value}\nSCHISM_END\n)\"\n")
+            } else {
+                format!("export {PASSED}{name}=\"{value}\"\n")
+            }
         });
-        let plain = self
-            .env
-            .iter()
-            .zip(variables)
-            .map(|((name, value), general)| {
-                if value.contains('"') {
-                    general
-                } else {
-                    format!("export {PASSED}{name}=\"{value}\"\n")
-                }
-            });
-        String::from_iter(plain)
+        String::from_iter(variables)
             + &format!("inside() {{ {} \"$@\"; }}\n", launch::inside(self.label()))
     }
 

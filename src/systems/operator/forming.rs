@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use checkers::history::Value;
 
-use super::stage::{Said, Stage};
+use super::stage::Stage;
 use super::{EVERY, Operator, held, step_limit};
 use crate::hosts::footprint::{HOME, PROCESSES};
 use crate::hosts::remote::{Command, ask_all, on_all, quote};
@@ -94,11 +94,8 @@ impl Stage {
         let Some(step) = &self.role().steps.settled else {
             return Ok(());
         };
-        match self.ask(&step.with("PHASE", phase), node).await {
-            Said::Yes(_) => Ok(()),
-            Said::No => Err("it says that it lacks something".to_owned()),
-            Said::Nothing(why) => Err(why),
-        }
+        let said = self.ask(&step.with("PHASE", phase), node).await;
+        said.yes_or("it says that it lacks something").map(drop)
     }
 
     /// Waits until one of these nodes leads; returns which.

@@ -15,6 +15,7 @@ use crate::hosts::footprint::MARK;
 use crate::hosts::remote::{Command, Exit, RemoteError, ask_all, quote};
 use crate::hosts::{DbError, Node, local, uncaught, wrong};
 use crate::secrets::{self, scrub};
+use crate::systems::clients::describe::Description;
 use crate::systems::clients::program::Surroundings;
 use crate::systems::clients::request::Request;
 use crate::systems::clients::template::Target;
@@ -69,6 +70,17 @@ pub(super) enum Said {
     Yes(String),
     No,
     Nothing(String),
+}
+
+impl Said {
+    /// What came with a yes. A no becomes this error.
+    pub(super) fn yes_or(self, no: &str) -> Result<String, String> {
+        match self {
+            Self::Yes(said) => Ok(said),
+            Self::No => Err(no.to_owned()),
+            Self::Nothing(why) => Err(why),
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -164,10 +176,7 @@ impl Stage {
             return Ok(String::new());
         };
         if step.is_by_client() && name == "shard" {
-            let server = self
-                .shared
-                .describe(self.position(node), false, step_limit())
-                .await;
+            let server = self.describe(node).await;
             return server
                 .map(|server| server.shard.unwrap_or_default())
                 .map_err(|why| wrong("find the shard", &node.name, why));
@@ -588,8 +597,7 @@ impl Stage {
         }
         if step.is_by_client() {
             return match self
-                .shared
-                .describe(self.position(node), false, step_limit())
+                .describe(node)
                 .await
                 .inspect(|server| self.shared.note_evictions(&node.name, server.evicted))
             {
@@ -609,6 +617,11 @@ impl Stage {
             }) => Said::No,
             Err(error) => Said::Nothing(format!("failed to {error}")),
         }
+    }
+
+    async fn describe(&self, node: &Node) -> Result<Description, String> {
+        let at = self.position(node);
+        self.shared.describe(at, false, step_limit()).await
     }
 
     /// Whether a node leads.
@@ -633,21 +646,15 @@ impl Stage {
         if !self.has_member(node) {
             return Err("it is no member".into());
         }
-        match self.ask(step, node).await {
-            Said::Yes(state) => Ok(state),
-            Said::No => Err("it cannot say what it holds".into()),
-            Said::Nothing(why) => Err(why),
-        }
+        let said = self.ask(step, node).await;
+        said.yes_or("it cannot say what it holds")
     }
 
     /// Whether a node takes connections, if no step says whether it is ready.
     pub(super) async fn answers(&self, node: &Node) -> Result<(), String> {
         if let Some(step) = &self.role().steps.ready {
-            return match self.ask(step, node).await {
-                Said::Yes(_) => Ok(()),
-                Said::No => Err("the step ready says no".into()),
-                Said::Nothing(why) => Err(why),
-            };
+            let said = self.ask(step, node).await;
+            return said.yes_or("the step ready says no").map(drop);
         }
         if self
             .role()
@@ -656,11 +663,7 @@ impl Stage {
             .as_ref()
             .is_some_and(Step::is_by_client)
         {
-            return self
-                .shared
-                .describe(self.position(node), false, step_limit())
-                .await
-                .map(drop);
+            return self.describe(node).await.map(drop);
         }
         let Target { address, port, .. } = &self.member(node);
         if *port == 0 {

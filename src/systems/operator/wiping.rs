@@ -11,7 +11,7 @@ use crate::systems::description::deletions::is_shared;
 
 impl Stage {
     /// Whether the node is a host that the run has for itself. Local processes share theirs.
-    fn owns(&self, node: &Node) -> bool {
+    pub(super) fn owns(&self, node: &Node) -> bool {
         self.shared.options.deploy && node.is_taken
     }
 

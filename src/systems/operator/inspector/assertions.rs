@@ -42,15 +42,11 @@ fn collect(directory: &str) -> String {
 }
 
 impl Inspector {
-    fn takes_assertions(&self, node: &Node) -> bool {
-        self.stage.shared.options.deploy && node.is_taken
-    }
-
     pub(in crate::systems::operator) async fn clear_assertions(
         &self,
         node: &Node,
     ) -> Result<(), DbError> {
-        if self.takes_assertions(node) {
+        if self.stage.owns(node) {
             let script = format!(
                 "umask 022; rm -rf {0} && mkdir -p {0} && chmod 1777 {0} && {{ chattr +S {0} || true; }}",
                 directory()
@@ -70,7 +66,7 @@ impl Inspector {
 
     /// All that was found so far, with the assertions since the cluster started.
     pub(crate) async fn inspection(&self) -> Inspection {
-        let nodes = Vec::from_iter(self.nodes.iter().filter(|node| self.takes_assertions(node)));
+        let nodes = Vec::from_iter(self.nodes.iter().filter(|node| self.stage.owns(node)));
         let command = Command::shell(collect(&directory())).as_root();
         let (mut all, mut unread) = (Collected::default(), None);
         for (node, said) in nodes
