@@ -126,9 +126,7 @@ pub(crate) fn resolve(host: &Host) -> Result<IpAddr, String> {
                 .as_deref()
                 .filter(|name| !name.starts_with(SERVICE));
             let found = engine::inspect(name.as_slice()).map_err(unknown)?;
-            let first = found
-                .iter()
-                .find_map(|container| Some(container.addresses().first()?.1));
+            let first = found.iter().find_map(|container| container.ips().next());
             return Ok(first.unwrap_or(Ipv4Addr::LOCALHOST.into()));
         }
         (Via::Kubectl, "") => {

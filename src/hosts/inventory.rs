@@ -238,27 +238,22 @@ fn read_jump<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Jump>,
 ///
 /// When the file is not readable, not an inventory, or names a host that cannot be used.
 pub fn load(path: &Path, consent: Consent) -> Result<Vec<Host>, InventoryError> {
+    let unparsed = |cause| InventoryError::Parse {
+        path: path.to_owned(),
+        cause,
+    };
     if let Some(hosts) = super::ansible::hosts(path, consent) {
-        let hosts = hosts.map_err(|cause| InventoryError::Parse {
-            path: path.to_owned(),
-            cause,
-        })?;
+        let hosts = hosts.map_err(unparsed)?;
         return check(&hosts).map(|()| hosts);
     }
     let text = fs::read_to_string(path).map_err(|cause| InventoryError::Read {
         path: path.to_owned(),
         cause,
     })?;
-    let mut hosts = parse(&text).map_err(|cause| InventoryError::Parse {
-        path: path.to_owned(),
-        cause,
-    })?;
+    let mut hosts = parse(&text).map_err(unparsed)?;
     if let Some(group) = group(path) {
         let found = group.hosts(Path::new(""), consent);
-        hosts.extend(found.map_err(|cause| InventoryError::Parse {
-            path: path.to_owned(),
-            cause,
-        })?);
+        hosts.extend(found.map_err(unparsed)?);
     }
     resolve(&mut hosts, path.parent().unwrap_or(Path::new(".")));
     complete(&mut hosts, consent);

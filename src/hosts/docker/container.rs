@@ -34,11 +34,8 @@ impl Container {
 
     /// Its first address. After a restart that can be another one.
     pub(crate) fn address(&self) -> IpAddr {
-        let network = held(&self.member().network);
-        network
-            .addresses()
-            .first()
-            .map_or(Ipv4Addr::LOCALHOST.into(), |(_, address)| *address)
+        let first = held(&self.member().network).ips().next();
+        first.unwrap_or(Ipv4Addr::LOCALHOST.into())
     }
 
     /// That of another container of its cluster.
@@ -48,13 +45,7 @@ impl Container {
             .members
             .iter()
             .find(|(_, member)| &*member.node == node)?;
-        Some(
-            Self {
-                at: *at,
-                ..self.clone()
-            }
-            .address(),
-        )
+        Some(self.peer(*at).address())
     }
 
     /// All by which its peers can name it.

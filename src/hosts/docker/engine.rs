@@ -228,6 +228,11 @@ impl Inspected {
         Vec::from_iter(all.filter_map(|(name, address)| Some((&**name, address.parse().ok()?))))
     }
 
+    /// Its addresses without their networks.
+    pub(crate) fn ips(&self) -> impl Iterator<Item = IpAddr> {
+        self.addresses().into_iter().map(|(_, address)| address)
+    }
+
     pub(crate) fn gateways(&self) -> impl Iterator<Item = IpAddr> {
         let networks = self.network_settings.networks.values();
         networks
@@ -242,10 +247,7 @@ impl Inspected {
             .networks
             .values()
             .flat_map(|network| network.aliases.clone());
-        let addresses = self
-            .addresses()
-            .into_iter()
-            .map(|(_, address)| address.to_string());
+        let addresses = self.ips().map(|address| address.to_string());
         Vec::from_iter(
             aliases
                 .chain(addresses)

@@ -194,13 +194,7 @@ impl Member {
             name,
             settings,
             holder: holder_name,
-            addresses: Mutex::new(
-                network
-                    .addresses()
-                    .into_iter()
-                    .map(|(_, address)| address)
-                    .collect(),
-            ),
+            addresses: Mutex::new(network.ips().collect()),
             network: Mutex::new(network),
             sidecar: Default::default(),
             is_up: watch::Sender::new(true),
@@ -214,10 +208,7 @@ impl Member {
     /// Whether this machine is the gateway of its network. With Docker Desktop or a rootless engine it is not.
     fn is_routed(&self) -> bool {
         let network = held(&self.network);
-        let own = network
-            .addresses()
-            .first()
-            .and_then(|(_, address)| address_towards(*address));
+        let own = network.ips().next().and_then(address_towards);
         std::env::var_os(RELAY).is_none() && network.gateways().any(|gateway| Some(gateway) == own)
     }
 }

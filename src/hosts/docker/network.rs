@@ -32,7 +32,7 @@ fn add(sum: &mut Counters, more: Counters) {
 }
 
 impl Container {
-    fn peer(&self, at: usize) -> Self {
+    pub(super) fn peer(&self, at: usize) -> Self {
         Self { at, ..self.clone() }
     }
 
@@ -122,12 +122,7 @@ impl Container {
             member.is_up.send_replace(false);
             return Ok(());
         }
-        self.note_addresses(
-            now.addresses()
-                .into_iter()
-                .map(|(_, address)| address)
-                .collect(),
-        );
+        self.note_addresses(now.ips().collect());
         *held(&member.network) = now;
         let mut tables = self.fleet.tables.lock().await;
         // Its peers come first, since they have their sidecars.

@@ -12,6 +12,7 @@ use rustix::fs::{major, minor};
 use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::Signal;
 
+use super::tools::succeeded;
 use super::{LabError, sys};
 use crate::procfs;
 
@@ -35,15 +36,8 @@ fn run(program: &'static str, arguments: &[&Path], options: &[&str]) -> Result<(
         _ => "mount",
     };
     let path = super::tool(program, package)?;
-    let failed = |cause: String| LabError::step(format!("run {program}"), cause);
     let done = Command::new(path).args(options).args(arguments).output();
-    let done = done.map_err(|error| failed(error.to_string()))?;
-    match done.status.success() {
-        true => Ok(()),
-        false => Err(failed(
-            String::from_utf8_lossy(&done.stderr).trim().to_owned(),
-        )),
-    }
+    succeeded(done).map_err(|cause| LabError::step(format!("run {program}"), cause))
 }
 
 /// Makes a disk, and mounts it at `place`.

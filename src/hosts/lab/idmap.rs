@@ -34,27 +34,19 @@ const NODE_COUNT: u32 = 65_536;
 
 /// Chooses the ids of nodes among those that this process sees.
 pub(super) fn node_ids(own: &[Extent], user_namespace: bool) -> NodeIds {
-    if !user_namespace {
-        return NodeIds {
-            base: 0,
-            count: NODE_COUNT,
-            user_namespace,
-        };
-    }
     let is_roomy = |extent: &Extent| {
         extent.inside <= HIGH_BASE
             && u64::from(extent.inside) + u64::from(extent.count)
                 >= u64::from(HIGH_BASE) + u64::from(NODE_COUNT)
     };
-    if own.iter().any(is_roomy) {
-        return NodeIds {
-            base: HIGH_BASE,
-            count: NODE_COUNT,
-            user_namespace,
-        };
-    }
-    let widest = own.iter().max_by_key(|extent| extent.count);
-    let (base, count) = widest.map_or((0, 1), |extent| (extent.inside, extent.count));
+    let (base, count) = if !user_namespace {
+        (0, NODE_COUNT)
+    } else if own.iter().any(is_roomy) {
+        (HIGH_BASE, NODE_COUNT)
+    } else {
+        let widest = own.iter().max_by_key(|extent| extent.count);
+        widest.map_or((0, 1), |extent| (extent.inside, extent.count))
+    };
     NodeIds {
         base,
         count: count.min(NODE_COUNT),

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::tools::succeeded;
 use super::{LabError, tool};
 
 /// The lab's two key pairs.
@@ -35,14 +36,7 @@ pub(super) fn make(directory: &Path) -> Result<Keys, LabError> {
         running.push(child);
     }
     for child in running {
-        let output = child
-            .wait_with_output()
-            .map_err(|error| failed(error.to_string()))?;
-        if !output.status.success() {
-            return Err(failed(
-                String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-            ));
-        }
+        succeeded(child.wait_with_output()).map_err(failed)?;
     }
     let read = |name: &str| {
         fs::read_to_string(directory.join(name)).map_err(|error| failed(error.to_string()))

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 
 use rustix::process::Pid;
 
+use super::tools::succeeded;
 use super::{LabError, find_tool, place, tool};
 
 /// The control side's name in the bridge.
@@ -121,14 +122,5 @@ fn batch_by(program: &Path, flag: &str, lines: &str) -> Result<(), LabError> {
         .write_all(lines.as_bytes())
         .map_err(|error| failed(error.to_string()))?;
     drop(stdin);
-    let output = child
-        .wait_with_output()
-        .map_err(|error| failed(error.to_string()))?;
-    if output.status.success() {
-        Ok(())
-    } else {
-        Err(failed(
-            String::from_utf8_lossy(&output.stderr).trim().to_owned(),
-        ))
-    }
+    succeeded(child.wait_with_output()).map_err(failed)
 }
