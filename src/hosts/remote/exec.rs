@@ -130,7 +130,8 @@ impl Remote for Exec {
     fn upload<'a>(&'a self, from: &'a Path, to: &'a str, mode: u32) -> Pending<'a, ()> {
         Box::pin(async move {
             let bytes = std::fs::read(from);
-            let bytes = bytes.map_err(|error| self.not_copied(from, "to", &error))?;
+            let bytes = bytes
+                .map_err(|error| RemoteError::copy(&self.node, from, "to", error.to_string()))?;
             let (to, part) = (quote(to), quote(&format!("{to}.part")));
             let script = format!(
                 "umask 022; mkdir -p \"$(dirname {to})\" && cat >{part} && chmod {mode:o} {part} && mv {part} {to}"
@@ -152,24 +153,8 @@ impl Remote for Exec {
                 .call(&Command::args(["cat", "--", from]).as_root())
                 .await?;
             let written = std::fs::write(to, bytes);
-            written.map_err(|error| self.not_copied(to, "from", &error))
+            written.map_err(|error| RemoteError::copy(&self.node, to, "from", error.to_string()))
         })
-    }
-}
-
-impl Exec {
-    fn not_copied(
-        &self,
-        path: &Path,
-        direction: &'static str,
-        cause: &std::io::Error,
-    ) -> RemoteError {
-        RemoteError::Copy {
-            node: self.node.clone(),
-            path: path.to_owned(),
-            direction,
-            cause: cause.to_string(),
-        }
     }
 }
 

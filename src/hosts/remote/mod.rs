@@ -200,6 +200,17 @@ pub enum RemoteError {
     },
 }
 
+impl RemoteError {
+    fn copy(node: &str, path: &Path, direction: &'static str, cause: String) -> Self {
+        Self::Copy {
+            node: node.to_owned(),
+            path: path.to_owned(),
+            direction,
+            cause,
+        }
+    }
+}
+
 /// A boxed future, so that [`Remote`] can be a trait object.
 pub type Pending<'a, T> =
     std::pin::Pin<Box<dyn Future<Output = Result<T, RemoteError>> + Send + 'a>>;

@@ -287,7 +287,7 @@ impl Ssh {
     }
 
     async fn upload_file(&self, from: &Path, to: &str, mode: u32) -> Result<(), RemoteError> {
-        let failed = |cause: String| self.copy_error(from, "to", cause);
+        let failed = |cause: String| RemoteError::copy(&self.endpoint.node, from, "to", cause);
         let path = from.to_owned();
         let hash = tokio::task::spawn_blocking(move || hash_file(&path))
             .await
@@ -310,7 +310,7 @@ impl Ssh {
     }
 
     async fn download_file(&self, from: &str, to: &Path) -> Result<(), RemoteError> {
-        let failed = |cause: String| self.copy_error(to, "from", cause);
+        let failed = |cause: String| RemoteError::copy(&self.endpoint.node, to, "from", cause);
         let part = part_of(to);
         // No link is followed: an old one is removed, and a new file is made.
         if part.symlink_metadata().is_ok() {
@@ -331,15 +331,6 @@ impl Ssh {
             tracing::debug!("{} stays: {error}", part.display());
         }
         result
-    }
-
-    fn copy_error(&self, path: &Path, direction: &'static str, cause: String) -> RemoteError {
-        RemoteError::Copy {
-            node: self.endpoint.node.clone(),
-            path: path.to_owned(),
-            direction,
-            cause,
-        }
     }
 }
 

@@ -232,17 +232,14 @@ pub(super) fn equal(kind: ClusterKind, statuses: &[Status]) -> Result<(), String
     if let Some(status) = statuses.iter().find(|status| status.hints > 0) {
         return Err(format!("{} keeps {} hints", status.name, status.hints));
     }
-    if kind != ClusterKind::WithLeader {
-        let differs = statuses.iter().find(|s| s.state_hash != first.state_hash);
-        return match differs.filter(|_| kind == ClusterKind::Peers) {
-            Some(status) => Err(format!("{} differs from {}", status.name, first.name)),
-            None => Ok(()),
-        };
-    }
-    let differs = statuses.iter().find(|status| {
-        status.last_position != first.last_position
-            || status.applied != status.last_position
-            || status.state_hash != first.state_hash
+    let differs = statuses.iter().find(|status| match kind {
+        ClusterKind::WithLeader => {
+            status.last_position != first.last_position
+                || status.applied != status.last_position
+                || status.state_hash != first.state_hash
+        }
+        ClusterKind::Peers => status.state_hash != first.state_hash,
+        ClusterKind::Sharded => false,
     });
     match differs {
         Some(status) => Err(format!("{} differs from {}", status.name, first.name)),
