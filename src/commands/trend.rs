@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{Console, Refused};
 use crate::report::catalogue;
-use crate::report::table::{Charset, plain};
+use crate::report::table::Charset;
 use crate::report::trend::{HEAD, in_digits, rows, trends};
 
 /// Flags of `schism trend`.
@@ -32,10 +32,11 @@ pub(crate) fn run(args: &TrendArgs, console: &Console) -> Result<String, Refused
     if trends.is_empty() {
         return Ok(format!("no runs of such a plan in {}", args.runs.display()));
     }
-    let table = console.table(&HEAD, &rows(&trends, args.limit));
-    let table = match console.charset {
-        Charset::Unicode => table,
-        Charset::Ascii => in_digits(&table).replace('✗', "x"),
-    };
-    Ok(plain(&table, console.charset))
+    let mut rows = rows(&trends, args.limit);
+    if console.charset == Charset::Ascii {
+        for cell in rows.iter_mut().flatten() {
+            *cell = in_digits(cell).replace('✗', "x");
+        }
+    }
+    Ok(console.table(&HEAD, &rows))
 }

@@ -651,7 +651,8 @@ fn the_trend_of_a_trial_is_shown_over_its_runs() {
     );
     has(&text, &["lost writes"]);
     let ascii = place.run(0, "--ascii trend async --limit 2");
-    assert!(ascii.is_ascii() && ascii.contains("2 runs"), "{ascii}");
+    assert!(ascii.is_ascii() && !ascii.contains('!'), "{ascii}");
+    has(&ascii, &["2 runs", "x"]);
     has(
         &place.run(0, "trend nothing-of-that-name"),
         &["no runs of such a plan"],
