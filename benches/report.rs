@@ -6,6 +6,7 @@
 #[expect(dead_code, reason = "the tests need more of it")]
 mod browser;
 #[path = "../tests/support/place.rs"]
+#[expect(clippy::print_stderr, reason = "it names the files of a failure")]
 mod place;
 
 use std::fs;

@@ -6,7 +6,8 @@ use checkers::{Budget, Checker, Prefix, Report, Verdict};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
-use crate::support::{Made, history, in_turn, int, permuted, seeds};
+use crate::sessions::definitions::permuted;
+use crate::support::{Made, history, in_turn, int, seeds};
 
 /// The number of a value; zero is the initial one.
 fn number(value: &Value) -> i64 {

@@ -7,7 +7,6 @@ use checkers::Guarantee;
 use checkers::history::Kind;
 
 use super::made::Made;
-use crate::support::permuted;
 
 /// What happened, if just these of the operations of unknown outcome did: events by session, a
 /// compare-and-set being a read and a write.
@@ -492,4 +491,24 @@ pub(crate) fn expected(guarantee: Guarantee, made: &[Made]) -> Option<bool> {
     } else {
         None
     }
+}
+
+/// Whether any order will do.
+pub(crate) fn permuted(
+    list: &mut Vec<usize>,
+    from: usize,
+    will_do: &mut impl FnMut(&[usize]) -> bool,
+) -> bool {
+    if from + 1 >= list.len() {
+        return will_do(list);
+    }
+    for at in from..list.len() {
+        list.swap(from, at);
+        let found = permuted(list, from + 1, will_do);
+        list.swap(from, at);
+        if found {
+            return true;
+        }
+    }
+    false
 }

@@ -1,6 +1,6 @@
 //! The guarantees of sessions: against their definitions, against imagined stores, and by laws.
 
-mod definitions;
+pub(crate) mod definitions;
 mod laws;
 mod made;
 mod oracle;

@@ -122,23 +122,3 @@ pub(crate) fn stays_unviolated(
     }
     assert!(tried > seeds() / 200, "only {tried}");
 }
-
-/// Whether any order will do.
-pub(crate) fn permuted(
-    list: &mut Vec<usize>,
-    from: usize,
-    will_do: &mut impl FnMut(&[usize]) -> bool,
-) -> bool {
-    if from + 1 >= list.len() {
-        return will_do(list);
-    }
-    for at in from..list.len() {
-        list.swap(from, at);
-        let found = permuted(list, from + 1, will_do);
-        list.swap(from, at);
-        if found {
-            return true;
-        }
-    }
-    false
-}
