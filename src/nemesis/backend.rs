@@ -4,13 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use checkers::history::Value;
-use workloads::generator::Invocation;
 
 pub(crate) use super::board::Spot;
 use super::effects::Effect;
 use super::partition::Grudge;
 
-use super::{Nemesis, NemesisError};
+use super::NemesisError;
 use crate::hosts::DbError;
 
 /// How long a fault that needs the leader waits for an election.
@@ -125,18 +124,5 @@ pub(crate) trait Backend {
         _ends: impl Future<Output = ()>,
     ) -> Result<(), Failure> {
         Err("these nodes have no logs".to_owned().into())
-    }
-}
-
-/// Answers the event loop's one order: to ask the nodes for their roles.
-pub(crate) struct Roles<B>(pub B);
-
-impl<B: Backend> Nemesis for Roles<B> {
-    async fn invoke(&mut self, order: &Invocation) -> Result<Value, NemesisError> {
-        let statuses = self.0.statuses().await;
-        statuses.map_err(|cause| NemesisError::Host {
-            fault: order.f.to_string(),
-            cause,
-        })
     }
 }

@@ -14,7 +14,7 @@ mod supervisors;
 
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -29,7 +29,7 @@ use crate::hosts::durability::Durability;
 use crate::hosts::remote::{Command, ask_all, quote};
 use crate::hosts::scripts::{Library, PROCESS};
 use crate::hosts::uncaught::{DEEPEST, sanitizer};
-use crate::hosts::{Cluster, Node, Processes, fatal};
+use crate::hosts::{Cluster, Node, Processes, fatal, held};
 use crate::settings::Pattern;
 
 /// So many fatal lines of a log are read. A server may log one for each request.
@@ -214,10 +214,6 @@ pub(crate) struct Witness {
 
 fn shortened(line: &str) -> String {
     line.chars().take(300).collect()
-}
-
-fn held<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Witness {

@@ -21,10 +21,13 @@ pub use crate::run::recorder::{Recorder, Seeds};
 use crate::systems::client::{Outcome, Reply};
 use crate::systems::steering::Number;
 
-/// The order to ask the nodes for their roles.
-pub(crate) const STATUS: &str = "status";
+/// The name that a question for the roles has in the history.
+const STATUS: &str = "status";
 /// The longest wait when no generator names a time.
 const IDLE: Nanos = 100_000_000;
+
+/// What the nodes say about their roles, or why they could not be asked.
+pub type Roles = Result<Value, String>;
 
 /// Where operations and faults happen: real clients and hosts, or the simulated cluster.
 pub trait World {
@@ -45,9 +48,9 @@ pub trait World {
         timeout: Duration,
     ) -> Result<(), InterpretError>;
 
-    /// Starts an order of the nemesis; there is never more than one at a time. Returns the result
-    /// if it is known at once. Otherwise it is an [`Event::Nemesis`].
-    fn order(&mut self, order: &Invocation) -> Option<Result<Value, NemesisError>>;
+    /// Asks the nodes for their roles, never twice at a time. Returns the answer if it is known at
+    /// once. Otherwise it is an [`Event::Roles`].
+    fn ask_roles(&mut self) -> Option<Roles>;
 
     /// Adds everything that has ended to `events`. If that is nothing, waits for the next event,
     /// at most until `until`.
@@ -64,8 +67,8 @@ pub enum Event {
         /// How the operation ended.
         reply: Reply,
     },
-    /// The order of the nemesis: what was done, with its proof.
-    Nemesis(Result<Value, NemesisError>),
+    /// A question for the roles.
+    Roles(Roles),
     /// The run proves nothing, and must end.
     Trouble(String),
 }
@@ -74,11 +77,9 @@ pub enum Event {
 pub struct Script<'a> {
     /// The clients' operations.
     pub load: &'a mut dyn Generator,
-    /// The orders of the nemesis.
-    pub schedule: &'a mut dyn Generator,
     /// How long an operation may take.
     pub timeout: Duration,
-    /// How often the nodes are asked for their roles while the nemesis has nothing else to do.
+    /// How often the nodes are asked for their roles.
     pub observe: Option<Duration>,
     /// When set, nothing new is started; open operations are waited for.
     pub stop: &'a AtomicBool,
@@ -130,7 +131,6 @@ pub struct Interpreter {
     open: usize,
     next_process: u32,
     load_rng: ChaCha8Rng,
-    fault_rng: ChaCha8Rng,
     stopped_at: Option<Nanos>,
     /// By how many percent an operation may take longer than its script says.
     pub(crate) overtime: Arc<Number>,
@@ -165,7 +165,6 @@ impl Interpreter {
             open: 0,
             next_process: clients,
             load_rng: seeds.source("load"),
-            fault_rng: seeds.source("faults"),
             stopped_at: None,
             overtime: Arc::default(),
         }
@@ -196,7 +195,7 @@ impl Interpreter {
             .collect();
     }
 
-    /// Runs until both generators are done and nothing is open.
+    /// Runs until the load is done and nothing is open.
     ///
     /// # Errors
     ///
@@ -224,7 +223,7 @@ impl Interpreter {
             recorder,
             script,
             faults,
-            order: None,
+            is_asking: false,
             observe_at: 0,
             progress: Progress::default(),
         };
@@ -241,8 +240,8 @@ struct Turn<'a, W> {
     recorder: &'a mut Recorder,
     script: Script<'a>,
     faults: Option<&'a mut Scheduler>,
-    /// What the nemesis is doing.
-    order: Option<Invocation>,
+    /// Whether a question for the roles is open.
+    is_asking: bool,
     /// When the nodes are asked for their roles again.
     observe_at: Nanos,
     progress: Progress,
@@ -250,12 +249,12 @@ struct Turn<'a, W> {
 
 impl<W: World> Turn<'_, W> {
     async fn run(&mut self) -> Result<(), InterpretError> {
-        let (mut load_done, mut schedule_done) = (false, false);
+        let mut load_done = false;
         let mut events = Vec::new();
         loop {
             let now = self.world.now();
             if self.script.stop.load(Ordering::Relaxed) || self.recorder.found_contradiction() {
-                (load_done, schedule_done, self.faults) = (true, true, None);
+                (load_done, self.faults) = (true, None);
             }
             if self.script.stop.load(Ordering::Relaxed) && self.clients.gives_up(now) {
                 return Ok(());
@@ -279,21 +278,13 @@ impl<W: World> Turn<'_, W> {
                 .faults
                 .as_ref()
                 .is_none_or(|faults| faults.done_at.get().is_some());
-            if !schedule_done && self.order.is_none() {
-                schedule_done = is_done(self.ask_schedule()?);
-            }
-            if !load_done && self.order.is_none() {
+            if !load_done && !self.is_asking {
                 is_done(self.observe(now)?);
             }
             if !load_done {
                 load_done = is_done(self.ask_load()?);
             }
-            if load_done
-                && schedule_done
-                && faults_done
-                && self.clients.open == 0
-                && self.order.is_none()
-            {
+            if load_done && faults_done && self.clients.open == 0 && !self.is_asking {
                 return Ok(());
             }
             if !started {
@@ -307,7 +298,7 @@ impl<W: World> Turn<'_, W> {
             for event in events.drain(..) {
                 match event {
                     Event::Reply { slot, reply } => self.complete(slot, reply),
-                    Event::Nemesis(result) => self.nemesis_done(result)?,
+                    Event::Roles(roles) => self.take_roles(roles)?,
                     Event::Trouble(why) => return Err(InterpretError::Trouble(why)),
                 }
             }
@@ -335,68 +326,42 @@ impl<W: World> Turn<'_, W> {
         })
     }
 
-    fn ask_schedule(&mut self) -> Result<Asked, InterpretError> {
-        let mut ctx = Context {
-            now: self.world.now(),
-            free: &[Process::Nemesis],
-            total: 1,
-            rng: &mut self.clients.fault_rng,
-        };
-        match self.script.schedule.next(&mut ctx) {
-            Next::Done => Ok(Asked::Done),
-            Next::Wait { until } => Ok(Asked::Wait(until)),
-            Next::Invoke(_, order) => {
-                self.progress.fault = Some(order.f.to_string());
-                self.order(order)?;
-                Ok(Asked::Started)
-            }
-        }
-    }
-
-    /// Asks the nodes for their roles if that is due; the nemesis is free.
+    /// Asks the nodes for their roles if that is due.
     fn observe(&mut self, now: Nanos) -> Result<Asked, InterpretError> {
         let Some(every) = self.script.observe else {
             return Ok(Asked::Wait(None));
         };
         if now >= self.observe_at {
             self.observe_at = now + nanos(every);
-            self.order(Invocation::new(F::new(STATUS), None, Value::Nil))?;
-        }
-        Ok(Asked::Wait(self.order.is_none().then_some(self.observe_at)))
-    }
-
-    fn order(&mut self, order: Invocation) -> Result<(), InterpretError> {
-        self.record_order(order.clone(), None);
-        let done = self.world.order(&order);
-        self.order = Some(order);
-        done.map_or(Ok(()), |result| self.nemesis_done(result))
-    }
-
-    fn nemesis_done(&mut self, result: Result<Value, NemesisError>) -> Result<(), InterpretError> {
-        let mut order = self.order.take().expect("only an order has a result");
-        match result {
-            Ok(value) => {
-                order.value = value;
-                self.record_order(order, None);
-                Ok(())
-            }
-            Err(error) => {
-                self.record_order(order, Some(error.to_string()));
-                Err(error.into())
+            self.record_roles(Value::Nil, None);
+            self.is_asking = true;
+            if let Some(roles) = self.world.ask_roles() {
+                self.take_roles(roles)?;
             }
         }
+        Ok(Asked::Wait((!self.is_asking).then_some(self.observe_at)))
     }
 
-    fn record_order(&mut self, order: Invocation, error: Option<String>) {
-        let now = self.world.now();
-        let op = (self.recorder).record(now, Process::Nemesis, Kind::Info, order, error);
-        let ctx = Context {
-            now,
-            free: &[Process::Nemesis],
-            total: 1,
-            rng: &mut self.clients.fault_rng,
-        };
-        self.script.schedule.update(&ctx, op);
+    fn take_roles(&mut self, roles: Roles) -> Result<(), NemesisError> {
+        self.is_asking = false;
+        match roles {
+            Ok(roles) => self.record_roles(roles, None),
+            Err(cause) => {
+                let fault = STATUS.to_owned();
+                let error = NemesisError::Host { fault, cause };
+                self.record_roles(Value::Nil, Some(error.to_string()));
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    fn record_roles(&mut self, roles: Value, error: Option<String>) {
+        let (now, entry) = (
+            self.world.now(),
+            Invocation::new(F::new(STATUS), None, roles),
+        );
+        (self.recorder).record(now, Process::Nemesis, Kind::Info, entry, error);
     }
 
     fn ask_load(&mut self) -> Result<Asked, InterpretError> {

@@ -42,7 +42,7 @@ use crate::hosts::remote::{Command, ask_all, on_all, quote};
 use crate::hosts::{
     Cluster, DbError, Equal, Kept, Node, NodeState, agent, disks, docker, lab, shortage,
 };
-use crate::nemesis::backend::Roles;
+use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::{Kind, disk};
 use crate::nemesis::on_hosts::OnHosts;
 use crate::nemesis::scheduler::record;
@@ -170,7 +170,11 @@ async fn record(
             });
 
             let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.services()));
-            let roles = Roles(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
+            let backend = Arc::new(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
+            let roles = move || {
+                let backend = Arc::clone(&backend);
+                async move { backend.statuses().await }
+            };
             let mut testbed = HostTestbed {
                 plan,
                 directory: Arc::clone(&routes),
@@ -310,7 +314,7 @@ impl Record {
 /// The hosts of a run, their clients and their faults.
 struct HostTestbed<'a> {
     plan: &'a Scenario,
-    world: RealTime<'static, Roles<OnHosts>>,
+    world: RealTime,
     cluster: Arc<Cluster>,
     clients: AnyConnect,
     directory: Arc<Directory>,
@@ -327,7 +331,7 @@ struct HostTestbed<'a> {
 }
 
 impl Testbed for HostTestbed<'_> {
-    type World = RealTime<'static, Roles<OnHosts>>;
+    type World = RealTime;
     type Backend = OnHosts;
     const SHARES_CORES: bool = true;
 

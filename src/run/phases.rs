@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::history::{Columns, Kind, Nanos, Op, Process, Value};
-use workloads::generator::{Context, Generator, Next, list, time_limit};
+use workloads::generator::{Context, Generator, Next, time_limit};
 
 use self::audit::{Aftermath, Audit};
 use self::controller::Controller;
@@ -428,7 +428,6 @@ impl<T: Testbed> Phases<'_, T> {
     ) -> Result<Progress, RunError> {
         let script = Script {
             load,
-            schedule: &mut list([]),
             timeout,
             observe,
             stop: self.stop,

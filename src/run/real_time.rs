@@ -1,38 +1,46 @@
-//! The world of a run on hosts: real clients on tokio, and a nemesis, in real time.
+//! The world of a run on hosts: real clients on tokio, in real time.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use checkers::history::{Nanos, Value};
+use checkers::history::Nanos;
+use futures_util::future::{Fuse, FutureExt};
 use tokio::sync::mpsc;
 use workloads::generator::Invocation;
 
-use crate::nemesis::task::NemesisTask;
-use crate::nemesis::{Nemesis, NemesisError};
-use crate::run::interpreter::{Event, InterpretError, World, nanos};
+use crate::run::interpreter::{Event, InterpretError, Roles, World, nanos};
 use crate::run::worker;
 use crate::systems::client::Connect;
 
-/// While the loop never has to wait, the nemesis gets its turn this often.
-const NEMESIS_TURN: Nanos = 1_000_000;
+/// While the loop never has to wait, the question for the roles gets its turn this often.
+const ROLES_TURN: Nanos = 1_000_000;
 
-/// One task for each client, and the nemesis.
-pub struct RealTime<'a, N> {
+type Question = Pin<Box<dyn Future<Output = Roles>>>;
+
+/// One task for each client, and a way to ask the nodes for their roles.
+pub struct RealTime {
     pub(super) begun: Instant,
     workers: Vec<mpsc::UnboundedSender<worker::Order>>,
     replies: mpsc::UnboundedReceiver<Event>,
-    nemesis: NemesisTask<'a, N>,
-    nemesis_turn: Nanos,
+    ask: Box<dyn Fn() -> Question>,
+    /// Once it is answered, it stays pending.
+    question: Fuse<Question>,
+    roles_turn: Nanos,
 }
 
-impl<'a, N: Nemesis + 'a> RealTime<'a, N> {
+impl RealTime {
     /// Starts the clock and a task for each of `clients` clients.
     ///
     /// # Panics
     ///
     /// Outside of a tokio runtime.
     #[must_use]
-    pub fn new(connect: impl Connect + 'static, clients: u32, nemesis: N) -> Self {
+    pub fn new<F: Future<Output = Roles> + 'static>(
+        connect: impl Connect + 'static,
+        clients: u32,
+        ask_roles: impl Fn() -> F + 'static,
+    ) -> Self {
         let connect = Arc::new(connect);
         let (done, replies) = mpsc::unbounded_channel();
         let worker = |slot| {
@@ -49,13 +57,14 @@ impl<'a, N: Nemesis + 'a> RealTime<'a, N> {
             begun: Instant::now(),
             workers: (0..clients).map(worker).collect(),
             replies,
-            nemesis: NemesisTask::new(nemesis),
-            nemesis_turn: 0,
+            ask: Box::new(move || Box::pin(ask_roles())),
+            question: Fuse::terminated(),
+            roles_turn: 0,
         }
     }
 }
 
-impl<'a, N: Nemesis + 'a> World for RealTime<'a, N> {
+impl World for RealTime {
     fn now(&self) -> Nanos {
         nanos(self.begun.elapsed())
     }
@@ -76,8 +85,8 @@ impl<'a, N: Nemesis + 'a> World for RealTime<'a, N> {
         sent.map_err(|_| InterpretError::Worker(process))
     }
 
-    fn order(&mut self, order: &Invocation) -> Option<Result<Value, NemesisError>> {
-        self.nemesis.start(order);
+    fn ask_roles(&mut self) -> Option<Roles> {
+        self.question = (self.ask)().fuse();
         None
     }
 
@@ -86,9 +95,9 @@ impl<'a, N: Nemesis + 'a> World for RealTime<'a, N> {
             events.push(reply);
         }
         let now = self.now();
-        if now >= self.nemesis_turn {
-            self.nemesis_turn = now + NEMESIS_TURN;
-            events.extend(self.nemesis.poll().map(Event::Nemesis));
+        if now >= self.roles_turn {
+            self.roles_turn = now + ROLES_TURN;
+            events.extend((&mut self.question).now_or_never().map(Event::Roles));
         }
         if !events.is_empty() || until <= now {
             return;
@@ -96,7 +105,7 @@ impl<'a, N: Nemesis + 'a> World for RealTime<'a, N> {
         tokio::select! {
             biased;
             Some(reply) = self.replies.recv() => events.push(reply),
-            result = self.nemesis.result() => events.push(Event::Nemesis(result)),
+            roles = &mut self.question => events.push(Event::Roles(roles)),
             () = tokio::time::sleep(Duration::from_nanos(until - now)) => {}
         }
     }

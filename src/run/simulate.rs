@@ -35,7 +35,7 @@ use crate::nemesis::partition::Grudge;
 use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::witness::{Crash, Seen};
 use crate::report::verdict::RunVerdict;
-use crate::run::interpreter::{Event, InterpretError, Recorder, Seeds, World, nanos};
+use crate::run::interpreter::{Event, InterpretError, Recorder, Roles, Seeds, World, nanos};
 use crate::run::phases::{self, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::systems::reference::{Directory, Ended, NETWORK, Simulated};
@@ -142,7 +142,7 @@ impl World for VirtualTime {
     }
 
     /// The one order is to ask the nodes for their roles.
-    fn order(&mut self, _: &Invocation) -> Option<Result<Value, NemesisError>> {
+    fn ask_roles(&mut self) -> Option<Roles> {
         Some(Ok(self
             .nodes
             .cluster

@@ -1,39 +1,23 @@
 //! The event loop with clients in memory: what it records, and when it ends.
 
-use std::collections::VecDeque;
+use std::future::pending;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
-use checkers::history::{F, History, Kind, Op, Process, Value};
-use schism::nemesis::{Nemesis, NemesisError, Peace};
-use schism::run::interpreter::{InterpretError, Interpreter, Progress, Recorder, Script, Seeds};
+use checkers::history::{F, History, Kind, Value};
+use schism::run::interpreter::{
+    InterpretError, Interpreter, Progress, Recorder, Roles, Script, Seeds,
+};
 use schism::run::real_time::RealTime;
 use schism::store::{Journal, read_history};
 use schism::systems::client::{Client, Connect, Outcome, Reply};
-use workloads::generator::{Context, Generator, Invocation, Next, list};
+use workloads::generator::{Invocation, list};
 
 use crate::support::place::Place;
 
 fn write(value: i64) -> Invocation {
     Invocation::new(F::new("write"), None, Value::Int(value))
-}
-
-/// Orders of the nemesis, one after the other.
-struct Orders(VecDeque<&'static str>);
-
-impl Generator for Orders {
-    fn next(&mut self, _: &mut Context<'_>) -> Next {
-        match self.0.pop_front() {
-            Some(f) => Next::Invoke(
-                Process::Nemesis,
-                Invocation::new(F::new(f), None, Value::Nil),
-            ),
-            None => Next::Done,
-        }
-    }
-
-    fn update(&mut self, _: &Context<'_>, _: &Op) {}
 }
 
 /// Answers by the value asked: of the writes below 100 every tenth panics, hangs or fails.
@@ -58,7 +42,7 @@ impl Client for FickleClient {
         let outcome = match number % 10 {
             _ if number >= 100 => Outcome::Ok(Value::Nil),
             0 => panic!("a bug of the client"),
-            1 => std::future::pending().await,
+            1 => pending().await,
             2 => Outcome::Fail("refused".into()),
             _ => Outcome::Ok(Value::Nil),
         };
@@ -69,42 +53,28 @@ impl Client for FickleClient {
     }
 }
 
-struct Breaks;
-
-impl Nemesis for Breaks {
-    async fn invoke(&mut self, order: &Invocation) -> Result<Value, NemesisError> {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-        match order.f.as_str() {
-            "kill" => Ok(Value::str("n1")),
-            "stand-still" => {
-                std::thread::sleep(Duration::from_millis(300));
-                Ok(Value::Nil)
-            }
-            other => Err(NemesisError::Host {
-                fault: other.into(),
-                cause: "test".into(),
-            }),
-        }
-    }
+async fn one_leader() -> Roles {
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    Ok(Value::str("n1"))
 }
 
-async fn play<N: Nemesis>(
+/// With `observe`, the roles are asked for once, at the start.
+async fn play(
     recorder: &mut Recorder,
     writes: u32,
-    orders: &[&'static str],
-    nemesis: &mut N,
+    observe: bool,
+    roles: impl AsyncFn() -> Roles + Copy + 'static,
 ) -> (Result<Progress, InterpretError>, u32) {
     let opened = Arc::new(AtomicU32::new(0));
     let connect = Fickle {
         opened: Arc::clone(&opened),
     };
-    let mut world = RealTime::new(connect, 4, nemesis);
+    let mut world = RealTime::new(connect, 4, move || async move { roles().await });
     let mut interpreter = Interpreter::new(4, &Seeds::new(1));
     let script = Script {
         load: &mut list((0..i64::from(writes)).rev().map(write)),
-        schedule: &mut Orders(orders.iter().copied().collect()),
         timeout: Duration::from_millis(20),
-        observe: None,
+        observe: observe.then_some(Duration::from_hours(1)),
         stop: &AtomicBool::new(false),
         progress: &mut |_, _| {},
     };
@@ -115,7 +85,7 @@ async fn play<N: Nemesis>(
 #[tokio::test(flavor = "multi_thread")]
 async fn every_operation_ends_and_the_history_keeps_its_laws() {
     let mut recorder = Recorder::new(None);
-    let (done, opened) = play(&mut recorder, 100, &[], &mut Peace).await;
+    let (done, opened) = play(&mut recorder, 100, false, one_leader).await;
     done.unwrap();
     let history = History::new(recorder.finish().0.ops()).unwrap();
     let calls: Vec<_> = history.calls().collect();
@@ -159,14 +129,13 @@ impl Client for Forgetful {
 async fn the_first_contradiction_ends_a_load_that_is_watched() {
     let mut recorder = Recorder::new(None);
     recorder.watch();
-    let mut world = RealTime::new(Forgetful, 1, Peace);
+    let mut world = RealTime::new(Forgetful, 1, pending);
     let mut interpreter = Interpreter::new(1, &Seeds::new(1));
     // Writes and reads by turns, without end.
     let read = || Invocation::new(F::new("read"), None, Value::Nil);
     let turns = (1..).step_by(2).flat_map(|value| [write(value), read()]);
     let script = Script {
         load: &mut list(turns),
-        schedule: &mut Orders(VecDeque::new()),
         timeout: Duration::from_millis(20),
         observe: None,
         stop: &AtomicBool::new(false),
@@ -185,28 +154,34 @@ async fn the_first_contradiction_ends_a_load_that_is_watched() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn faults_are_recorded_as_pairs_beside_the_load() {
+async fn roles_are_recorded_as_pairs_beside_the_load() {
     let mut recorder = Recorder::new(None);
-    let (done, _) = play(&mut recorder, 50, &["kill", "kill"], &mut Breaks).await;
+    let (done, _) = play(&mut recorder, 50, true, one_leader).await;
     done.unwrap();
     let history = History::new(recorder.finish().0.ops()).unwrap();
     let values: Vec<Value> = history.nemesis().map(|op| op.value.clone()).collect();
-    let done = Value::str("n1");
-    assert_eq!(values, [Value::Nil, done.clone(), Value::Nil, done]);
+    assert_eq!(values, [Value::Nil, Value::str("n1")]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_loop_that_stood_still_says_so() {
     let mut recorder = Recorder::new(None);
-    let (done, _) = play(&mut recorder, 50, &["stand-still"], &mut Breaks).await;
+    let stand_still = async || {
+        std::thread::sleep(Duration::from_millis(300));
+        Ok(Value::Nil)
+    };
+    let (done, _) = play(&mut recorder, 50, true, stand_still).await;
     // It looks at the clock every tenth of a second.
     assert!(done.unwrap().late >= 150_000_000);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fault_that_fails_ends_the_run() {
+async fn a_failed_question_for_the_roles_ends_the_run() {
     let mut recorder = Recorder::new(None);
-    let (done, _) = play(&mut recorder, 1_000_000, &["explode"], &mut Breaks).await;
+    let (done, _) = play(&mut recorder, 1_000_000, true, async || {
+        Err("explode".into())
+    })
+    .await;
     assert!(done.unwrap_err().to_string().contains("explode"));
     assert!(
         recorder
@@ -224,7 +199,7 @@ async fn what_was_recorded_before_a_kill_can_be_read() {
     let place = Place::new("journal");
     let file = place.0.join("history.jsonl.zst");
     let mut recorder = Recorder::new(Some(Journal::create(&file).unwrap()));
-    play(&mut recorder, 30_000, &[], &mut Peace)
+    play(&mut recorder, 30_000, false, one_leader)
         .await
         .0
         .unwrap();

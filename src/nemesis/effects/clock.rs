@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Injection, Nature, Overlap, Row, known};
 use crate::hosts::remote::{Command, RemoteError};
-use crate::hosts::{ClockOrder, Clocks, DbError, Node, Shown, agent};
+use crate::hosts::{ClockOrder, Clocks, DbError, Node, Shown, agent, wrong};
 use crate::nemesis::backend::{Failure, Proof};
 use crate::nemesis::on_hosts::{Site, offered};
 
@@ -182,7 +182,7 @@ async fn set(clocks: &dyn Clocks, site: &Site<'_>, order: ClockOrder, lease: Dur
             first = second;
         }
     }
-    Err(wrong("set the clocks", node, cause).into())
+    Err(wrong("set the clocks", &node.name, cause).into())
 }
 
 /// None without the step `time`, or if the server does not answer it. The wrong clock may be why.
@@ -213,16 +213,8 @@ async fn clock_ns(node: &Node) -> Result<i128, DbError> {
     let date = node.remote.run(&date).await?.stdout;
     date.trim().parse().map_err(|_| {
         let cause = format!("its date says {:?}, and not nanoseconds", date.trim());
-        wrong("read the clock of the host", node, cause)
+        wrong("read the clock of the host", &node.name, cause)
     })
-}
-
-fn wrong(doing: &str, node: &Node, cause: String) -> DbError {
-    DbError::System {
-        doing: doing.to_owned(),
-        node: node.name.to_string(),
-        cause,
-    }
 }
 
 /// That two looks are of a clock as it was ordered, after `begun`, to be, and not of one that is

@@ -19,7 +19,7 @@ use crate::hosts::procedures::Procedures;
 use crate::hosts::{DbError, Equal, Node, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::witness::Seen;
-use crate::run::interpreter::{Event, InterpretError, World};
+use crate::run::interpreter::{Event, InterpretError, Roles, World};
 use crate::run::phases::{RunError, Testbed};
 use crate::run::runner::Deadline;
 use crate::systems::client::{Outcome, Reply};
@@ -179,8 +179,8 @@ impl World for Profiled {
         self.inner.start(slot, process, op, timeout)
     }
 
-    fn order(&mut self, order: &Invocation) -> Option<Result<Value, NemesisError>> {
-        self.inner.order(order)
+    fn ask_roles(&mut self) -> Option<Roles> {
+        self.inner.ask_roles()
     }
 
     async fn wait(&mut self, until: Nanos, events: &mut Vec<Event>) {
