@@ -209,7 +209,8 @@ pub(super) fn proof(run: &Recorded, finding: &Finding) -> Markup {
 }
 
 fn argument(finding: &Finding) -> Markup {
-    let mut page = Markup::of(r#"<h4>Why this is a contradiction</h4><ol class="why">"#);
+    let mut page =
+        Markup::of(r#"<p class="caption">Why this is a contradiction</p><ol class="why">"#);
     let last = finding.argument.len().saturating_sub(1);
     for (number, step) in finding.argument.iter().take(30).enumerate() {
         let class = if number == last { "bad" } else { "" };
@@ -248,7 +249,7 @@ fn of_transactions(story: &Story<'_>, finding: &Finding) -> Option<Markup> {
     );
     if !finding.cycle.is_empty() {
         page.add(
-            r#"<div class="two deps"><div>{}</div><div><h4>Dependencies</h4>{}<p>{}</p></div></div>"#,
+            r#"<div class="two deps"><div>{}</div><div><p class="caption">Dependencies</p>{}<p>{}</p></div></div>"#,
             &[&cycle::draw(&finding.cycle, &intervals), &cycle::list(&finding.cycle), finding.argument.last()?],
         );
     }

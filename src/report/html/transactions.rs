@@ -11,7 +11,10 @@ pub(crate) fn draw(calls: &Calls, transactions: &[Transaction], is_sql: bool) ->
     let mut page = Markup::of(r#"<div class="txns">"#);
     for (transaction, number) in transactions.iter().zip(1_usize..) {
         let client = Bar::of(&calls.call(&calls.ops(transaction.call))).who;
-        page.add("<div><h4>T{} <span>{}</span></h4><ol>", &[&number, &client]);
+        page.add(
+            r#"<div><p class="caption">T{} <small>{}</small></p><ol>"#,
+            &[&number, &client],
+        );
         for statement in &transaction.statements {
             let markup = match statement.is_evidence {
                 true => "<li><mark>{}</mark>",
