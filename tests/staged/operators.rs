@@ -53,7 +53,8 @@ fn run(name: &str) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime can be made");
     match name {
         ATTACHED => runtime.block_on(attached(&lab)),
-        _ => runtime.block_on(async { walk(&Stage::new(&lab, &plans[0])).await }),
+        _ => runtime
+            .block_on(async { walk(&Stage::new(&lab, &plans[0], name == "postgresql")).await }),
     }
 }
 
@@ -65,12 +66,12 @@ struct Stage {
 }
 
 impl Stage {
-    fn new(lab: &Lab, plan: &Scenario) -> Self {
+    fn new(lab: &Lab, plan: &Scenario, operator_promotes: bool) -> Self {
         let nodes = harness::nodes(lab);
         let system = plan.system_on(&nodes, Path::new("/no/such/program"));
         Self {
             system: system.expect("a database needs no file of this machine"),
-            operator_promotes: plan.to_toml().contains("\npromote = "),
+            operator_promotes,
             nodes,
         }
     }

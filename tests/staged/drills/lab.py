@@ -230,8 +230,10 @@ def main():
     sh("mount --make-rprivate / && touch hosts && mount --bind hosts /etc/hosts")
     new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout {0}.key -out {0}.pem -subj /{1}={0}"
     signed = " -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE"
+    # Python's default context refuses an authority without this extension.
+    signs = " -addext keyUsage=critical,keyCertSign"
     names = ",".join(["DNS:db.test", "DNS:one.db.test", *(f"IP:{ip}" for ip in IP.values())])
-    sh(" && ".join([new.format("ca", "CN"), new.format("stranger", "CN"), new.format("app", "O") + signed]))
+    sh(" && ".join([new.format("ca", "CN") + signs, new.format("stranger", "CN") + signs, new.format("app", "O") + signed]))
     sh(new.format("server", "O") + f"{signed} -addext subjectAltName={names} && cat server.key server.pem >both.pem")
     for host in HOSTS:
         sh(f"tar c *.pem *.key | {SSH} {host} 'mkdir -p {TLS}; tar xoC {TLS}; chmod 644 {TLS}/*'")
