@@ -127,8 +127,11 @@ impl<'a> Procedures<'a> {
                 if all[0].fault == Fault::None {
                     all[0].load = Load::Burst;
                 }
-                // Only a second success shows that an action can be repeated.
-                all.extend((all.len() == 1 && !self.is_prelude(procedure)).then(|| all[0].clone()));
+                // Only a second success shows that an action can be repeated, and a crash may prevent it.
+                let is_only_try = all.get(1).is_none_or(|next| next.fault.is_crash());
+                if is_only_try && !self.is_prelude(procedure) {
+                    all.insert(1, all[0].clone());
+                }
                 all
             })),
             // A backup is torn only by the writes that come meanwhile.
