@@ -6,13 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use checkers::history::Value;
-use workloads::generator::{from_fn, rate};
+use workloads::generator::from_fn;
 
 use super::probes::Probe;
 use super::{Phases, RunError, Testbed};
 use crate::nemesis::rounds::{Aftermath, Ingredient, Round, Rounds, Source};
 use crate::nemesis::witness::Crash;
 use crate::run::interpreter::Recorder;
+use crate::run::phases::controller::Controller;
+use crate::run::phases::steered::Steered;
 use crate::trial::Scenario;
 
 /// The number of writes a second during the round.
@@ -31,7 +33,7 @@ fn with_only_handover(plan: &Scenario) -> Scenario {
     plan.faults.retain(|fault| fault.effect.rounds().is_some());
     plan.faults.truncate(1);
     plan.faults[0].at = Duration::ZERO;
-    plan.load.until_recovered = true;
+    (plan.load.until_recovered, plan.load.rate) = (true, Some(RATE));
     if let Some(rounds) = plan.rounds_mut() {
         *rounds = Rounds {
             source: Source::Random,
@@ -55,10 +57,12 @@ impl<T: Testbed> Phases<'_, T> {
             let value = values.next().filter(|_| done_at.get().is_none())?;
             Some(probe.write(&Value::str("h0"), value))
         });
+        // The round must be able to pause the writes, or it would never find the replicas equal.
+        let directory = self.testbed.directory();
+        let mut controller = Controller::new(&plan, Arc::default(), || 1.0);
+        let mut writes = Steered::new(&plan, &directory, &mut controller, writes);
         let history = std::mem::replace(self.recorder, Recorder::new(None));
-        let played = self
-            .interpret(&mut rate(RATE, writes), plan.load.timeout, None)
-            .await;
+        let played = self.interpret(&mut writes, plan.load.timeout, None).await;
         let healed = self.heal().await;
         *self.recorder = history;
         played?;
