@@ -399,6 +399,13 @@ impl Set<'_> {
                 .into_iter()
                 .flat_map(|why| clip("  Missing     ", why, style.width.min(WIDEST), BUG)),
         );
+        // A pass says this among what it has not tested.
+        if self.code != 0 && missing.is_none() && self.planned > self.runs.len() {
+            let (left, all) = (self.planned - self.runs.len(), self.planned);
+            lines.push(format!(
+                "  Not run     {left} of {all} trials, which a longer --time would add"
+            ));
+        }
         let page = self.directory.join(REPORT);
         lines.extend(
             page.exists()
