@@ -13,6 +13,8 @@ use std::time::Duration;
 const RENEWALS: u32 = 10;
 /// How often the load is read within the timeout of one piece of work.
 const LOOKS: u32 = 30;
+/// The longest time between two looks at a stalled system.
+const LONGEST_PAUSE: Duration = Duration::from_secs(8);
 /// Bounds a wait on a machine that hardly runs.
 const MOST_SLOWNESS: f64 = 16.0;
 
@@ -107,6 +109,7 @@ pub(crate) struct Wait {
     timeout: Duration,
     clock: Clock,
     asked_at: Duration,
+    progressed_at: Duration,
     /// The time that has counted: in all, and since the last progress.
     spent: Duration,
     quiet: Duration,
@@ -120,6 +123,7 @@ impl Wait {
             timeout,
             clock,
             asked_at: now,
+            progressed_at: now,
             spent: Duration::ZERO,
             quiet: Duration::ZERO,
             has_progressed: false,
@@ -141,6 +145,9 @@ impl Wait {
     /// None while the wait goes on.
     pub(crate) fn expiry(&mut self, now: Duration) -> Option<Expiry> {
         let passed = now.saturating_sub(std::mem::replace(&mut self.asked_at, now));
+        if self.has_progressed {
+            self.progressed_at = now;
+        }
         let slowness = self.clock.slowness();
         let own = (self.clock == Clock::Lab && slowness > 1.0 && !self.quiet.is_zero())
             .then(|| starvation::slowness(slowness))
@@ -173,6 +180,12 @@ impl Wait {
         self.quiet
     }
 
+    /// The time until the next look. It grows during a stall, since looks take CPU time, and that makes every wait longer.
+    pub(crate) fn pause(&self) -> Duration {
+        let stalled = self.asked_at.saturating_sub(self.progressed_at);
+        (stalled / 3).min(LONGEST_PAUSE).min(self.left())
+    }
+
     /// The least time until it stalls.
     pub(crate) fn left(&self) -> Duration {
         self.timeout.saturating_sub(self.quiet)
@@ -201,6 +214,17 @@ mod tests {
             assert_eq!(end(slow, |at| at / 9), (Expiry::OutOfTime, 100 * slow));
             assert_eq!(end(slow, |at| at % 3).0, Expiry::Stalled);
         }
+    }
+
+    #[test]
+    fn a_stall_takes_few_looks_and_ends_on_time() {
+        let (timeout, mut now) = (Duration::from_secs(60), Duration::ZERO);
+        let mut wait = Wait::new(timeout, Clock::Plain, now);
+        let looks = (1..99).find(|_| {
+            now += wait.pause().max(Duration::from_secs(1));
+            wait.expiry(now).is_some()
+        });
+        assert_eq!((looks, now), (Some(15), timeout));
     }
 
     #[tokio::test]

@@ -507,10 +507,15 @@ impl<T: Testbed> Phases<'_, T> {
         wait.expiry(self.elapsed()).is_some() || self.is_stopped()
     }
 
+    /// An interruption ends a long pause within a second.
     async fn pause(&mut self, time: Nanos) {
         let until = self.now() + time;
         while self.now() < until {
-            self.testbed.world().wait(until, &mut Vec::new()).await;
+            let next = until.min(self.now() + 1_000_000_000);
+            self.testbed.world().wait(next, &mut Vec::new()).await;
+            if self.is_stopped() {
+                break;
+            }
         }
     }
 

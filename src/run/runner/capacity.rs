@@ -46,7 +46,7 @@ pub(super) struct Capacity {
     overloaded: usize,
     /// The number of labs at the last overload. More labs than fit get less done.
     too_many: usize,
-    is_idle: bool,
+    has_spare: bool,
 }
 
 impl Capacity {
@@ -71,7 +71,7 @@ impl Capacity {
             busy: Vec::new(),
             overloaded: 0,
             too_many: usize::MAX,
-            is_idle: false,
+            has_spare: false,
         }
     }
 
@@ -88,7 +88,7 @@ impl Capacity {
     pub(super) fn has_room(&self, running: usize, waiting: usize) -> bool {
         running
             < self.limit
-                + if self.is_idle {
+                + if self.has_spare {
                     waiting.min(self.limit)
                 } else {
                     0
@@ -122,8 +122,8 @@ impl Capacity {
         self.each_mb = self
             .each_mb
             .max(self.free_before_mb.saturating_sub(sample.free_mb) / labs);
-        self.is_idle = sample.busy_percent < TARGET_PERCENT / 2
-            && sample.free_mb > RESERVE_MB + self.each_mb * 2;
+        self.has_spare =
+            sample.busy_percent < TARGET_PERCENT && sample.free_mb > RESERVE_MB + self.each_mb * 2;
         self.overloaded = if sample.is_overloaded() {
             self.overloaded + 1
         } else {

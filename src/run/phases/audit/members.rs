@@ -9,7 +9,7 @@ use crate::hosts::health::{Condition, Health, Member};
 use crate::run::interpreter::nanos;
 use crate::wait::Wait;
 
-/// The shortest and the longest time between two looks.
+/// The shortest and the longest time between two looks at a cluster that makes progress.
 const POLL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
 
 /// What the members said last.
@@ -53,7 +53,7 @@ impl<T: Testbed> Phases<'_, T> {
             if self.is_over(&mut wait) {
                 break;
             }
-            self.pause(nanos(POLL.0 + wait.quiet() / 3)).await;
+            self.pause(nanos(POLL.0 + wait.pause())).await;
         }
         false
     }
@@ -109,7 +109,7 @@ impl<T: Testbed> Phases<'_, T> {
         members: &mut Members,
         is_reached: fn(&Health) -> bool,
     ) -> Result<(), RunError> {
-        let (begun, mut has_read) = (self.elapsed(), false);
+        let begun = self.elapsed();
         loop {
             let asked = self.elapsed();
             self.look(members).await?;
@@ -119,19 +119,19 @@ impl<T: Testbed> Phases<'_, T> {
             {
                 return Ok(());
             }
-            // An expensive step must leave the processor to the system under test.
-            let pause = (self.elapsed() - asked).max((asked - begun) / 10);
-            // The steps cannot tell a backlog that drains from one that is stuck. Two rounds of reads can.
-            let is_over = self.is_over(&mut members.wait);
-            if is_over || !has_read && members.wait.quiet() >= self.timeout(audit) / 4 {
-                has_read = true;
+            // The steps cannot tell a backlog that drains from one that is stuck, but reads can. They begin early, since each
+            // answer of a replica renews the wait when it is first seen.
+            if self.is_over(&mut members.wait) || members.wait.quiet() >= self.timeout(audit) / 20 {
                 self.read_round(goal.reads.clone(), &mut members.wait)
                     .await?;
             }
-            if is_over && self.is_over(&mut members.wait) {
+            if self.is_over(&mut members.wait) {
                 return Ok(());
             }
-            self.pause(nanos(pause.clamp(POLL.0, POLL.1))).await;
+            // An expensive step must leave the processor to the system under test.
+            let pause = (self.elapsed() - asked).max((asked - begun) / 10);
+            self.pause(nanos(pause.clamp(POLL.0, POLL.1).max(members.wait.pause())))
+                .await;
         }
     }
 

@@ -11,6 +11,7 @@ use super::reads::attribute;
 use super::{Aftermath, Audit, Phases, RunError, Testbed};
 use crate::hosts::Equal;
 use crate::hosts::health::Member;
+use crate::run::interpreter::nanos;
 use crate::systems::notebook::ms;
 use crate::trial::evidence::replicas::Replicas;
 use crate::trial::evidence::{Divergence, Pending, Settling};
@@ -95,7 +96,8 @@ impl<T: Testbed> Phases<'_, T> {
                 return Ok(rest);
             }
             last = Some((since, rest));
-            self.pause(PAUSE).await;
+            let stalled = nanos(members.wait.pause()) * u64::from(!is_reached);
+            self.pause(PAUSE.max(stalled)).await;
             if !members.equal.reached {
                 self.look(&mut members).await?;
             }
