@@ -36,6 +36,15 @@ impl<B: Backend> Cluster<'_, B> {
         is_well.then_some(()).ok_or(End::Over)
     }
 
+    /// Whether a server has crashed by itself. That is the finding, so nothing waits for the cluster afterwards.
+    pub(super) async fn notices_crash(&self) -> bool {
+        let members = self.all_members();
+        let crashed = ask_all(&members, |node| self.hosts.has_crashed(*node)).await;
+        let has_crashed = crashed.contains(&true);
+        (self.shared.has_lost_node).update(|has_lost| has_lost || has_crashed);
+        has_crashed
+    }
+
     /// Whether the operations so far violate a claim.
     pub(crate) async fn shows_violation(&self) -> bool {
         let (end, _awaited) = (
@@ -68,11 +77,7 @@ impl<B: Backend> Cluster<'_, B> {
         // Members that are ready and stay different get less time, since the audit waits for them again.
         let mut lag = self.wait(self.timeout());
         loop {
-            if ask_all(&self.all_members(), |node| self.hosts.has_crashed(*node))
-                .await
-                .contains(&true)
-            {
-                self.shared.has_lost_node.set(true);
+            if self.notices_crash().await {
                 return Err(End::Over);
             }
             let rest = self.steering.request(Load::Rest);

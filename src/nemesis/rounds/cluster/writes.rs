@@ -84,6 +84,7 @@ impl<B: Backend> Cluster<'_, B> {
             if self.within(timeout / 8, |state| left(state) == 0).await {
                 return true;
             }
+            self.notices_crash().await;
         }
     }
 
@@ -207,6 +208,9 @@ impl<B: Backend> Cluster<'_, B> {
         let (near, mut wait) = (self.others(&apart), self.wait(bound));
         let rest = self.steering.request(Load::Rest);
         let errors = loop {
+            if self.notices_crash().await {
+                return Ok(());
+            }
             let timeout = shared.clock.stretch(shared.timeout * 4);
             let errors = on_all(&near, |node| self.steps.refusal(*node, timeout)).await;
             let errors: Option<Vec<String>> = errors.ok().and_then(|all| all.into_iter().collect());
