@@ -16,23 +16,19 @@ pub(super) fn lead(story: &Story<'_>) -> Markup {
         .unwrap_or_default()
 }
 
-/// With `has_link` it links to its proof further down the page.
-pub(super) fn whole(account: &Account, run: &Recorded, has_link: bool) -> Markup {
-    let (mut shown, mut link) = (Markup::default(), Markup::default());
-    if has_link {
+/// An account that `stands_alone` has its title, and links to its proof. Otherwise the section around it has both.
+pub(super) fn whole(account: &Account, run: &Recorded, stands_alone: bool) -> Markup {
+    let [mut shown, mut title, mut link] = std::array::from_fn(|_| Markup::default());
+    if stands_alone {
+        title.add("<b>{}.</b> ", &[&account.title()]);
         link.add(
             r##"<a href="#{}">The proof, {}</a>"##,
             &[&account.id, &account.id],
         );
     }
     shown.add(
-        r#"<p class="plain"><b>{}.</b> {} {}</p><div class="account"><div>{}</div>"#,
-        &[
-            &account.title(),
-            &Long(&account.gist, 1200),
-            &link,
-            &steps(account),
-        ],
+        r#"<p class="plain">{}{} {}</p><div class="account"><div>{}</div>"#,
+        &[&title, &Long(&account.gist, 1200), &link, &steps(account)],
     );
     let log = account.log(run, LOG_LINES);
     if !log.is_empty() {
