@@ -96,7 +96,7 @@ fn without_real_disks_the_limit_is_named() {
     let said = output(2, command.current_dir(&place.0));
     has(
         &unwrapped(&said),
-        &["NOT TESTED", LIMIT, "cannot be repeated on real disks"],
+        &["Not tested", LIMIT, "cannot be repeated on real disks"],
     );
 }
 
