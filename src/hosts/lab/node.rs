@@ -245,6 +245,7 @@ fn make_places(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
     // Opened before the node's own places hide them.
     let borrowed = blueprint.borrowed.directories.iter();
     let borrowed = Vec::from_iter(borrowed.filter_map(|path| Some((path, File::open(path).ok()?))));
+    let binary = File::open(agent::binary());
     let volatile = blueprint.renew_volatile(node)?;
     sys::make_tree_read_only(root)
         .map_err(|e| LabError::step("make the file system read-only (Linux 5.12 can)", e))?;
@@ -253,9 +254,9 @@ fn make_places(blueprint: &Blueprint, node: usize) -> Result<(), LabError> {
     }
     fs::create_dir(oci::SHARED).map_err(|e| LabError::step("make the shared directory", e))?;
     bind_writable(&blueprint.scratch.join("shared"), Path::new(oci::SHARED))?;
-    // The mounts below hide a schism in a home directory. Without this one, each node would get an upload.
-    if File::create(agent::IN_LAB).is_ok() {
-        drop(bind(&agent::binary(), Path::new(agent::IN_LAB)));
+    // A node does not see a schism in /tmp or in a home directory. Without this mount, each trial would upload it.
+    if let Ok(binary) = File::create(agent::IN_LAB).and(binary) {
+        drop(bind_opened(&binary, Path::new(agent::IN_LAB)));
     }
     for (place, _) in KEPT {
         if Path::new(place).is_dir() {
@@ -328,10 +329,12 @@ fn reveal(blueprint: &Blueprint, path: &Path, directory: &File) -> Result<(), La
         return Ok(());
     }
     make_mount_point(path)?;
-    bind(
-        Path::new(&format!("/proc/self/fd/{}", directory.as_raw_fd())),
-        path,
-    )
+    bind_opened(directory, path)
+}
+
+fn bind_opened(source: &File, target: &Path) -> Result<(), LabError> {
+    let source = format!("/proc/self/fd/{}", source.as_raw_fd());
+    bind(Path::new(&source), target)
 }
 
 /// Makes a directory. If its parent is the machine's, the node gets a likeness of that parent.
