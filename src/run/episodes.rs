@@ -69,7 +69,10 @@ async fn keep_disks(
     }
     let kept = ask_all(nodes, async |node| {
         let fetched = match is_wanted {
-            true => disks::fetch(node, directory, with_secrets).await,
+            true => {
+                disks::copy(node, disks::END, false).await;
+                disks::fetch(node, directory, with_secrets).await
+            }
             false => Ok(()),
         };
         disks::forget(node).await.and(fetched)
@@ -88,6 +91,8 @@ pub(super) struct Episodes {
     run: Run,
     /// The trial that started the cluster, if one runs, and its nodes.
     started_by: Option<(Scenario, Vec<Node>)>,
+    /// Whether another run may continue that cluster.
+    is_usable: bool,
     /// How many runs that cluster has had, by trial and seed.
     runs: BTreeMap<(String, u64), usize>,
     /// The last run's connections to the lab. Logins are costly.
@@ -108,6 +113,7 @@ impl Episodes {
             context,
             run: Run::new("explore"),
             started_by: None,
+            is_usable: false,
             runs: BTreeMap::new(),
             connected: Default::default(),
             runtime: tokio::runtime::Runtime::new().map_err(|error| {
@@ -117,7 +123,7 @@ impl Episodes {
     }
 
     pub(super) fn has_cluster(&self) -> bool {
-        self.started_by.is_some()
+        self.started_by.is_some() && self.is_usable
     }
 
     /// Returns the verdict, and its time without setting up and judging.
@@ -130,12 +136,19 @@ impl Episodes {
     ) -> Result<(RunVerdict, Duration), RunnerError> {
         self.context.deadline = left.map(|left| std::time::Instant::now() + left);
         if tenancy != Tenancy::Later {
+            // A run begins by wiping its own system on its own nodes.
+            self.started_by.take_if(|(last, _)| {
+                plan.uses_lab()
+                    && last.system.name() == plan.system.name()
+                    && last.node_count() == plan.node_count()
+            });
             self.wipe();
         }
         let done = self.one(plan, directory, tenancy);
-        if tenancy == Tenancy::Last {
+        if !(plan.uses_lab() || self.is_usable) {
             self.wipe();
-        } else if done.is_ok() {
+        }
+        if tenancy != Tenancy::Last && done.is_ok() {
             html::write_or_warn(directory);
         }
         done
@@ -173,9 +186,11 @@ impl Episodes {
             Some((_, nodes)) => nodes.clone(),
             None => self.nodes_of(plan)?,
         };
-        if tenure.is_new() {
+        // All runs in a lab are one to its hosts, so that none has to leave them for the next.
+        if tenure.is_new() && !plan.uses_lab() {
             self.run = Run::new(&plan.name);
         }
+        self.is_usable = false;
         let record = self.runtime.block_on(record(
             plan,
             nodes,
@@ -188,7 +203,8 @@ impl Episodes {
             record.nodes.clone().filter(|_| plan.keeps_disks()),
         );
         // Hosts that another run holds must not be wiped.
-        if let Some(nodes) = record.nodes.clone().filter(|_| tenure == Tenure::First) {
+        let stays = tenure == Tenure::First || tenure == Tenure::Whole && plan.uses_lab();
+        if let Some(nodes) = record.nodes.clone().filter(|_| stays) {
             self.started_by = Some((plan.clone(), nodes));
         }
         let verdict = record.judge(plan, directory, &self.context)?;
@@ -211,14 +227,11 @@ impl Episodes {
             .findings
             .iter()
             .any(|finding| Claim::is_own(&finding.claim));
-        if is_spoilt
-            || plan.runs_procedures()
-            || !has_survived
-            || verdict.unrecovered().is_some()
-            || verdict.recovery.equal == Some(false)
-        {
-            self.wipe();
-        }
+        self.is_usable = matches!(tenancy, Tenancy::First | Tenancy::Later)
+            && has_survived
+            && !(is_spoilt || plan.runs_procedures())
+            && verdict.unrecovered().is_none()
+            && verdict.recovery.equal != Some(false);
         Ok((verdict, tested))
     }
 

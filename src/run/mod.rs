@@ -39,9 +39,7 @@ use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
 use crate::hosts::procedures::Procedures;
 use crate::hosts::remote::{Command, ask_all, on_all, quote};
-use crate::hosts::{
-    Cluster, DbError, Equal, Kept, Node, NodeState, agent, disks, docker, lab, shortage,
-};
+use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent, docker, lab, shortage};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::{Kind, disk};
 use crate::nemesis::on_hosts::OnHosts;
@@ -208,9 +206,6 @@ async fn record(
                 tracing::warn!("failed to {error}");
             }
             display.phase("collect logs");
-            if plan.keeps_disks() && testbed.is_in_place {
-                ask_all(&nodes, |node| disks::copy(node, disks::END, false)).await;
-            }
             testbed.collect(directory).await;
             nodes.iter().for_each(|node| node.set_agent(None));
             testbed.tear_down(directory).await;
@@ -410,8 +405,9 @@ impl Testbed for HostTestbed<'_> {
         }
         if plan.has_concurrent_faults() && self.has_hosts() {
             // A login would take longer than the fault that waits for it.
+            let is_new = |node: &&Node| node.remote.ssh().is_some_and(|ssh| ssh.sessions() < 5);
             let (sessions, hold) = (
-                Vec::from_iter(nodes.iter().flat_map(|node| [node; 5])),
+                Vec::from_iter(nodes.iter().filter(is_new).flat_map(|node| [node; 5])),
                 Command::args(["sleep", "0.1"]),
             );
             on_all(&sessions, |node| node.remote.run(&hold))
@@ -565,6 +561,7 @@ impl HostTestbed<'_> {
             Err(error) => tracing::warn!("failed to {error}"),
         }
         if self.tenure == Tenure::Whole
+            && !self.plan.uses_lab()
             && self.are_taken()
             && let Err(error) = self.run.leave(nodes).await
         {

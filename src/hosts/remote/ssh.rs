@@ -156,6 +156,11 @@ impl Ssh {
         &self.endpoint
     }
 
+    /// Returns the number of its sessions that wait for work.
+    pub(crate) fn sessions(&self) -> usize {
+        crate::hosts::held(&self.idle).len()
+    }
+
     async fn exchange(&self, exchange: Exchange) -> Result<Done, Broken> {
         let lost = || Broken::Lost("its session's thread ended".to_owned());
         let place = Arc::clone(&self.places)

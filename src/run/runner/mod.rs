@@ -275,6 +275,9 @@ impl<'a> Runner<'a> {
             };
             self.start(free, job, is_alone)?;
         }
+        // The servers of a lab's last run go on until it gets the next one.
+        self.slots
+            .retain(|_, slot| slot.running.is_some() || !slot.cluster.is_empty());
         if self.running().next().is_none() {
             // After a halt they get none.
             self.done.extend(self.controlled.drain(..));

@@ -39,11 +39,12 @@ impl Operator {
 
     /// In a lab the agent costs no upload, and has the run's clock.
     fn times_logs(&self, node: &Node) -> bool {
-        self.directory
-            .notebook
-            .opening()
-            .is_some_and(|run| run.is_in_lab)
-            && !self.log_names(node).is_empty()
+        self.is_in_lab() && !self.log_names(node).is_empty()
+    }
+
+    pub(super) fn is_in_lab(&self) -> bool {
+        let opening = self.directory.notebook.opening();
+        opening.is_some_and(|run| run.is_in_lab)
     }
 
     pub(super) async fn begin_logs(&self, node: &Node) -> Result<(), DbError> {

@@ -553,9 +553,10 @@ impl Db for Operator {
                         .await
                         .map(drop);
                 }
-                done = on_all(nodes, async |node| self.wipe(node).await)
-                    .await
-                    .and(done);
+                // The disks of a lab may be copied after the verdict. The next run wipes them, unless the lab ends first.
+                if !self.is_in_lab() {
+                    done = on_all(nodes, |node| self.wipe(node)).await.and(done);
+                }
             } else if is_prepared && !options.keeps_data() && !held(&self.known).is_unread {
                 let cleaned = self.clean_up(self.with_data(nodes), true, false).await;
                 // The verdict says why it was postponed.
