@@ -1,7 +1,9 @@
 //! How a server finds its peers: in a list of its own form, or on hard-coded ports of `localhost`.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
+use regex_lite::{Captures, Regex};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -33,9 +35,10 @@ impl Ports {
 
 /// Braces that hold no place stand for themselves, as in JSON.
 fn filled(template: &str, index: i64, node: &Target) -> Result<String, String> {
-    let place = regex_lite::Regex::new(r"\{([a-z]+)([+-][0-9]{1,5})?\}").expect("it is a pattern");
+    static PLACE: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"\{([a-z]+)([+-][0-9]{1,5})?\}").expect("it is a pattern"));
     let mut mistake = None;
-    let text = place.replace_all(template, |found: &regex_lite::Captures<'_>| {
+    let text = PLACE.replace_all(template, |found: &Captures<'_>| {
         let added = found
             .get(2)
             .and_then(|number| number.as_str().parse::<i64>().ok());
