@@ -402,9 +402,13 @@ impl Set<'_> {
         // A pass says this among what it has not tested.
         if self.code != 0 && missing.is_none() && self.planned > self.runs.len() {
             let (left, all) = (self.planned - self.runs.len(), self.planned);
-            lines.push(format!(
-                "  Not run     {left} of {all} trials, which a longer --time would add"
-            ));
+            let mut line = format!("  Not run     {left} of {all} trials");
+            line.extend(
+                self.omitted
+                    .as_ref()
+                    .map(|_| ", which a longer --time would add"),
+            );
+            lines.push(line);
         }
         let page = self.directory.join(REPORT);
         lines.extend(
