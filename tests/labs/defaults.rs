@@ -1,7 +1,7 @@
 //! Bugs that need the default run's pace, loads and clocks. Each store also runs without its bug.
 
 use crate::support::place::Place;
-use crate::support::program::has;
+use crate::support::program::{has, output};
 
 pub(crate) const STORE: (&str, &str) = (
     include_str!("crashes/store.py"),
@@ -238,6 +238,33 @@ fn a_budget_leaves_out_trials_and_names_them() {
         "A longer --time would add",
     ];
     run(STORE, &[], "--time 1s", 2, &parts).run(2, "check latest");
+}
+
+#[test]
+fn a_lab_takes_no_memory_for_its_agent_or_for_allocated_blocks() {
+    let place = Place::new("memory");
+    let show = "\"fallocate -l 300M big; stat -c 'big %s %b' big; ls /var/lib/schism/bin; exec python3 store.py";
+    place.file("store.py", STORE.0);
+    place.file("system.toml", &STORE.1.replace("\"python3 store.py", show));
+    // The nodes of a lab have a /tmp of their own, which hides this copy.
+    let script =
+        "cp \"$0\" .; ./schism run system.toml --only power-loss >&2; cat runs/latest/nodes/n1/*";
+    let said = output(0, &mut place.shell(script));
+    has(&said, &["big 314572800 8\n", "unprivileged"]);
+    assert!(!said.contains("schism-agent"), "{said}");
+}
+
+#[test]
+fn more_time_is_no_advice_after_the_first_failure_has_ended_a_run() {
+    let place = Place::new("fail-fast");
+    place.file(
+        "store.py",
+        &STORE.0.replace("line in whole)", "line in [])"),
+    );
+    place.file("system.toml", STORE.1);
+    let script = "\"$0\" run system.toml --only all-killed,power-loss --fail-fast -j1";
+    let said = output(1, &mut place.shell(script));
+    has(&said, &["Not run     1 of 2 trials\n"]);
 }
 
 #[test]

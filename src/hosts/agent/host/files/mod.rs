@@ -113,6 +113,8 @@ pub(super) struct Files {
     memory: Memory,
     rings: Rings,
     in_flight: BTreeMap<Tracee, InFlight>,
+    /// The original range of each allocation in flight that was narrowed.
+    narrowed: BTreeMap<Tracee, [u64; 2]>,
     /// The thread that is changing a file, and since when.
     turn: Option<(Tracee, Instant)>,
     waiting: VecDeque<Caller>,
@@ -419,7 +421,9 @@ impl Files {
             && self.trap.reach(caller, Side::Before, point, false)
         {
             self.has_changed = true;
-        } else if !ops.is_empty() {
+        } else if let Some((_, first)) = ops.first() {
+            let range = tmpfs::narrow_allocation(thread, &at, first);
+            self.narrowed.extend(range.map(|range| (thread, range)));
             let begun = ops
                 .into_iter()
                 .map(|(at, op)| (at, self.disk.begin(call, op)));
@@ -452,6 +456,9 @@ impl Files {
 
     /// A thread that was killed in its call has no result.
     pub(super) fn on_result(&mut self, thread: Tracee, mut result: Option<i64>) {
+        if let Some(range) = self.narrowed.remove(&thread).filter(|_| result.is_some()) {
+            tmpfs::set_range(thread, range);
+        }
         let Some(InFlight {
             caller,
             point,

@@ -9,7 +9,7 @@ use rustix::fs::{FallocateFlags, fallocate};
 
 use super::decoder::Decoder;
 use super::op::{Op, bits, descriptor, file_system, has};
-use crate::hosts::agent::host::sys::Position;
+use crate::hosts::agent::host::sys::{Position, Tracee};
 
 fn is_in_memory(path: &Path) -> bool {
     const TMPFS: u32 = 0x0102_1994;
@@ -36,6 +36,22 @@ pub(super) fn zero_range(op: &Op) -> Option<()> {
     } else {
         FallocateFlags::empty()
     })
+}
+
+/// Narrows a call of `fallocate` to its last byte, which gives the file the same size. A disk only reserves the blocks, while tmpfs
+/// would take memory and time for each page. Returns the offset and the length that the call had, which [`set_range`] must restore.
+pub(super) fn narrow_allocation(thread: Tracee, at: &Position, op: &Op) -> Option<[u64; 2]> {
+    let ([_, _, start, length, ..], file) = (at.arguments, op.target()?);
+    let allocates =
+        at.call == libc::SYS_fallocate && matches!(op, Op::Resize { .. } | Op::Reserve(..));
+    (allocates && is_in_memory(&file.link)).then_some(())?;
+    set_range(thread, [start.checked_add(length.checked_sub(1)?)?, 1]);
+    Some([start, length])
+}
+
+/// An error means that the thread was killed.
+pub(super) fn set_range(thread: Tracee, [start, length]: [u64; 2]) {
+    drop((thread.set_argument(2, start)).and(thread.set_argument(3, length)));
 }
 
 /// Takes `O_DIRECT` out of a call that would fail with it, as on tmpfs before Linux 6.6. It promises no durability.
