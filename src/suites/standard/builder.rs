@@ -21,6 +21,9 @@ use crate::trial::situation::Situation;
 /// The delay before a promotion. Leases have run out by then.
 const PROMOTE_AFTER: Duration = Duration::from_secs(1);
 
+/// A trial with its short name.
+type Named = (String, Scenario);
+
 pub(super) struct Builder<'a> {
     pub base: &'a Scenario,
     /// The operations of the system's client.
@@ -140,30 +143,13 @@ impl<'a> Builder<'a> {
             })
     }
 
-    /// Returns all trials that the system might get, each with its short name.
-    pub(super) fn trials(&self, checklist: &Checklist) -> Vec<(String, Scenario)> {
+    /// Returns all trials that the system might get.
+    pub(super) fn trials(&self, checklist: &Checklist) -> Vec<Named> {
         let (base, files, main) = (self.base, &self.files, self.main);
-        let mut trials = Vec::from_iter(
-            files
-                .iter()
-                .map(|file| (file.name.clone(), self.build(file, main))),
-        );
+        let named = |file: &Scenario| (file.name.clone(), self.build(file, main));
+        let mut trials = Vec::from_iter(files.iter().map(named));
         for file in templates("standard/rounds/").filter(|_| base.can_watch_files()) {
-            let trial = self.build(&file, main);
-            let scripted = files.iter().zip(&trials).filter(|(file, (_, one))| {
-                one.runs_procedures()
-                    && wrong_size(file, base).is_none()
-                    && obstacle(one, base, true, true).is_none()
-            });
-            let changing = scripted.filter_map(|(_, (_, one))| rounds::changing(&trial, one));
-            let apart = self
-                .checked(Suite::Apart.workloads())
-                .filter(|workload| *workload != main);
-            let special = changing
-                .chain(rounds::of_leases(&trial))
-                .chain(apart.filter_map(|workload| rounds::apart(&self.build(&file, workload))))
-                .collect();
-            trials.extend(rounds::all(&trial, special));
+            trials.extend(self.with_random_rounds(&file, &trials));
         }
         // One node has no failover.
         let is_alone = base.node_count() == 1 && !base.is_attached();
@@ -201,7 +187,7 @@ impl<'a> Builder<'a> {
             }
         }
         // A stated claim that none of these workloads checks gets one that does.
-        let is_stated = |claim: &Claim| {
+        let is_stated = |&claim: &&Claim| {
             checklist
                 .entries
                 .iter()
@@ -214,20 +200,28 @@ impl<'a> Builder<'a> {
             .filter(|name| Properties::of(name).runs_with(self.speaks) && !base.is_attached())
         {
             let trial = self.build(first, workload);
-            let is_new = |claim: &Claim| {
-                trials
-                    .iter()
-                    .all(|(_, other)| !other.expect.contains_key(claim))
-            };
-            if trial
-                .expect
-                .keys()
-                .any(|claim| is_stated(claim) && is_new(claim))
-            {
+            let is_new = |claim| !trials.iter().any(|(_, one)| one.expect.contains_key(claim));
+            if trial.expect.keys().filter(is_stated).any(is_new) {
                 trials.push((format!("{}-{workload}", first.name), trial));
             }
         }
         trials
+    }
+
+    /// Returns the clusters that play the rounds of this template. `scripted` has the trials of the other templates.
+    fn with_random_rounds(&self, file: &Scenario, scripted: &[Named]) -> Vec<Named> {
+        let (base, trial) = (self.base, self.build(file, self.main));
+        let scripted = self.files.iter().zip(scripted).filter(|(file, (_, one))| {
+            one.runs_procedures()
+                && wrong_size(file, base).is_none()
+                && obstacle(one, base, true, true).is_none()
+        });
+        let changing = scripted.filter_map(|(_, (_, one))| rounds::changing(&trial, one));
+        let apart = (self.checked(Suite::Apart.workloads())).filter(|one| *one != self.main);
+        let special = changing
+            .chain(rounds::of_leases(&trial))
+            .chain(apart.filter_map(|workload| rounds::apart(&self.build(file, workload))));
+        rounds::all(&trial, special.collect())
     }
 
     /// Builds the trial of one template and workload.

@@ -6,6 +6,7 @@ use crate::nemesis::rounds::{Fault, Ingredient, Length, NodeRole, Procedure, Rou
 use crate::settings::Span;
 use crate::suites::shrink::rounds::fewer_workloads;
 use crate::systems::client::Route;
+use crate::systems::description::SystemFile;
 use crate::systems::description::survival::After;
 use crate::systems::workload::Objects;
 use crate::trial::Scenario;
@@ -51,7 +52,24 @@ pub(super) fn of_leases(trial: &Scenario) -> Option<(String, Scenario)> {
     Some((format!("{ALL}-leases"), cluster))
 }
 
-/// Settings are dealt and not drawn, since each kind has bugs of its own.
+/// The clusters take turns with the low thresholds, the other extreme, the makers' defaults, and a mixture. The settings are not
+/// drawn, since each kind has bugs of its own, and a short run has time only for the first two.
+fn choose_settings(cluster: &mut Scenario, system: &SystemFile, at: usize) {
+    let varied = system.explore.vary.iter().enumerate();
+    let options = varied.filter_map(|(nth, (name, values))| {
+        let turn = match at % 4 {
+            0 => 0,
+            1 => values.len().checked_sub(1)? + at / 4 * (nth + 1),
+            2 => return None,
+            _ => at / 4 + nth,
+        };
+        let value = values.get(turn.checked_rem(values.len())?)?;
+        Some((name.clone(), value.clone()))
+    });
+    let chosen = cluster.choose(options.collect());
+    chosen.expect("the system file was checked");
+}
+
 fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
     let Some(system) = trial.system.described() else {
         return Vec::new();
@@ -63,27 +81,7 @@ fn clusters(trial: &Scenario) -> Vec<(String, Scenario)> {
     };
     Vec::from_iter((0..count).map(|at| {
         let mut cluster = trial.clone();
-        let options = system
-            .explore
-            .vary
-            .iter()
-            .enumerate()
-            .filter_map(|(nth, (name, values))| {
-                let turn = match at % 4 {
-                    // The low thresholds, the other extreme, the makers' defaults, and a mixture. A short run has only the first two.
-                    0 => 0,
-                    1 => values.len().checked_sub(1)? + at / 4 * (nth + 1),
-                    2 => return None,
-                    _ => at / 4 + nth,
-                };
-                Some((
-                    name.clone(),
-                    values.get(turn.checked_rem(values.len())?)?.clone(),
-                ))
-            });
-        cluster
-            .choose(options.collect())
-            .expect("the system file was checked");
+        choose_settings(&mut cluster, system, at);
         // A follower that serves a read all the same, as just after its start, may be behind.
         if at % 4 == 2 && system.followers_refuse_reads() {
             cluster.load.clients_ask = Route::Random;
