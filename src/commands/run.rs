@@ -113,7 +113,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "TIME", env = "SCHISM_FOLLOW_UP", value_parser = humantime_serde::re::humantime::parse_duration)]
     follow_up: Option<std::time::Duration>,
     /// Given a run with a finding, or its bug.toml: repeat it with and without this option, such as version=1.2.1. The exit code is 0 if that
-    /// fixes it, 1 if not, 125 if there is no telling, and 128 if the command is wrong.
+    /// fixes it, 1 if not, 125 if the runs are inconclusive, and 128 if the command is wrong.
     #[arg(long, value_name = "NAME=VALUE", value_parser = super::options::option, conflicts_with_all = ["from_disks", "plan"])]
     against: Vec<(String, crate::systems::description::Word)>,
     /// Given a run with a finding: start a lab on the disks that its crash left. A terminal gets a shell there.

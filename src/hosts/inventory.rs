@@ -158,7 +158,7 @@ pub enum KnownHosts {
     Check,
     /// It must be `host_key`.
     Pinned,
-    /// As `Check`, but a host seen for the first time is written down.
+    /// The same as `check`, but the key of an unknown host is added to that file.
     AcceptNew,
     /// Not at all.
     Off,

@@ -20,8 +20,8 @@ pub(super) fn page() -> String {
         let links = names.iter().map(|name| format!("[{name}](#schism-{name})"));
         text += &format!("| {task} | {} |\n", links.collect::<Vec<_>>().join(", "));
     }
-    text += "\nA flag overrides its environment variable. [The page on exit 0](../exit-0.md) lists the exit \
-             codes.\nEvery command accepts `--help`, `--version` and these flags:\n";
+    text += "\nA flag overrides its environment variable. The [exit codes](../exit-0.md) have a page of their \
+             own.\nEvery command accepts `--help`, `--version` and these flags:\n";
     let mut shown = Shown::new();
     text += &arguments(&program, "schism", &mut shown).0;
     for name in GROUPS.iter().flat_map(|(_, names)| *names) {
@@ -62,21 +62,19 @@ fn arguments(command: &Command, path: &str, shown: &mut Shown) -> (String, Strin
 
 fn row(command: &str, arg: &Arg) -> [String; 5] {
     let flag = arg.get_long().map(|long| format!("--{long}"));
-    let name = flag
-        .clone()
-        .unwrap_or_else(|| arg.get_value_names().unwrap()[0].to_string());
+    let name = flag.unwrap_or_else(|| arg.get_value_names().unwrap()[0].to_string());
     let short = arg
         .get_short()
         .map_or(String::new(), |short| format!("`-{short}`, "));
     let takes_value = arg.get_action().takes_values();
     let default = match default(arg) {
         _ if arg.is_required_set() => "required".into(),
-        _ if !takes_value => "off".into(),
-        Some(value) => format!("`{value}`"),
-        None => "unset".into(),
+        Some(value) if takes_value => format!("`{value}`"),
+        _ => String::new(),
     };
-    let value = takes_value.then(|| value(command, &name, arg));
-    let example: Vec<String> = flag.into_iter().chain(value).collect();
+    // A default or a list of choices shows the form of a value already.
+    let needs_example = takes_value && choices(arg).is_empty() && !default.starts_with('`');
+    let example = needs_example.then(|| format!("`{}`", value(command, &name, arg)));
     let mut meaning = format!("{}.", arg.get_help().unwrap());
     if let Some(variable) = arg.get_env() {
         meaning += &format!(" Variable: `{}`.", variable.display());
@@ -85,7 +83,7 @@ fn row(command: &str, arg: &Arg) -> [String; 5] {
         format!("{short}`{name}`"),
         type_of(arg),
         default,
-        format!("`{}`", example.join(" ")),
+        example.unwrap_or_default(),
         meaning,
     ]
 }
@@ -106,15 +104,7 @@ fn choices(arg: &Arg) -> Vec<String> {
 /// An example that the parser of the argument accepts.
 fn value(command: &str, name: &str, arg: &Arg) -> String {
     let given = example("flags", &format!("{command} {name}")).or_else(|| example("flags", name));
-    let value = given
-        .map(|value| value.as_str().unwrap().to_owned())
-        .or_else(|| {
-            choices(arg)
-                .into_iter()
-                .find(|choice| Some(&**choice) != default(arg))
-        })
-        .or_else(|| default(arg).map(str::to_owned));
-    let Some(value) = value else {
+    let Some(value) = given.map(|value| value.as_str().unwrap().to_owned()) else {
         return missing("flags", &format!("{command} {name}"));
     };
     let alone = Arg::new("value").value_parser(arg.get_value_parser().clone());

@@ -170,8 +170,7 @@ impl Schema {
             }
             (Value::Null, Some("boolean")) => "`false`".into(),
             (Value::Null, Some("integer")) => "`0`".into(),
-            (Value::Null, Some("array")) => "`[]`".into(),
-            (Value::Null | Value::Object(_), _) => "unset".into(),
+            (Value::Null | Value::Object(_), _) => String::new(),
             (value, _) => format!("`{value}`"),
         };
         let mut meaning = description(node.get("description").map_or(form, |_| node)).to_owned();
@@ -241,18 +240,14 @@ impl Schema {
         }
     }
 
-    /// The example of a key. Booleans and enumerations need none in `examples.toml`.
+    /// The example of a key. Booleans and enumerations need none.
     fn example(&self, table: &str, key: &str, node: &Value) -> String {
-        let mut choices = self.choices(node).into_iter().map(|(name, _)| name);
-        let value = example(table, key)
-            .or_else(|| {
-                choices
-                    .find(|name| node["default"] != *name)
-                    .map(Into::into)
-            })
-            .or_else(|| (node["type"] == "boolean").then(|| (node["default"] != true).into()));
-        let Some(value) = value else {
-            return missing(table, key);
+        let value = match example(table, key) {
+            Some(value) => value,
+            None if node["type"] == "boolean" || !self.choices(node).is_empty() => {
+                return String::new();
+            }
+            None => return missing(table, key),
         };
         self.examples
             .borrow_mut()

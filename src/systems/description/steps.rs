@@ -188,8 +188,8 @@ impl Steps {
 #[serde(remote = "Self", deny_unknown_fields)]
 #[schemars(!remote, extend("type" = ["string", "object"]))]
 pub(crate) struct Step {
-    /// The command, for `/bin/sh`. `@get PATH` and `@post PATH BODY` are HTTP requests, and `@client NAME` calls the client
-    /// program. For `leads`, `shard`, `prepare` and `finish`, `@client` alone uses the client's operation for that.
+    /// The command, for `/bin/sh`. `@get`, `@post`, `@put` and `@delete` are HTTP requests, with a path and an optional body.
+    /// `@client NAME` calls the client program. For `leads`, `shard`, `prepare` and `finish`, `@client` alone uses the client's operation for that.
     pub run: String,
     /// What the body of the response to an HTTP request must match. Its first group is the output of the step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
