@@ -119,9 +119,11 @@ impl Progress<'_, '_> {
     fn note_unfinished(&mut self, settings: &Rounds) {
         if self.results.breaches.is_empty() {
             self.results.is_unfinished |= self.is_ending && settings.takes_nodes_out();
-            self.results
-                .untested
-                .get_or_insert("the procedures did not come to their end".to_owned());
+            let why = match self.is_ending {
+                true => "the procedures needed more time than the trial or --time gave them",
+                false => "the procedures did not come to their end",
+            };
+            self.results.untested.get_or_insert(why.to_owned());
         }
     }
 }
