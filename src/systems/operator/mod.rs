@@ -338,9 +338,7 @@ impl Operator {
                     let took = said.map_or(every, |_| asked.elapsed());
                     tokio::time::sleep(every.max(took)).await;
                     for _ in 0..3 {
-                        // While no fault is in force, the leader's own answer is enough.
-                        let is_calm = !is_attached && !led && !directory.has_faults.is_on();
-                        if (is_calm || directory.is_idle.is_on()) && group.iter().any(is_leader) {
+                        if directory.is_idle.is_on() && group.iter().any(is_leader) {
                             tokio::time::sleep(EVERY).await;
                         }
                     }
