@@ -113,7 +113,7 @@ impl<'a> Group<'a> {
             next.node,
             absence(apart, old)
         );
-        Some(self.elected(sentence, vec![apart, deposing], write, next))
+        Some(self.elected(sentence, vec![apart, deposing], write, [own, next]))
     }
 
     /// The leader failed after the write, and its only successor had been running all the time.
@@ -141,7 +141,7 @@ impl<'a> Group<'a> {
                 }),
                 next.node
             );
-            self.elected(sentence, vec![deposing], write, next)
+            self.elected(sentence, vec![deposing], write, [own, next])
         })
     }
 
@@ -151,10 +151,23 @@ impl<'a> Group<'a> {
         sentence: String,
         mut faults: Vec<&'a Window>,
         write: Act<'_>,
-        next: &Lead,
+        [old, next]: [&Lead; 2],
     ) -> Cause {
         let mut restarts = self.restarts(None, write.ended, next.from);
-        restarts.retain(|window| began(window) >= write.began && ended(window) <= next.from);
+        restarts.retain(|restart| {
+            // A node that was out of reach from the write until its restart had nothing to forget.
+            let never_had_it = |node: &String| {
+                self.windows.iter().any(|window| {
+                    window.covers(write.began)
+                        && window.covers(began(restart))
+                        && window != &*restart
+                        && separates(window, &old.node, node)
+                })
+            };
+            began(restart) >= write.began
+                && ended(restart) <= next.from
+                && !restart.nodes.iter().all(never_had_it)
+        });
         let restart = restarts.last().copied();
         let (kind, sentences) = match restart {
             Some(last) => (

@@ -139,6 +139,16 @@ fn a_fault_that_began_within_a_write_did_not_keep_it_from_a_replica() {
 }
 
 #[test]
+fn a_restart_before_an_election_is_blamed_only_if_that_node_could_have_had_the_write() {
+    let kind = |faults: &[Fault<'_>]| loss("a", faults, &[("a", 0, 6), ("b", 6, 20)]).unwrap().0;
+    let (cut, crash) = (("partition", "a", 1, 20), ("power-loss", "c", 3, 4));
+    assert_eq!(kind(&[cut, crash]), Kind::Promotion);
+    assert_eq!(kind(&[cut, ("kill", "b", 3, 4)]), Kind::Promotion);
+    let (absent, later) = (("partition", "b", 1, 3), ("partition", "a", 3, 20));
+    assert_eq!(kind(&[absent, later, crash]), Kind::Election);
+}
+
+#[test]
 fn a_catch_up_is_blamed_if_only_the_replica_that_had_missed_the_write_restarted() {
     let (absent, crash, moved) = (
         ("partition", "b", 1, 3),
