@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use checkers::faults::{FAULT_ID, INSTANT, Meaning};
 use serde_json::Value;
 
+use crate::nemesis::rounds::selects_rounds;
 use crate::report::verdict::FaultRecord;
 use crate::systems::description::process::ALL;
 
@@ -129,13 +130,8 @@ impl Window {
 
 /// Without the faults that only direct others, which have windows of their own.
 pub(crate) fn single_faults(faults: &[FaultRecord]) -> Vec<Window> {
-    use crate::nemesis::effects::Kind::{Crashes, Operations, Rounds};
     let mut all = windows(faults);
-    all.retain(|window| {
-        [Crashes, Operations, Rounds]
-            .iter()
-            .all(|kind| window.fault != kind.row().name)
-    });
+    all.retain(|window| !selects_rounds(&window.fault));
     all
 }
 

@@ -30,10 +30,18 @@ pub(crate) use self::settings::{Condition, Rounds, Share, Source};
 pub(crate) use self::values::{Aftermath, Fault, Length, Missed, Moment, NodeRole, Procedure};
 pub(crate) use self::words::phrase;
 use super::backend::Failure;
+use super::effects::Kind;
 pub(crate) use crate::systems::steering::Load;
 
 /// The interval at which a round asks the nodes while it waits.
 const POLL: Duration = Duration::from_millis(300);
+
+/// Whether the fault of this name only selects a source of rounds. The faults of those rounds have records of their own.
+pub(crate) fn selects_rounds(fault: &str) -> bool {
+    [Kind::Crashes, Kind::Operations, Kind::Rounds]
+        .map(|kind| kind.row().name)
+        .contains(&fault)
+}
 
 /// The reason why no further round follows.
 enum End {

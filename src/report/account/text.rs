@@ -4,6 +4,7 @@ use super::Account;
 use crate::report::escape::one_line;
 use crate::report::lines::{clip, fold};
 use crate::report::recorded::Recorded;
+use crate::report::words::many;
 
 /// One line of at most that width.
 fn cut(text: &str, width: usize) -> String {
@@ -29,28 +30,28 @@ fn two_lines(text: &str, width: usize) -> String {
 
 impl Account {
     /// Returns its events in at most this many lines. The proof and the latest faults come first, and a log line takes what is left.
+    /// An event is left out rather than cut, since its end often says most.
     pub(crate) fn events(&self, run: &Recorded, width: usize, most: usize) -> Vec<String> {
         let (count, times) = (self.steps.len(), self.times());
         let mut kept = Vec::from_iter((0..count).rev());
         kept.sort_by_key(|at| (!self.steps[*at].is_proof, self.steps[*at].is_election));
-        if count > most {
-            // A proof without any of its faults would tell little.
-            let proofs = kept.iter().filter(|at| self.steps[**at].is_proof).count();
-            kept.drain(proofs.min(most.saturating_sub(2).max(2))..proofs);
-            kept.truncate(most.saturating_sub(1));
-        }
-        kept.sort_unstable();
         let line =
             |time: &str, text: &str, most| clip(&format!("   {time:>9}  "), text, width, most);
-        let each = if count * 2 <= most { 2 } else { 1 };
-        let mut lines = Vec::from_iter(
-            kept.iter()
-                .flat_map(|at| line(&times[*at], &self.steps[*at].text, each)),
-        );
+        let all = Vec::from_iter((0..count).map(|at| line(&times[at], &self.steps[at].text, 2)));
+        let size = |some: &[usize]| some.iter().map(|at| all[*at].len()).sum::<usize>();
+        if size(&kept) > most {
+            // A proof without any of its faults would tell little.
+            let proofs = kept.iter().filter(|at| self.steps[**at].is_proof).count();
+            let spare = most.saturating_sub(1 + kept.get(proofs).map_or(1, |at| all[*at].len()));
+            kept.drain(proofs.min(spare.max(2))..proofs);
+            while size(&kept) >= most && kept.pop().is_some() {}
+        }
+        kept.sort_unstable();
+        let mut lines = Vec::from_iter(kept.iter().flat_map(|at| all[*at].clone()));
         if count > kept.len() {
             lines.extend(line(
                 "",
-                &format!("(and {} more events)", count - kept.len()),
+                &format!("(and {})", many(count - kept.len(), "more event")),
                 1,
             ));
         }

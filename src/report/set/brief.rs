@@ -7,7 +7,7 @@ use checkers::{Verdict, lattice};
 
 use super::{Found, Set, WIDEST, place};
 use crate::hosts::remote::quote;
-use crate::nemesis::effects::Kind;
+use crate::nemesis::rounds::selects_rounds;
 use crate::report::campaign::read_run;
 use crate::report::causes::not_reproduced;
 use crate::report::html::REPORT;
@@ -39,10 +39,7 @@ pub(crate) struct Style<'a> {
 
 /// Whether it is a proven fault. The kinds that only select rounds are none themselves.
 fn is_injected(record: &FaultRecord) -> bool {
-    let sources = [Kind::Crashes, Kind::Operations, Kind::Rounds];
-    is_fault(&record.fault)
-        && record.record().proven
-        && sources.iter().all(|kind| kind.row().name != record.fault)
+    is_fault(&record.fault) && record.record().proven && !selects_rounds(&record.fault)
 }
 
 /// Leaves out each level of isolation that follows from another of these.
@@ -65,8 +62,9 @@ impl Found {
     pub(crate) fn title(&self, number: usize, style: &Style<'_>) -> Vec<String> {
         let trials = (self.trials.len() > 1).then(|| format!("{} trials, ", self.trials.len()));
         let (print, trials) = (&self.bug.fingerprint, trials.unwrap_or_default());
+        let doubt = String::from_iter((self.word == Word::Undecided).then_some("undecided, "));
         let title = format!(
-            "{} ({trials}fingerprint {print}){}",
+            "{} ({doubt}{trials}fingerprint {print}){}",
             capital(&self.name),
             (style.state)(print)
         );
