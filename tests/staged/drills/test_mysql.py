@@ -42,7 +42,7 @@ class MySQL(lab.Case):
         self.assert_counts_the_loss(said, sql("n2", f"select v from app.{table}"))
 
         with_replica()
-        advice = r"install the plugins (\w+) and (\w+)\. At a failover: set (\w+ = ON) on the replicas and restart their I/O thread, and set (\w+ = ON) with a (\w+) longer"
+        advice = r"install the plugins (\w+) and (\w+)\. To survive a failover, set (\w+ = ON) on the replicas and restart their I/O thread, and set (\w+ = ON) with a (\w+) longer"
         ((of_source, of_replica, on_replica, on_source, timeout),) = re.findall(advice, said)
         sql("n1", f"install plugin {of_source} soname 'semisync_source.so'")
         sql("n2", f"install plugin {of_replica} soname 'semisync_replica.so'; set global {on_replica}; stop replica io_thread; start replica io_thread; {way_round}")
