@@ -179,7 +179,7 @@ fn execute() -> u8 {
             }
         };
     let held = cli.command.is_watched().then(HeldLog::default);
-    log_to_stderr(cli.verbose, held.as_ref());
+    log_to_stderr(cli.verbose, held.clone());
     let charset = if cli.ascii || !speaks_utf8() {
         Charset::Ascii
     } else {
@@ -289,14 +289,14 @@ impl Command {
 }
 
 /// Logs to standard error, or to memory until the live screen ends.
-fn log_to_stderr(verbose: u8, held: Option<&HeldLog>) {
+fn log_to_stderr(verbose: u8, held: Option<HeldLog>) {
     let level = match verbose {
         0 => LevelFilter::WARN,
         1 => LevelFilter::INFO,
         _ => LevelFilter::DEBUG,
     };
     let writer = match held {
-        Some(held) => BoxMakeWriter::new(held.clone()),
+        Some(held) => BoxMakeWriter::new(move || held.clone()),
         None => BoxMakeWriter::new(|| Escaped(io::stderr())),
     };
     log_with(level, writer);

@@ -69,14 +69,17 @@ pub fn side_by_side(checkers: &[Box<dyn Checker>], calls: &Calls, budget: &Budge
 pub fn guarded(checker: &dyn Checker, calls: &Calls, budget: &Budget) -> Report {
     // A checker keeps no state between calls, so nothing half-changed can be seen later.
     catch_unwind(AssertUnwindSafe(|| checker.judge(calls, budget))).unwrap_or_else(|panic| {
-        let message = panic
-            .downcast_ref::<String>()
-            .map(String::as_str)
-            .or_else(|| panic.downcast_ref::<&str>().copied())
-            .unwrap_or("without a message");
+        let message = panic_message(&*panic);
         let why = format!("the checker failed, which is a bug in schism: {message}");
         Report::undecided(checker.name(), why)
     })
+}
+
+/// Returns the text with which a caught panic began.
+#[must_use]
+pub fn panic_message(panic: &(dyn std::any::Any + Send)) -> &str {
+    let formatted = panic.downcast_ref::<String>().map(String::as_str);
+    (formatted.or(panic.downcast_ref::<&str>().copied())).unwrap_or("without a message")
 }
 
 #[cfg(test)]

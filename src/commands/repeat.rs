@@ -164,9 +164,7 @@ impl Repeater<'_> {
         if self.runner.halt() == Some(Halt::Unsafe) {
             self.say("the attached system may be unhealthy, so it gets no more faults");
         }
-        if has_left_data(&done.job.directory) {
-            self.runner.stop_for_safety();
-        }
+        self.runner.is_unsafe |= has_left_data(&done.job.directory);
         let name = done
             .job
             .directory

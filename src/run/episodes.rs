@@ -46,6 +46,17 @@ pub(super) fn can_share_cluster(plan: &Scenario) -> bool {
         && !plan.runs_procedures()
 }
 
+/// Whether the cluster of a run is fit for another. A broken invariant or a failed assertion would stay so.
+fn is_healthy(verdict: &RunVerdict) -> bool {
+    let claims = Claim::OF_EVERY_RUN.map(|claim| verdict.claim(claim));
+    claims
+        .iter()
+        .all(|of| of.is_some_and(|of| of.verdict != Verdict::Violated))
+        && !verdict.findings.iter().any(|one| Claim::is_own(&one.claim))
+        && verdict.unrecovered().is_none()
+        && verdict.recovery.equal != Some(false)
+}
+
 /// Fetches the disks of a finding. Data cannot be scrubbed, so with a secret that needs the user's request.
 async fn keep_disks(
     plan: &Scenario,
@@ -84,6 +95,16 @@ async fn keep_disks(
     }
 }
 
+/// A run that has ended at its station.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct Ended {
+    pub verdict: RunVerdict,
+    /// Its time without setting up and judging.
+    pub tested: Duration,
+    /// Whether another run may continue its cluster.
+    pub has_cluster: bool,
+}
+
 /// The runs of one station. Its methods block. The cluster is wiped when it is dropped.
 pub(super) struct Episodes {
     lab: Vec<Host>,
@@ -91,8 +112,6 @@ pub(super) struct Episodes {
     run: Run,
     /// The trial that started the cluster, if one runs, and its nodes.
     started_by: Option<(Scenario, Vec<Node>)>,
-    /// Whether another run may continue that cluster.
-    is_usable: bool,
     /// How many runs that cluster has had, by trial and seed.
     runs: BTreeMap<(String, u64), usize>,
     /// The last run's connections to the lab. Logins are costly.
@@ -113,7 +132,6 @@ impl Episodes {
             context,
             run: Run::new("explore"),
             started_by: None,
-            is_usable: false,
             runs: BTreeMap::new(),
             connected: Default::default(),
             runtime: tokio::runtime::Runtime::new().map_err(|error| {
@@ -122,18 +140,13 @@ impl Episodes {
         })
     }
 
-    pub(super) fn has_cluster(&self) -> bool {
-        self.started_by.is_some() && self.is_usable
-    }
-
-    /// Returns the verdict, and its time without setting up and judging.
     pub(super) fn run(
         &mut self,
         plan: &Scenario,
         left: Option<Duration>,
         directory: &Path,
         tenancy: Tenancy,
-    ) -> Result<(RunVerdict, Duration), RunnerError> {
+    ) -> Result<Ended, RunnerError> {
         self.context.deadline = left.map(|left| std::time::Instant::now() + left);
         if tenancy != Tenancy::Later {
             // A run begins by wiping its own system on its own nodes.
@@ -145,7 +158,7 @@ impl Episodes {
             self.wipe();
         }
         let done = self.one(plan, directory, tenancy);
-        if !(plan.uses_lab() || self.is_usable) {
+        if !(plan.uses_lab() || done.as_ref().is_ok_and(|ended| ended.has_cluster)) {
             self.wipe();
         }
         if tenancy != Tenancy::Last && done.is_ok() {
@@ -174,7 +187,7 @@ impl Episodes {
         plan: &Scenario,
         directory: &Path,
         tenancy: Tenancy,
-    ) -> Result<(RunVerdict, Duration), RunnerError> {
+    ) -> Result<Ended, RunnerError> {
         let alike = self.runs.entry((plan.name.clone(), plan.seed)).or_default();
         let tenure = match &self.started_by {
             _ if plan.is_attached() || tenancy == Tenancy::Own => Tenure::Whole,
@@ -190,7 +203,6 @@ impl Episodes {
         if tenure.is_new() && !plan.uses_lab() {
             self.run = Run::new(&plan.name);
         }
-        self.is_usable = false;
         let record = self.runtime.block_on(record(
             plan,
             nodes,
@@ -199,12 +211,12 @@ impl Episodes {
             (self.run.clone(), tenure),
         ))?;
         let (tested, with_disks) = (
-            record.tested,
-            record.nodes.clone().filter(|_| plan.keeps_disks()),
+            record.of_hosts.tested,
+            record.of_hosts.nodes.clone().filter(|_| plan.keeps_disks()),
         );
         // Hosts that another run holds must not be wiped.
         let stays = tenure == Tenure::First || tenure == Tenure::Whole && plan.uses_lab();
-        if let Some(nodes) = record.nodes.clone().filter(|_| stays) {
+        if let Some(nodes) = record.of_hosts.nodes.clone().filter(|_| stays) {
             self.started_by = Some((plan.clone(), nodes));
         }
         let verdict = record.judge(plan, directory, &self.context)?;
@@ -217,22 +229,12 @@ impl Episodes {
                 self.context.consent,
             ));
         }
-        let has_survived = Claim::OF_EVERY_RUN.into_iter().all(|claim| {
-            verdict
-                .claim(claim)
-                .is_some_and(|of| of.verdict != Verdict::Violated)
-        });
-        // A broken invariant or a failed assertion would stay so.
-        let is_spoilt = verdict
-            .findings
-            .iter()
-            .any(|finding| Claim::is_own(&finding.claim));
-        self.is_usable = matches!(tenancy, Tenancy::First | Tenancy::Later)
-            && has_survived
-            && !(is_spoilt || plan.runs_procedures())
-            && verdict.unrecovered().is_none()
-            && verdict.recovery.equal != Some(false);
-        Ok((verdict, tested))
+        let stays = matches!(tenancy, Tenancy::First | Tenancy::Later) && !plan.runs_procedures();
+        Ok(Ended {
+            has_cluster: stays && self.started_by.is_some() && is_healthy(&verdict),
+            verdict,
+            tested,
+        })
     }
 
     fn nodes_of(&mut self, plan: &Scenario) -> Result<Vec<Node>, RunnerError> {

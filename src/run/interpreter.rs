@@ -253,7 +253,9 @@ impl<W: World> Turn<'_, W> {
         let mut events = Vec::new();
         loop {
             let now = self.world.now();
-            if self.script.stop.load(Ordering::Relaxed) || self.recorder.found_contradiction() {
+            let watch = self.recorder.watch.as_ref();
+            let has_failed = watch.is_some_and(|watch| watch.stops && watch.first.is_some());
+            if self.script.stop.load(Ordering::Relaxed) || has_failed {
                 (load_done, self.faults) = (true, None);
             }
             if self.script.stop.load(Ordering::Relaxed) && self.clients.gives_up(now) {

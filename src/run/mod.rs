@@ -21,7 +21,7 @@ mod reuse;
 pub(crate) mod runner;
 pub mod simulate;
 mod unfinished;
-pub(crate) mod watch;
+pub mod watch;
 pub mod worker;
 
 use std::collections::BTreeMap;
@@ -39,7 +39,9 @@ use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
 use crate::hosts::procedures::Procedures;
 use crate::hosts::remote::{Command, ask_all, on_all, quote};
-use crate::hosts::{Cluster, DbError, Equal, Kept, Node, NodeState, agent, docker, lab, shortage};
+use crate::hosts::{
+    Cluster, DbError, Equal, Kept, Node, NodeState, agent, docker, lab, shortage, wrong,
+};
 use crate::nemesis::backend::Backend;
 use crate::nemesis::effects::{Kind, disk};
 use crate::nemesis::on_hosts::OnHosts;
@@ -94,13 +96,19 @@ struct Record {
     recorded: Recorded,
     display: Display,
     began: String,
+    of_hosts: OfHosts,
+    routes: Arc<Directory>,
+}
+
+/// What a run has learnt of its hosts.
+#[derive(Default)]
+struct OfHosts {
     version: Option<String>,
-    hosts: BTreeMap<String, HostFacts>,
+    facts: BTreeMap<String, HostFacts>,
     /// From the start of the load to the end of the final reads.
     tested: Duration,
     /// The nodes, if it got them.
     nodes: Option<Vec<Node>>,
-    routes: Arc<Directory>,
 }
 
 /// The trial with the rounds that its seed draws.
@@ -122,99 +130,36 @@ async fn record(
     let mut recorder = Recorder::new(Some(Journal::create(&directory.join(HISTORY))?));
     let mut display = Display::new(context.progress, &plan.name, context.relay.clone());
     let began = store::utc_time(SystemTime::now());
-    let (mut version, mut hosts) = (None, BTreeMap::new());
-    let (mut tested, mut taken) = (Duration::ZERO, None);
     let routes = Arc::<Directory>::default();
     let short = tokio::spawn(shortage::awaited(context.lab.clone()));
-    let opened = match tenure.is_new() && (plan.in_docker() || plan.in_pods())
-        || plan.uses_lab() && !plan.can_resize()
-    {
-        true => {
-            display.phase("containers");
-            plan.open_containers(nodes).await
-        }
-        false => Ok(nodes),
+    let opens = tenure.is_new() && (plan.in_docker() || plan.in_pods());
+    let opened = if opens || plan.uses_lab() && !plan.can_resize() {
+        display.phase("containers");
+        plan.open_containers(nodes).await
+    } else {
+        Ok(nodes)
     };
     let nodes = opened.clone().unwrap_or_default();
-    let system = opened.map_err(|cause| DbError::System {
-        doing: "get the containers".to_owned(),
-        node: "the engine".to_owned(),
-        cause,
-    });
-    let system = system
-        .and_then(|nodes| plan.build(&nodes, &context.node_binary, tenure, Arc::clone(&routes)));
-    let distances = lab::Distances::lay(&plan.ways());
-    let system = system.and_then(|system| {
-        distances.as_ref().map_err(|error| DbError::System {
-            doing: "make the regions".to_owned(),
-            node: "this machine".to_owned(),
-            cause: error.to_string(),
-        })?;
-        system
-            .db
-            .attached()
-            .map_or(Ok(()), |attached| attached.record_in(directory))?;
-        Ok(system)
-    });
-    let mut recorded = match system {
-        Err(error) => Recorded {
-            trouble: Some(RunError::from(error).to_string()),
-            ..Recorded::default()
-        },
-        Ok(System { db, clients }) => {
-            let cluster = Arc::new(Cluster {
-                nodes: nodes.clone(),
-                db,
-            });
-
-            let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.services()));
-            let backend = Arc::new(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
-            let roles = move || {
-                let backend = Arc::clone(&backend);
-                async move { backend.statuses().await }
-            };
-            let mut testbed = HostTestbed {
-                plan,
-                directory: Arc::clone(&routes),
-                election: elections::Experiment::of(plan),
-                world: RealTime::new(clients.clone(), plan.load.clients, roles),
-                clients,
-                witness,
-                cluster,
-                run,
-                tenure,
-                ready_at: None,
-                deadline: context.deadline,
-                is_in_place: false,
-                facts: BTreeMap::new(),
-            };
-            routes.notebook.open(Opening {
-                at: testbed.world.begun,
-                wall: SystemTime::now() - testbed.world.begun.elapsed(),
-                is_in_lab: plan.uses_lab(),
-                failover_bound: plan.tests_failover().then(|| plan.failover_bound()),
-            });
-            let stop = &context.stop;
-            let recorded = phases::run(plan, &mut testbed, &mut recorder, &mut display, stop).await;
-            taken = testbed.is_in_place.then(|| nodes.clone());
-            tested = testbed.ready_at.map(|at| at.elapsed()).unwrap_or_default();
-            testbed.witness.end();
-            if plan.keeps_clock()
-                && testbed.is_in_place
-                && let Err(error) = on_all(&nodes, |node| agent::end(node, agent::CLOCK)).await
-            {
-                tracing::warn!("failed to {error}");
-            }
-            display.phase("collect logs");
-            testbed.collect(directory).await;
-            nodes.iter().for_each(|node| node.set_agent(None));
-            testbed.tear_down(directory).await;
-            version = testbed.cluster.db.version();
-            hosts = testbed.facts;
-            recorded
+    let on_hosts = async {
+        let nodes = opened.map_err(|cause| wrong("get the containers", "the engine", cause))?;
+        let system = plan.build(&nodes, &context.node_binary, tenure, Arc::clone(&routes))?;
+        let _distances = lab::Distances::lay(&plan.ways())
+            .map_err(|error| wrong("make the regions", "this machine", error.to_string()))?;
+        if let Some(attached) = system.db.attached() {
+            attached.record_in(directory)?;
         }
+        let mut testbed = HostTestbed::new(plan, (system, nodes), &routes, (run, tenure));
+        testbed.deadline = context.deadline;
+        let stop = &context.stop;
+        let recorded = phases::run(plan, &mut testbed, &mut recorder, &mut display, stop).await;
+        Ok::<_, RunError>((recorded, testbed.end(directory, &mut display).await))
     };
-    if tenure == Tenure::Whole || tenure == Tenure::First && taken.is_none() {
+    let (mut recorded, of_hosts) = on_hosts.await.unwrap_or_else(|error| {
+        let mut recorded = Recorded::default();
+        recorded.trouble.replace(error.to_string());
+        (recorded, OfHosts::default())
+    });
+    if tenure == Tenure::Whole || tenure == Tenure::First && of_hosts.nodes.is_none() {
         drop(docker::release(&nodes).await);
     }
     display.phase("judge");
@@ -228,10 +173,7 @@ async fn record(
         recorded,
         display,
         began,
-        version,
-        hosts,
-        tested,
-        nodes: taken,
+        of_hosts,
         routes,
     })
 }
@@ -243,15 +185,7 @@ impl Record {
         directory: &Path,
         context: &Context,
     ) -> Result<RunVerdict, StoreError> {
-        let Self {
-            recorded,
-            mut display,
-            began,
-            version,
-            hosts,
-            routes,
-            ..
-        } = self;
+        let (recorded, mut display) = (self.recorded, self.display);
         let unfinished = RunVerdict::unfinished(plan, recorded.recovery.clone());
         if recorded.trouble.is_none()
             && let Err(error) = store::write_json(&directory.join(VERDICT), &unfinished)
@@ -277,12 +211,12 @@ impl Record {
         verdict
             .notes
             .extend(left::notes(directory, &program, &place));
-        verdict.environment.version = version;
-        verdict.environment.hosts = hosts;
-        verdict.environment.began = Some(began);
+        verdict.environment.version = self.of_hosts.version;
+        verdict.environment.hosts = self.of_hosts.facts;
+        verdict.environment.began = Some(self.began);
         let mut responses = responses::Responses::new();
         if let Ok(calls) = calls {
-            responses = responses::of(&verdict, calls, &routes.notebook);
+            responses = responses::of(&verdict, calls, &self.routes.notebook);
             if !responses.is_empty() {
                 verdict.note_bugs(calls, &responses);
             }
@@ -334,44 +268,11 @@ impl Testbed for HostTestbed<'_> {
         &mut self.world
     }
 
-    /// First undoes and removes everything that an earlier run left.
     async fn set_up(&mut self) -> Result<(), RunError> {
+        self.take_hosts().await?;
         let Cluster { nodes, db } = &*self.cluster;
-        nodes.iter().for_each(|node| node.set_agent(None));
-        db.begin().await?;
         let (plan, is_new) = (self.plan, self.tenure.is_new());
         let has_partitions = plan.has_fault(Kind::Partition);
-        let logins = if is_new {
-            self.run.occupy(nodes, &**db).await?
-        } else {
-            Vec::new()
-        };
-        self.is_in_place = true;
-        // A lab ends with schism.
-        if is_new && !plan.uses_lab() {
-            self.run.leave_will(nodes, &**db).await?;
-        }
-        if plan.needs_agent() {
-            on_all(nodes, agent::install).await?;
-        }
-        if is_new && self.are_taken() {
-            // Later episodes may have partitions.
-            if let Some(gateway) = footprint::gateway(&logins)
-                .filter(|_| has_partitions || self.tenure == Tenure::First)
-            {
-                return Err(NemesisError::lockout(&nodes[gateway].name).into());
-            }
-            net::prove_open(&self.cluster).await?;
-        }
-        if self.has_hosts() {
-            self.facts = facts::of_all(nodes).await;
-        }
-        if plan.lab_disks {
-            let keep = Command::shell(disk::keep_tmp()).as_root();
-            let kept = on_all(nodes, async |node| node.remote.run(&keep).await).await;
-            kept.map_err(DbError::from)?;
-        }
-
         if plan.watches_files() {
             let ignored = plan.files_without_data();
             on_all(nodes, async |node| {
@@ -522,7 +423,106 @@ impl Testbed for HostTestbed<'_> {
     }
 }
 
-impl HostTestbed<'_> {
+impl<'a> HostTestbed<'a> {
+    fn new(
+        plan: &'a Scenario,
+        (System { db, clients }, nodes): (System, Vec<Node>),
+        routes: &Arc<Directory>,
+        (run, tenure): (Run, Tenure),
+    ) -> Self {
+        let cluster = Arc::new(Cluster { nodes, db });
+        let witness = Arc::new(Witness::new(Arc::clone(&cluster), plan.services()));
+        let backend = Arc::new(OnHosts::new(Arc::clone(&cluster), Arc::clone(&witness)));
+        let roles = move || {
+            let backend = Arc::clone(&backend);
+            async move { backend.statuses().await }
+        };
+        let world = RealTime::new(clients.clone(), plan.load.clients, roles);
+        routes.notebook.open(Opening {
+            at: world.begun,
+            wall: SystemTime::now() - world.begun.elapsed(),
+            is_in_lab: plan.uses_lab(),
+            failover_bound: plan.tests_failover().then(|| plan.failover_bound()),
+        });
+        Self {
+            plan,
+            directory: Arc::clone(routes),
+            election: elections::Experiment::of(plan),
+            world,
+            clients,
+            witness,
+            cluster,
+            run,
+            tenure,
+            ready_at: None,
+            deadline: None,
+            is_in_place: false,
+            facts: BTreeMap::new(),
+        }
+    }
+
+    /// Makes the hosts those of this run, and first undoes and removes everything that an earlier run left on them.
+    async fn take_hosts(&mut self) -> Result<(), RunError> {
+        let Cluster { nodes, db } = &*self.cluster;
+        nodes.iter().for_each(|node| node.set_agent(None));
+        db.begin().await?;
+        let (plan, is_new) = (self.plan, self.tenure.is_new());
+        let logins = if is_new {
+            self.run.occupy(nodes, &**db).await?
+        } else {
+            Vec::new()
+        };
+        self.is_in_place = true;
+        // A lab ends with schism.
+        if is_new && !plan.uses_lab() {
+            self.run.leave_will(nodes, &**db).await?;
+        }
+        if plan.needs_agent() {
+            on_all(nodes, agent::install).await?;
+        }
+        if is_new && self.are_taken() {
+            // Later episodes may have partitions.
+            if let Some(gateway) = footprint::gateway(&logins)
+                .filter(|_| plan.has_fault(Kind::Partition) || self.tenure == Tenure::First)
+            {
+                return Err(NemesisError::lockout(&nodes[gateway].name).into());
+            }
+            net::prove_open(&self.cluster).await?;
+        }
+        if self.has_hosts() {
+            self.facts = facts::of_all(nodes).await;
+        }
+        if plan.lab_disks {
+            let keep = Command::shell(disk::keep_tmp()).as_root();
+            let kept = on_all(nodes, async |node| node.remote.run(&keep).await).await;
+            kept.map_err(DbError::from)?;
+        }
+        Ok(())
+    }
+
+    /// Collects the logs, and gives the hosts back.
+    async fn end(self, directory: &Path, display: &mut Display) -> OfHosts {
+        let nodes = &self.cluster.nodes;
+        let tested = self.ready_at.map(|at| at.elapsed()).unwrap_or_default();
+        self.witness.end();
+        if self.plan.keeps_clock()
+            && self.is_in_place
+            && let Err(error) = on_all(nodes, |node| agent::end(node, agent::CLOCK)).await
+        {
+            tracing::warn!("failed to {error}");
+        }
+        display.phase("collect logs");
+        self.collect(directory).await;
+        nodes.iter().for_each(|node| node.set_agent(None));
+        self.tear_down(directory).await;
+        OfHosts {
+            version: self.cluster.db.version(),
+            facts: self.facts,
+            tested,
+            nodes: self.is_in_place.then(|| nodes.clone()),
+        }
+    }
+
     /// Whether the nodes are more than endpoints and containers.
     fn has_hosts(&self) -> bool {
         !self.plan.has_only_endpoints() && !self.plan.in_docker()

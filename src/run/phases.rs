@@ -281,13 +281,9 @@ impl<T: Testbed> Phases<'_, T> {
         directory.abandon_percent.set(load.abandon_percent.into());
         let (origin, shards) = (self.elapsed(), self.layout().shards.len());
         self.schedule(self.plan, origin)?;
-        if load.stop_on_first {
-            self.recorder.watch();
-        } else if self.plan.promises_linearizability() {
-            self.recorder.watch_patiently();
-        }
-        if !load.beside.is_empty() {
-            self.recorder.expect_counters();
+        if load.stop_on_first || self.plan.promises_linearizability() {
+            let watch = self.recorder.watch.get_or_insert_default();
+            (watch.stops, watch.has_counters) = (load.stop_on_first, !load.beside.is_empty());
         }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
         let main = revisit::sometimes(
@@ -333,14 +329,7 @@ impl<T: Testbed> Phases<'_, T> {
             let ms = i64::try_from(late.as_millis()).unwrap_or(i64::MAX);
             self.note("late", Value::map([("by-ms", Value::Int(ms))]));
         }
-        let first = self.recorder.first_anomaly();
-        let has_failed = first.is_some() && self.plan.promises_linearizability();
-        self.stopped = self.recorder.unwatch().filter(|_| load.stop_on_first);
-
-        if let Some(what) = first.filter(|_| has_failed && !load.stop_on_first) {
-            self.display.contradiction(&what);
-        }
-
+        let has_failed = self.end_watch() && self.plan.promises_linearizability();
         let aftermath = if loaded.ok == 0 {
             Aftermath::Unreached
         } else if self.faults.as_ref().is_some_and(Scheduler::has_lost_node) {
@@ -351,6 +340,21 @@ impl<T: Testbed> Phases<'_, T> {
             Aftermath::Open
         };
         Ok((workload, aftermath))
+    }
+
+    /// Returns whether the load has shown a contradiction, and says so.
+    fn end_watch(&mut self) -> bool {
+        let Some(seen) = self.recorder.watch.take().and_then(|watch| watch.first) else {
+            return false;
+        };
+        let (seconds, what) = (Duration::from_nanos(seen.time).as_secs_f64(), seen.what);
+        if self.plan.load.stop_on_first {
+            let why = format!("the load was stopped early, {seconds:.3} s into the run, {what}");
+            self.stopped = Some(why);
+        } else {
+            self.display.contradiction(&seen.anomaly);
+        }
+        true
     }
 
     /// Prepares the faults of this plan, for a load that begins at `origin`.

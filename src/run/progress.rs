@@ -63,13 +63,8 @@ pub(crate) struct Display {
 impl Display {
     /// `title` begins every line.
     pub(crate) fn new(mode: Mode, title: &str, relay: Option<Relay>) -> Self {
-        let mut screen = None;
-        if mode == Mode::Live {
-            match Screen::take() {
-                Ok(taken) => screen = Some((taken, View::new(title))),
-                Err(error) => tracing::warn!("cannot draw on the whole screen: {error}"),
-            }
-        }
+        let screen = (mode == Mode::Live).then(Screen::take).flatten();
+        let screen = screen.map(|screen| (screen, View::new(title)));
         let mode = match mode {
             Mode::Live if screen.is_none() => Mode::Plain,
             _ => mode,
@@ -96,9 +91,9 @@ impl Display {
         self.phase = phase.to_owned();
         self.redraw(format!(" {}   {phase}", self.title));
         match self.mode {
-            Mode::Plain if phase == "load" => self.say(&format!("[{}] {phase}", self.title)),
+            Mode::Plain if phase == "load" => write(&format!("[{}] {phase}\n", self.title)),
             Mode::Json => self.event("phase", json!({ "phase": phase })),
-            Mode::Live => self.show(|view| view.phase(phase)),
+            Mode::Live => self.show(|view| phase.clone_into(&mut view.phase)),
             Mode::Line | Mode::Plain | Mode::Auto | Mode::None => {}
         }
     }
@@ -107,9 +102,7 @@ impl Display {
     fn show(&mut self, change: impl FnOnce(&mut View)) {
         if let Some((screen, view)) = &mut self.screen {
             change(view);
-            if let Err(error) = screen.show(view) {
-                tracing::debug!("cannot draw: {error}");
-            }
+            screen.show(view);
         }
     }
 
@@ -173,7 +166,7 @@ impl Display {
         fields["v"] = 1.into();
         fields["event"] = event.into();
         fields["run"] = self.title.as_str().into();
-        self.say(&fields.to_string());
+        write(&format!("{fields}\n"));
     }
 
     /// Gives the screen back.
@@ -181,22 +174,22 @@ impl Display {
         self.screen = None;
     }
 
-    /// Progress is a courtesy: a closed standard error must not end the run.
-    fn say(&self, text: &str) {
-        // In one piece, since other labs print too.
-        if std::io::stderr()
-            .write_all(format!("{text}\n").as_bytes())
-            .is_err()
-        {
-            tracing::debug!("standard error is closed");
-        }
-    }
-
     fn redraw(&self, line: String) {
         if let Some(relay) = &self.relay {
             relay(line, self.phase == "load");
         }
     }
+}
+
+/// Writes in one piece, since other labs print too. A closed standard error must not end the runs.
+pub(super) fn write(text: &str) {
+    drop(std::io::stderr().write_all(text.as_bytes()));
+}
+
+/// Returns the columns and rows of the terminal behind standard error.
+pub(super) fn size() -> Option<(usize, usize)> {
+    let size = rustix::termios::tcgetwinsize(std::io::stderr()).ok()?;
+    (size.ws_col > 1 && size.ws_row > 1).then_some((size.ws_col.into(), size.ws_row.into()))
 }
 
 /// One line of progress: pure.

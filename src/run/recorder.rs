@@ -54,9 +54,8 @@ pub struct Recorder {
     journal: Option<Journal>,
     journal_open: bool,
     finals: Finals,
-    watch: Option<Watch>,
-    /// Whether the load goes on after a contradiction.
-    is_patient: bool,
+    /// This checks the registers while they are recorded.
+    pub watch: Option<Watch>,
 }
 
 impl Recorder {
@@ -86,37 +85,6 @@ impl Recorder {
     /// What the last phase has to know of the history.
     pub(crate) fn finals(&self) -> &Finals {
         &self.finals
-    }
-
-    /// Checks from now on what is recorded; the first contradiction ends the load.
-    pub fn watch(&mut self) {
-        self.watch = Some(Watch::default());
-    }
-
-    /// The same, but the load goes on.
-    pub(crate) fn watch_patiently(&mut self) {
-        self.watch();
-        self.is_patient = true;
-    }
-
-    /// The watch leaves out the reads of counters.
-    pub(crate) fn expect_counters(&mut self) {
-        self.watch
-            .iter_mut()
-            .for_each(|watch| watch.has_counters = true);
-    }
-
-    /// Ends checking; returns why the load was ended early, if it was.
-    pub fn unwatch(&mut self) -> Option<String> {
-        self.watch.take()?.why()
-    }
-
-    pub(crate) fn first_anomaly(&self) -> Option<String> {
-        self.watch.as_ref()?.anomaly()
-    }
-
-    pub(crate) fn found_contradiction(&self) -> bool {
-        !self.is_patient && self.watch.as_ref().is_some_and(Watch::found)
     }
 
     pub(crate) fn record(

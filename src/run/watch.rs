@@ -15,15 +15,19 @@ const PAUSE_PER_ENTRY: Nanos = 5_000;
 
 /// Looks for the first contradiction among the registers.
 #[derive(Debug, Default)]
-pub(crate) struct Watch {
+pub struct Watch {
     registers: Vec<Register>,
     places: HashMap<Value, usize>,
     /// Of each process with an open call, the place of its register.
     open: HashMap<Process, usize>,
     /// When to judge which register.
     due: BinaryHeap<Reverse<(Nanos, usize)>>,
-    first: Option<Seen>,
-    pub has_counters: bool,
+    /// The first contradiction.
+    pub first: Option<Seen>,
+    /// Whether that ends the load.
+    pub stops: bool,
+    /// Whether the keys of counters must be left out, since their reads have the same name.
+    pub(crate) has_counters: bool,
 }
 
 /// The entries of one register.
@@ -35,14 +39,14 @@ struct Register {
     is_other: bool,
 }
 
-/// A contradiction, and the entry with which it was complete.
+/// A contradiction.
 #[derive(Debug)]
-struct Seen {
-    index: usize,
-    time: Nanos,
-    what: String,
+pub struct Seen {
+    pub(crate) time: Nanos,
     /// Its name and key.
-    anomaly: String,
+    pub(crate) anomaly: String,
+    /// The same with the entry that completed it, and the conclusion of its proof.
+    pub what: String,
 }
 
 impl Watch {
@@ -117,38 +121,12 @@ impl Watch {
         let key = anomaly.key.as_ref();
         let key = key.map_or(String::new(), |key| format!(" of {key}"));
         let conclusion = anomaly.because.last().map_or("", String::as_str);
+        let anomaly = format!("{}{key}", anomaly.name);
         self.first = Some(Seen {
-            index: last.index,
             time: last.time,
-            anomaly: format!("{}{key}", anomaly.name),
-            what: format!("{}{key}: {conclusion}", anomaly.name),
+            what: format!("at event {}: {anomaly}: {conclusion}", last.index),
+            anomaly,
         });
-    }
-
-    /// Whether there was a contradiction.
-    pub(crate) fn found(&self) -> bool {
-        self.first.is_some()
-    }
-
-    pub(crate) fn anomaly(&self) -> Option<String> {
-        Some(self.first.as_ref()?.anomaly.clone())
-    }
-
-    /// The first contradiction, if there was one.
-    pub(crate) fn contradiction(&self) -> Option<String> {
-        let Seen { index, what, .. } = self.first.as_ref()?;
-        Some(format!("at event {index}: {what}"))
-    }
-
-    /// Why the load ended early, if it did.
-    pub(crate) fn why(&self) -> Option<String> {
-        let Seen {
-            index, time, what, ..
-        } = self.first.as_ref()?;
-        Some(format!(
-            "the load was stopped early, {:.3} s into the run, at event {index}: {what}",
-            std::time::Duration::from_nanos(*time).as_secs_f64()
-        ))
     }
 }
 
@@ -164,11 +142,11 @@ mod tests {
         for op in ops("0:w1 0:ok 0:w2 0:ok 1:r") {
             watch.take(&op);
         }
-        assert!(!watch.found() && watch.why().is_none());
+        assert!(watch.first.is_none());
         for op in ops("0:w1 0:ok 0:w2 0:ok 1:r 1:ok=1 1:r 1:ok=nil").split_off(5) {
             watch.take(&op);
         }
-        let why = watch.why().expect("there is one");
+        let why = watch.first.expect("there is one").what;
         assert!(why.contains("event 5: stale-read of \"x\": "), "{why}");
     }
 
@@ -180,7 +158,7 @@ mod tests {
         for op in ops(&(writes + "1:r 1:ok=1 +30 0:w21 0:ok")) {
             watch.take(&op);
         }
-        let why = watch.why().expect("there is one");
+        let why = watch.first.expect("there is one").what;
         assert!(why.contains("event 41: stale-read"), "{why}");
     }
 
@@ -190,6 +168,6 @@ mod tests {
         for op in ops("0:a1@x 0:ok 1:r 1:ok=7") {
             watch.take(&op);
         }
-        assert!(!watch.found());
+        assert!(watch.first.is_none());
     }
 }

@@ -1,11 +1,11 @@
 //! One client process: a task, a client, one operation at a time.
 
-use std::any::Any;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
+use checkers::compose::panic_message;
+use futures_util::FutureExt;
 use tokio::sync::mpsc;
 use workloads::generator::Invocation;
 
@@ -43,10 +43,11 @@ pub(crate) async fn run<C: Connect + 'static>(
             Some((number, client)) if *number == process => client,
             _ => &mut current.insert((process, connect.open(slot, process))).1,
         };
-        let answer = catch_panic(client.invoke(&invocation, timeout));
+        // A panic in a client must close its operation, and not hang the run.
+        let answer = AssertUnwindSafe(client.invoke(&invocation, timeout)).catch_unwind();
         let reply = match tokio::time::timeout(timeout + GRACE, answer).await {
             Ok(Ok(reply)) => reply,
-            Ok(Err(panic)) => unknown(format!("our client panicked: {panic}")),
+            Ok(Err(panic)) => unknown(format!("our client panicked: {}", panic_message(&*panic))),
             Err(_) => unknown("our client did not come back in time".into()),
         };
         let event = match connect.trouble() {
@@ -64,23 +65,4 @@ fn unknown(reason: String) -> Reply {
         outcome: Outcome::Info(reason),
         node: None,
     }
-}
-
-/// A panic in a client must close its operation, not hang the run.
-async fn catch_panic<T>(future: impl Future<Output = T>) -> Result<T, String> {
-    let mut future = std::pin::pin!(future);
-    std::future::poll_fn(
-        |cx| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
-            Ok(Poll::Pending) => Poll::Pending,
-            Ok(Poll::Ready(value)) => Poll::Ready(Ok(value)),
-            Err(panic) => Poll::Ready(Err(panic_message(&*panic))),
-        },
-    )
-    .await
-}
-
-fn panic_message(panic: &(dyn Any + Send)) -> String {
-    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-    text.or_else(|| panic.downcast_ref::<String>().cloned())
-        .unwrap_or_else(|| "no message".into())
 }

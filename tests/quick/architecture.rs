@@ -337,14 +337,22 @@ fn verdicts_and_accounts_import_no_renderer() {
 }
 
 #[test]
-fn no_function_of_the_rounds_exceeds_70_lines_and_no_source_touches_a_host() {
-    for file in rust_files("src/nemesis/rounds") {
-        let text = fs::read_to_string(&file).unwrap();
+fn no_function_that_builds_or_plays_a_trial_exceeds_70_lines_and_no_source_touches_a_host() {
+    let files = ["src/nemesis/rounds", "src/run", "src/suites"].map(rust_files);
+    for file in files
+        .concat()
+        .iter()
+        .filter(|one| !one.ends_with("simulation.rs"))
+    {
+        let text = fs::read_to_string(file).unwrap();
         let lines = Vec::from_iter(text.lines());
         let is_head = |line: &str| line.split(' ').any(|word| word == "fn") && !line.ends_with(';');
         for (at, head) in lines.iter().enumerate().filter(|(_, line)| is_head(line)) {
             let end = format!("{}}}", &head[..head.len() - head.trim_start().len()]);
-            let length = lines[at..].iter().take_while(|line| **line != end).count() + 1;
+            // The methods of a trait may have no body.
+            let is_end =
+                |line: &&str| *line == end || line.starts_with("    ) ->") && line.ends_with(';');
+            let length = lines[at..].iter().position(is_end).unwrap_or(0) + 1;
             assert!(length <= 70, "{}: {head}", file.display());
         }
         let is_source = file

@@ -128,7 +128,7 @@ impl Client for Forgetful {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_contradiction_ends_a_load_that_is_watched() {
     let mut recorder = Recorder::new(None);
-    recorder.watch();
+    recorder.watch.get_or_insert_default().stops = true;
     let mut world = RealTime::new(Forgetful, 1, pending);
     let mut interpreter = Interpreter::new(1, &Seeds::new(1));
     // Writes and reads by turns, without end.
@@ -145,9 +145,8 @@ async fn the_first_contradiction_ends_a_load_that_is_watched() {
         .run(&mut world, &mut recorder, script)
         .await
         .unwrap();
-    let why = recorder.unwatch().expect("a write was forgotten");
+    let why = recorder.watch.take().unwrap().first.unwrap().what;
     assert!(why.contains("stale-read"), "{why}");
-    assert!(recorder.unwatch().is_none());
     // A write, a read of nothing; what began before the loop looked is waited for.
     let ops = recorder.finish().0.ops();
     assert!((4..=8).contains(&ops.len()), "{ops:?}");

@@ -180,7 +180,9 @@ fn run_campaign(
     };
     let mut runner = Runner::new(settings);
     let (mut done, all) = (0, campaign.plans.len());
-    runner.limit_labs(job.budget.most_labs(checkers::cores()));
+    runner
+        .capacity
+        .restrict(job.budget.most_labs(checkers::cores()));
     let spent = job.budget.spent;
     let overview = Overview {
         time: job.budget.time.map(|left| (left + spent, spent)),
@@ -236,7 +238,7 @@ fn run_campaign(
     let share =
         Some(left.max(least).min(job.budget.follow_up)).filter(|time| *time >= LEAST_FOLLOW_UP / 2);
     let follow_up = job.follow_up.or(share).unwrap_or_default();
-    let room = runner.room();
+    let room = runner.capacity.peak;
     drop(runner);
     if let earlier @ 1.. = verdict.runs.len() - done {
         let place = campaign.directory.display();

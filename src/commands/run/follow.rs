@@ -141,7 +141,7 @@ pub(super) fn all(
         ));
     }
     let work = |repeater: &mut Repeater<'_>| {
-        repeater.runner.resume(room);
+        repeater.runner.capacity.resume(room);
         for some in cases.chunks_mut(room) {
             let deadline = begun + time / 4;
             let may_boot = !repeater.is_stopped() && Instant::now() < deadline;

@@ -116,12 +116,12 @@ fn throughput(view: &View, width: usize) -> (String, String) {
 }
 
 fn findings(view: &View, width: usize) -> Vec<(Look, String)> {
-    let Some(finding) = view.finding() else {
+    let Some(finding) = &view.watch.first else {
         let nothing =
             "no contradiction among registers so far; everything else is checked in the end";
         return vec![(Look::Dim, nothing.to_owned())];
     };
-    let lines = fold(&finding, width);
+    let lines = fold(&finding.what, width);
     let lines = lines.lines().map(|line| (Look::Reversed, line.to_owned()));
     lines.collect()
 }
@@ -138,7 +138,7 @@ mod tests {
 
     fn drawn(width: usize, height: usize) -> String {
         let mut view = View::new("async-leader-killed");
-        view.phase("load");
+        view.phase = "load".to_owned();
         view.take(2_500_000_000, &history());
         let lines = draw(&view, width, height);
         let lines: Vec<String> = lines.into_iter().map(|(_, line)| line).collect();

@@ -1,25 +1,24 @@
 //! The terminal: taken for a while, and given back.
 
-use std::io::{self, Write};
-
 use super::View;
 use super::draw::{Look, draw};
+use crate::run::progress::{size, write};
 
 /// The whole terminal behind standard error. Keys stay as they are: Ctrl-C ends the load.
 #[derive(Debug)]
 pub(crate) struct Screen(());
 
 impl Screen {
-    /// Takes the terminal: another page of it, without a cursor.
-    pub(crate) fn take() -> io::Result<Self> {
+    /// Takes the terminal, if it has a size: another page of it, without a cursor.
+    pub(crate) fn take() -> Option<Self> {
         size()?;
-        write(b"\x1b[?1049h\x1b[?25l")?;
-        Ok(Self(()))
+        write("\x1b[?1049h\x1b[?25l");
+        Some(Self(()))
     }
 
     /// Draws what is to be seen now.
-    pub(crate) fn show(&mut self, view: &View) -> io::Result<()> {
-        let (width, height) = size()?;
+    pub(crate) fn show(&mut self, view: &View) {
+        let (width, height) = size().unwrap_or((80, 24));
         let mut frame = "\x1b[H".to_owned();
         for (place, (look, line)) in draw(view, width, height).into_iter().enumerate() {
             let look = match look {
@@ -31,14 +30,12 @@ impl Screen {
             let next = if place == 0 { "" } else { "\r\n" };
             frame += &format!("{next}\x1b[2K{look}{line}\x1b[0m");
         }
-        write(frame.as_bytes())
+        write(&frame);
     }
 
     /// Gives the terminal back: for those who end the program at once.
     pub(crate) fn give_back() {
-        if write(b"\x1b[?1049l\x1b[?25h").is_err() {
-            tracing::debug!("standard error is closed");
-        }
+        write("\x1b[?1049l\x1b[?25h");
     }
 }
 
@@ -46,19 +43,4 @@ impl Drop for Screen {
     fn drop(&mut self) {
         Self::give_back();
     }
-}
-
-fn write(bytes: &[u8]) -> io::Result<()> {
-    let mut out = io::stderr().lock();
-    out.write_all(bytes)?;
-    out.flush()
-}
-
-/// Columns and lines.
-fn size() -> io::Result<(usize, usize)> {
-    let size = rustix::termios::tcgetwinsize(io::stderr())?;
-    if size.ws_col == 0 || size.ws_row == 0 {
-        return Err(io::Error::other("the terminal has no size"));
-    }
-    Ok((size.ws_col.into(), size.ws_row.into()))
 }

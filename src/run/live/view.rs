@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use checkers::faults::{Meaning, is_remark};
 use checkers::history::{Kind, Nanos, Op, Process, Value};
 
+use crate::nemesis::narration::narrate;
 use crate::nemesis::scheduler::record::Record;
 use crate::run::watch::Watch;
 
@@ -20,7 +21,7 @@ const ACTS: usize = 50;
 #[derive(Debug, Default)]
 pub(crate) struct View {
     pub(super) title: String,
-    pub(super) phase: String,
+    pub(in crate::run) phase: String,
     pub(super) now: Nanos,
     /// How many operations ended: well, certainly not, and who knows.
     pub(super) ended: [u64; 3],
@@ -31,7 +32,7 @@ pub(crate) struct View {
     pub(super) broken: Vec<(String, String, Nanos, Option<usize>)>,
     /// What the nemesis did: when, its name, and a sentence; the last at the end.
     pub(super) acts: VecDeque<(Nanos, String, String)>,
-    watch: Watch,
+    pub(super) watch: Watch,
     open: HashMap<Process, Nanos>,
     /// When it ended, how long it took, and whether it only read.
     recent: VecDeque<(Nanos, Nanos, bool)>,
@@ -55,11 +56,6 @@ impl View {
             title: title.to_owned(),
             ..Self::default()
         }
-    }
-
-    /// A new phase of the run.
-    pub(crate) fn phase(&mut self, phase: &str) {
-        phase.clone_into(&mut self.phase);
     }
 
     /// Takes the next entries of the history.
@@ -200,55 +196,32 @@ impl View {
         let at = all.len().checked_sub(1)? * percent / 100;
         Some(*all.select_nth_unstable(at).1)
     }
-
-    /// The first contradiction among registers, if there was one.
-    pub(super) fn finding(&self) -> Option<String> {
-        self.watch.contradiction()
-    }
 }
 
-/// What was done, as a sentence with its evidence.
+/// What was done, in the words of a report, with its evidence.
 fn told(f: &str, of: &str, value: &Value, record: &Record) -> String {
-    let part = |name| value.get(name).map(words);
-    let is_done = !matches!(value, Value::Map(_)) || record.proven;
-    let done = match f {
-        "heal" => "the network was healed".to_owned(),
-        "promote" => match (part("leader"), part("epoch")) {
-            (Some(leader), Some(epoch)) => format!("{leader} was promoted, epoch {epoch}"),
-            _ => f.to_owned(),
-        },
-        _ if of.is_empty() || !is_done => format!("{f} {of}").trim_end().to_owned(),
-        "kill" => format!("{of} was killed"),
-        "pause" => format!("{of} was paused"),
-        "start" => format!("{of} was started again"),
-        "resume" => format!("{of} continues"),
-        "partition" => of.replacen(" from ", " was partitioned from ", 1),
-        _ => format!("{f} {of}"),
+    let is_done = !of.is_empty() && (record.proven || !matches!(value, Value::Map(_)));
+    let done = match (Meaning::of(f), value.get("leader")) {
+        (Meaning::Injects(fault), _) if is_done => narrate(fault.name, of, "was").0,
+        (Meaning::Undoes(fault), _) if is_done => narrate(fault.name, of, "was").1,
+        (_, Some(leader)) if f == "promote" => format!("{} was promoted", words(leader)),
+        _ => format!("{f} {of}").trim_end().to_owned(),
     };
-    match &record.proof {
-        Some(proof) => format!("{done}   {proof}"),
-        None => done,
-    }
+    done + &String::from_iter(record.proof.iter().map(|proof| format!("   {proof}")))
 }
 
-/// The nodes of an action; of a partition its sides.
+/// The nodes of an action. Those of a partition in two are its smaller side.
 fn target(value: &Value, record: &Record) -> String {
-    let target = record.target.as_ref().map(words);
-    if let Some(groups) = &record.groups {
-        let groups: Vec<String> = groups.iter().map(|group| group.join(", ")).collect();
-        return match target.filter(|_| groups.len() != 2) {
-            Some(shape) => format!("{shape} of {}", groups.join(" and ")),
-            None => groups.join(" from "),
-        };
-    }
-    match (&record.nodes, value) {
-        (Some(nodes), _) => nodes.join(", "),
-        (_, Value::Map(_)) => target.unwrap_or_default(),
+    match (record.groups.as_deref(), value) {
+        (Some([one, other]), _) => std::cmp::min_by_key(one, other, |side| side.len()).join(", "),
+        (Some(_), _) => "the cluster".to_owned(),
+        _ if let Some(nodes) = &record.nodes => nodes.join(", "),
+        (_, Value::Map(_)) => record.target.as_ref().map(words).unwrap_or_default(),
         _ => words(value),
     }
 }
 
-/// The target of an action, or its result, in a few words.
+/// The target of an action in a few words.
 fn words(value: &Value) -> String {
     match value {
         Value::Nil => String::new(),
@@ -256,15 +229,6 @@ fn words(value: &Value) -> String {
         Value::List(items) => {
             let items: Vec<String> = items.iter().map(words).collect();
             items.join(", ")
-        }
-        Value::Map(fields) => {
-            let fields = fields
-                .iter()
-                .filter(|(_, value)| !matches!(value, Value::Map(_)));
-            let fields: Vec<String> = fields
-                .map(|(key, value)| format!("{key} {}", words(value)))
-                .collect();
-            fields.join(", ")
         }
         other => other.to_string(),
     }
@@ -349,6 +313,6 @@ pub(super) mod tests {
         view.take(9_000_000_000, &[started]);
         assert!(view.broken.is_empty(), "{:?}", view.broken);
         assert_eq!(view.latency(true, 50), None, "it is long ago");
-        assert!(view.finding().is_none());
+        assert!(view.watch.first.is_none());
     }
 }

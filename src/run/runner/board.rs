@@ -1,13 +1,12 @@
 //! A line of progress for each lab, below what has been printed.
 
 use std::cell::RefCell;
-use std::io::Write;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use super::TICK;
 use crate::report::words::{about, many};
-use crate::run::progress::Mode;
+use crate::run::progress::{Mode, size, write};
 
 /// How often a log gets one line for all labs.
 const LOGGED_EVERY: Duration = Duration::from_secs(30);
@@ -77,11 +76,7 @@ impl Board {
             };
             write(&self.news(line));
         } else if self.mode == Mode::Line && self.drawn_at.is_none_or(|at| at.elapsed() >= TICK) {
-            let size = rustix::termios::tcgetwinsize(std::io::stderr())
-                .ok()
-                .filter(|size| size.ws_col > 1 && size.ws_row > 1);
-            let (columns, rows) =
-                size.map_or((80, 24), |size| (size.ws_col.into(), size.ws_row.into()));
+            let (columns, rows) = size().unwrap_or((80, 24));
             let lines = bar.into_iter().chain(lines.map(str::to_owned));
             write(&frame(lines.take(rows - 1), columns));
             self.drawn_at = Some(Instant::now());
@@ -120,11 +115,6 @@ fn frame(lines: impl Iterator<Item = String>, columns: usize) -> String {
         lines.join("\n"),
         "\x1b[A".repeat(lines.len().saturating_sub(1))
     )
-}
-
-/// A closed standard error must not end the runs.
-pub(super) fn write(text: &str) {
-    drop(std::io::stderr().write_all(text.as_bytes()));
 }
 
 impl super::Runner<'_> {

@@ -30,7 +30,7 @@ impl Sample {
     }
 }
 
-pub(super) struct Capacity {
+pub(crate) struct Capacity {
     limit: usize,
     /// The highest limit so far.
     pub peak: usize,
@@ -75,12 +75,14 @@ impl Capacity {
         }
     }
 
-    pub(super) fn restrict(&mut self, to: Option<usize>) {
+    /// Allows at most this many labs, unless the user chose.
+    pub(crate) fn restrict(&mut self, to: Option<usize>) {
         self.most = self.most.map(|most| to.map_or(most, |to| to.min(most)));
     }
 
-    /// Begins with as many labs as an earlier runner found room for, unless the user chose.
-    pub(super) fn resume(&mut self, labs: usize) {
+    /// Begins with as many labs as an earlier runner found room for, unless the user chose. Finding that anew takes
+    /// longer than a short follow-up has.
+    pub(crate) fn resume(&mut self, labs: usize) {
         self.limit = self.most.map_or(self.limit, |most| labs.clamp(1, most));
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Done, Halt, Labs, Runner, RunnerError};
+use super::{Halt, Labs, Runner, RunnerError};
 use crate::run::unfinished;
 use crate::trial::evidence::OUT_OF_TIME;
 
@@ -54,17 +54,9 @@ impl Runner<'_> {
             let Some(running) = self.slots.remove(&id).and_then(|slot| slot.running) else {
                 continue;
             };
-            let (took, audited, job) = (running.begun.elapsed(), running.audited(), running.job);
-            let verdict = unfinished::conclude(&job, cause, until)?;
-            let done = Done {
-                job,
-                verdict,
-                took,
-                tested: took,
-                audited,
-                slot: id,
-            };
-            self.follow(done, false)?;
+            let tested = running.begun.elapsed();
+            let verdict = unfinished::conclude(&running.job, cause, until)?;
+            self.follow(running.end(id, verdict, tested), false)?;
         }
         Ok(())
     }

@@ -26,9 +26,9 @@ use self::capacity::Capacity;
 pub(crate) use self::limit::Deadline;
 use self::machine::Machine;
 pub(super) use self::sequel::set_aside;
-use self::station::{Ended, Event, Shape, Station, Work};
+use self::station::{Event, Shape, Station, Work};
 use super::Context;
-use super::episodes::Tenancy;
+use super::episodes::{Ended, Tenancy};
 use super::live::HeldLog;
 use super::progress::Mode;
 use crate::hosts::image::{Layer, Recipe};
@@ -134,6 +134,17 @@ impl Running {
         let ended = self.loaded_at.filter(|_| !self.is_loading);
         ended.map_or(Duration::ZERO, |at| at.elapsed())
     }
+
+    fn end(self, slot: usize, verdict: RunVerdict, tested: Duration) -> Done {
+        Done {
+            took: self.begun.elapsed(),
+            audited: self.audited(),
+            job: self.job,
+            verdict,
+            tested,
+            slot,
+        }
+    }
 }
 
 pub(crate) struct Runner<'a> {
@@ -151,12 +162,13 @@ pub(crate) struct Runner<'a> {
     sender: mpsc::Sender<(usize, Event)>,
     layers: Vec<(Vec<Recipe>, Vec<Layer>)>,
     machine: Machine,
-    capacity: Capacity,
+    pub capacity: Capacity,
     board: Board,
     is_interrupted: Arc<AtomicBool>,
     /// When SIGTERM came.
     terminated_at: Arc<OnceLock<Instant>>,
-    is_unsafe: bool,
+    /// Once it is set, no more jobs start, since an attached system may be unhealthy.
+    pub is_unsafe: bool,
     begun: Instant,
     /// [`Self::next`] waits no longer.
     pub deadline: Option<Instant>,
@@ -197,25 +209,6 @@ impl<'a> Runner<'a> {
             sender,
             machine,
         }
-    }
-
-    /// Runs at most this many labs, unless the user chose.
-    pub(crate) fn limit_labs(&mut self, most: Option<usize>) {
-        self.capacity.restrict(most);
-    }
-
-    /// Returns the most labs that it has found room for.
-    pub(crate) fn room(&self) -> usize {
-        self.capacity.peak
-    }
-
-    /// Takes over the [room](Self::room) of an earlier runner. Finding it anew takes longer than a short follow-up has.
-    pub(crate) fn resume(&mut self, labs: usize) {
-        self.capacity.resume(labs);
-    }
-
-    pub(crate) fn stop_for_safety(&mut self) {
-        self.is_unsafe = true;
     }
 
     fn close(&mut self) {
@@ -433,31 +426,17 @@ impl<'a> Runner<'a> {
     }
 
     fn end(&mut self, id: usize, ended: Ended) -> Result<(), RunnerError> {
-        let Ended {
-            verdict,
-            tested,
-            has_cluster,
-        } = ended;
         let slot = self.slots.get_mut(&id).expect("its event was taken");
         let Some(running) = slot.running.take() else {
             return Ok(());
         };
-        let (took, audited) = (running.begun.elapsed(), running.audited());
-        let Running { job, crowded, .. } = running;
-        match has_cluster {
-            true => slot.cluster.push(job.plan.clone()),
+        match ended.has_cluster {
+            true => slot.cluster.push(running.job.plan.clone()),
             false => slot.cluster.clear(),
         }
-        self.is_unsafe |= job.plan.is_attached() && !has_recovered(&verdict);
-        let done = Done {
-            job,
-            verdict,
-            took,
-            tested,
-            audited,
-            slot: id,
-        };
-        self.follow(done, crowded > took / 4)
+        self.is_unsafe |= running.job.plan.is_attached() && !has_recovered(&ended.verdict);
+        let was_crowded = running.crowded > running.begun.elapsed() / 4;
+        self.follow(running.end(id, ended.verdict, ended.tested), was_crowded)
     }
 }
 
@@ -540,19 +519,7 @@ pub(crate) fn meet(plan: &Scenario, settings: &Settings<'_>) -> Option<Contact> 
         }),
         false => None,
     };
-    let (sender, events) = mpsc::channel();
-    let mut station = Station::open(
-        shape,
-        &settings.context,
-        Arc::new(move |event| drop(sender.send(event))),
-    )
-    .ok()?;
-    station.begin(Work::Meet(Box::new(plan.clone())));
-    events.iter().find_map(|event| match event {
-        Event::Met(contact) => Some(contact),
-        Event::Ended(_) | Event::Gone => Some(None),
-        Event::Progress { .. } | Event::Log(_) => None,
-    })?
+    Station::once(shape, &settings.context, Work::Meet(Box::new(plan.clone()))).ok()?
 }
 
 /// Whether no other run can meet it on its hosts.

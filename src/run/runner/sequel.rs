@@ -1,9 +1,8 @@
 //! What follows a run that has ended: a repeat that may close its gap, or the control run of an undeclared fault.
 
 use std::path::Path;
-use std::sync::{Arc, mpsc};
 
-use super::station::{Event, Shape, Station, Work};
+use super::station::{Shape, Station, Work};
 use super::{Done, Job, Runner, RunnerError};
 use crate::hosts::doctor;
 use crate::report::html;
@@ -73,7 +72,13 @@ impl Runner<'_> {
             && doctor::is_real_root();
         let plan = job.plan.on_real_disks().filter(|_| deserves_it)?;
         self.board.erase();
-        if let Err(error) = self.try_disks() {
+        // Root may lack loop devices, and a job whose lab does not boot would end all others.
+        let shape = Shape {
+            nodes: 1,
+            disks: true,
+            layers: Vec::new(),
+        };
+        if let Err(error) = Station::once(Some(shape), &self.settings.context, Work::Nothing) {
             tracing::warn!("{} cannot be repeated on real disks: {error}", plan.name);
             return None;
         }
@@ -87,24 +92,6 @@ impl Runner<'_> {
             tenancy: Tenancy::Own,
             deadline: job.deadline,
         })
-    }
-
-    /// Root may lack loop devices, and a job whose lab does not boot would end all others.
-    fn try_disks(&self) -> Result<(), RunnerError> {
-        let shape = Shape {
-            nodes: 1,
-            disks: true,
-            layers: Vec::new(),
-        };
-        let (sender, events) = mpsc::channel();
-        let tell = Arc::new(move |event| drop(sender.send(event)));
-        let mut station = Station::open(Some(shape), &self.settings.context, tell)?;
-        station.begin(Work::Nothing);
-        match events.iter().find(|event| !matches!(event, Event::Log(_))) {
-            Some(Event::Met(_)) => Ok(()),
-            Some(Event::Ended(Err(error))) => Err(error),
-            _ => Err(RunnerError::NoLab("boot a lab".to_owned())),
-        }
     }
 }
 

@@ -9,7 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::{Settings, board};
 use crate::run::live::Screen;
-use crate::run::progress::Mode;
+use crate::run::progress::{Mode, write};
 
 /// Engines such as Slurm send TERM to each process of a job, and to the job as a whole: what comes
 /// within this time is one signal.
@@ -33,7 +33,7 @@ pub(super) fn listen(
             }
         }
         if progress == Mode::Line {
-            board::write(board::ERASE);
+            write(board::ERASE);
         }
         if !flag.swap(true, Ordering::Relaxed) {
             // The live screen shows it as a phase.

@@ -24,9 +24,8 @@ use super::{RunnerError, signals};
 use crate::hosts::image::Layer;
 use crate::hosts::inventory::Host;
 use crate::hosts::lab::{self, Entered, LabSpec, UserNamespace};
-use crate::report::verdict::RunVerdict;
 use crate::run::Context;
-use crate::run::episodes::{Episodes, Tenancy};
+use crate::run::episodes::{Ended, Episodes, Tenancy};
 use crate::secrets::{self, Vault};
 use crate::systems::probe::Contact;
 use crate::trial::Scenario;
@@ -110,14 +109,6 @@ pub(super) enum Event {
     Gone,
 }
 
-#[derive(Serialize, Deserialize)]
-pub(super) struct Ended {
-    pub verdict: RunVerdict,
-    pub tested: Duration,
-    /// Whether its cluster still runs.
-    pub has_cluster: bool,
-}
-
 type Tell = Arc<dyn Fn(Event) + Send + Sync>;
 
 /// Dropping it waits until it has left nothing.
@@ -175,6 +166,29 @@ impl Station {
             stop,
             has_had_load: false,
         })
+    }
+
+    /// Opens a station for one piece of work that is no run, and waits for its result.
+    pub(super) fn once(
+        shape: Option<Shape>,
+        context: &Context,
+        work: Work,
+    ) -> Result<Option<Contact>, RunnerError> {
+        let (sender, events) = mpsc::channel();
+        let mut station = Self::open(
+            shape,
+            context,
+            Arc::new(move |event| drop(sender.send(event))),
+        )?;
+        station.begin(work);
+        match events
+            .iter()
+            .find(|one| !matches!(one, Event::Log(_) | Event::Progress { .. }))
+        {
+            Some(Event::Met(contact)) => Ok(contact),
+            Some(Event::Ended(Err(error))) => Err(error),
+            _ => Err(RunnerError::NoLab("boot a lab".to_owned())),
+        }
     }
 
     pub(super) fn fits(&self, wanted: Option<&Shape>) -> bool {
@@ -279,17 +293,7 @@ fn serve(lab: Vec<Host>, mut context: Context, work: &mpsc::Receiver<Work>, tell
                 left,
                 directory,
                 tenancy,
-            } => {
-                let ended = episodes.run(&plan, left, &directory, tenancy);
-                let has_cluster = episodes.has_cluster();
-                Event::Ended(ended.map(|(verdict, tested)| {
-                    Box::new(Ended {
-                        verdict,
-                        tested,
-                        has_cluster,
-                    })
-                }))
-            }
+            } => Event::Ended(episodes.run(&plan, left, &directory, tenancy).map(Box::new)),
             Work::Meet(plan) => Event::Met(episodes.meet(&plan)),
             Work::Nothing => Event::Met(None),
         });

@@ -21,102 +21,88 @@ pub(super) fn brief(fault: &mut Fault) {
     ) = (None, None, BRIEF);
 }
 
-/// The files, each with its aim and a name that says it.
+/// Returns a copy of each template for each role or process that it can aim at.
 pub(super) fn files(base: &Scenario) -> Vec<Scenario> {
-    let Some(system) = base.system.described() else {
-        return Vec::new();
-    };
-    let (data, others): (Vec<_>, Vec<_>) = system
-        .roles()
-        .into_iter()
-        .filter(|role| !role.is_bystander())
-        .partition(|role| role.name == system.data_role());
     let mut all = Vec::new();
-    for file in built_in("standard/parts/")
-        .into_iter()
-        .map(|trial| trial.plan)
-    {
-        let mut add = |name: String, aim: &dyn Fn(&mut Fault)| {
+    for file in built_in("standard/parts/").into_iter().map(|one| one.plan) {
+        aim(&file, base, &mut |name, change| {
             let mut trial = Scenario {
                 name,
                 ..file.clone()
             };
-            for fault in &mut trial.faults {
-                aim(fault);
-            }
+            trial.faults.iter_mut().for_each(change);
             all.push(trial);
-        };
-        let Some(situation) = file.reach.first() else {
+        });
+    }
+    all
+}
+
+/// Takes the name of a trial, and the change that aims each of its faults.
+type Add<'a> = dyn FnMut(String, &dyn Fn(&mut Fault)) + 'a;
+
+fn aim(file: &Scenario, base: &Scenario, add: &mut Add<'_>) {
+    let Some(system) = base.system.described() else {
+        return;
+    };
+    let roles = system.roles().into_iter().filter(|one| !one.is_bystander());
+    let (data, others): (Vec<_>, Vec<_>) = roles.partition(|role| role.name == system.data_role());
+    match file.reach.first() {
+        None => {
             for role in system.workers().filter(|_| system.has_late_effects()) {
                 add(format!("{}-{}", role.name, file.name), &|fault| {
                     fault.role = Some(role.name.clone())
                 });
             }
-            continue;
-        };
-        match situation {
-            Situation::CutFromRole => {
-                for role in &others {
-                    add(format!("{}-from-{}", file.name, role.name), &|fault| {
-                        fault.effect.set_senders(vec![role.name.as_str().into()]);
-                        if Some(&role.name) == system.client.through.as_ref()
-                            || system.has_late_effects() && role.port == 0
-                        {
-                            brief(fault);
-                        }
-                    });
-                }
+        }
+        Some(Situation::CutFromRole) => {
+            for role in &others {
+                add(format!("{}-from-{}", file.name, role.name), &|fault| {
+                    fault.effect.set_senders(vec![role.name.as_str().into()]);
+                    if Some(&role.name) == system.client.through.as_ref()
+                        || system.has_late_effects() && role.port == 0
+                    {
+                        brief(fault);
+                    }
+                });
             }
-            Situation::RoleDown if file.faults[0].target == Some(Target::Leader) => {
-                let layout = base.layout();
-                for role in others.iter().filter(|role| {
-                    layout
-                        .role(&role.name)
-                        .is_some_and(|nodes| nodes.len() >= 3)
-                }) {
-                    add(format!("{}-{}", role.name, file.name), &|fault| {
-                        fault.role = Some(role.name.clone());
-                        role.process_names()
-                            .iter()
-                            .for_each(|process| fault.effect.default_to(process));
-                        if role.steps.leads.is_none() {
-                            fault.target = Some(Target::InTurn);
-                        }
-                    });
-                }
+        }
+        Some(Situation::RoleDown) if file.faults[0].target == Some(Target::Leader) => {
+            let has_quorum = |name| base.layout().role(name).is_some_and(|all| all.len() >= 3);
+            for role in others.iter().filter(|role| has_quorum(&role.name)) {
+                add(format!("{}-{}", role.name, file.name), &|fault| {
+                    fault.role = Some(role.name.clone());
+                    for process in role.process_names() {
+                        fault.effect.default_to(&process);
+                    }
+                    if role.steps.leads.is_none() {
+                        fault.target = Some(Target::InTurn);
+                    }
+                });
             }
-            Situation::RoleDown => {
-                for (role, process) in others.iter().flat_map(|role| {
-                    role.process_names()
-                        .into_iter()
-                        .map(move |name| (role, name))
-                }) {
+        }
+        Some(Situation::RoleDown) => {
+            for role in &others {
+                for process in role.process_names() {
                     add(format!("{process}-{}", file.name), &|fault| {
                         fault.role = Some(role.name.clone());
                         fault.effect.default_to(&process);
                     });
                 }
             }
-            _ => {
-                let has_several = base
-                    .services()
-                    .all
-                    .iter()
-                    .filter(|service| service.node == 0)
-                    .count()
-                    > 1;
-                for process in data[0].processes.iter().filter(|_| has_several) {
-                    add(format!("{}-{}", process.name, file.name), &|fault| {
-                        fault.effect.default_to(&process.name);
-                        if process.may_restart {
-                            brief(fault);
-                        }
-                    });
-                }
+        }
+        Some(_) => {
+            let services = base.services().all;
+            let has_several = services.iter().filter(|one| one.node == 0).count() > 1;
+            for process in data[0].processes.iter().filter(|_| has_several) {
+                add(format!("{}-{}", process.name, file.name), &|fault| {
+                    fault.effect.default_to(&process.name);
+                    if process.may_restart {
+                        brief(fault);
+                    }
+                });
             }
         }
     }
-    all
 }
 
 /// In the other trials a node fails as a whole, whatever processes it has.

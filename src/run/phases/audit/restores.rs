@@ -29,6 +29,32 @@ impl From<RunError> for Failure {
     }
 }
 
+impl Failure {
+    /// Adds it to the results, as that of the backup at this position.
+    fn note(self, (at, backup): (usize, Backup), results: &mut Results) -> Result<(), RunError> {
+        let (at_ms, under) = (backup.began_ms, backup.under.words());
+        match self {
+            Self::Harness(error) => return Err(error),
+            Self::Untested(why) => {
+                let why = format!("backup {}, taken {under}, was not restored: {why}", at + 1);
+                results.untested.get_or_insert(why);
+            }
+            Self::Flawed(anomaly, mut because) => {
+                let (seconds, conclusion) = (at_ms as f64 / 1e3, because.pop().unwrap_or_default());
+                because.push(format!(
+                    "The backup that began at {seconds:.2} s, {under}, {conclusion}"
+                ));
+                results.breaches.push(Breach {
+                    anomaly,
+                    at_ms,
+                    because,
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
 fn flawed(flaw: Flaw, examples: impl IntoIterator<Item = String>, conclusion: String) -> Failure {
     Failure::Flawed(
         flaw,
@@ -109,7 +135,7 @@ impl<T: Testbed> Phases<'_, T> {
         let elects = (results.backups.iter()).any(|backup| backup.under == Condition::Failover);
         let mut has_led = false;
         for (at, backup) in results.backups.iter().copied().enumerate().skip(skipped) {
-            let (time, under) = (backup.began_ms * MS, backup.under.words());
+            let time = backup.began_ms * MS;
             let result = async {
                 self.restore(audit, (at, backup), &source).await?;
                 if elects && !has_led {
@@ -119,29 +145,9 @@ impl<T: Testbed> Phases<'_, T> {
             };
             let result = result.await;
             results.comparisons += usize::from(matches!(result, Ok(()) | Err(Failure::Flawed(..))));
-            match result {
-                Ok(()) => continue,
-                Err(Failure::Harness(error)) => return Err(error),
-                Err(Failure::Untested(why)) => {
-                    results.untested.get_or_insert(format!(
-                        "backup {}, taken {under}, was not restored: {why}",
-                        at + 1
-                    ));
-                }
-                Err(Failure::Flawed(anomaly, mut because)) => {
-                    let (at_ms, conclusion) = (backup.began_ms, because.pop().unwrap_or_default());
-                    because.push(format!(
-                        "The backup that began at {:.2} s, {under}, {conclusion}",
-                        at_ms as f64 / 1e3
-                    ));
-                    results.breaches.push(Breach {
-                        anomaly,
-                        at_ms,
-                        because,
-                    });
-                }
+            if let Err(failure) = result {
+                return failure.note((at, backup), results);
             }
-            return Ok(());
         }
         results.proved.push(match source.total {
             _ if self.plan.random_rounds().is_some() => "restored the last backup".to_owned(),
