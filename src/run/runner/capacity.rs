@@ -111,11 +111,13 @@ impl Capacity {
         let Some(mut most) = self.most.filter(|_| running > 0) else {
             return;
         };
+        // Waits count less on a busy machine, so more labs would only prolong them, whoever keeps it busy.
+        let is_idle = sample.busy_percent < TARGET_PERCENT;
         if let Some(own) = sample
             .own_percent
             .map(|own| own * TARGET_PERCENT / CONTESTED.0)
             && own < sample.busy_percent
-            && sample.busy_percent >= TARGET_PERCENT
+            && !is_idle
             && self.may_compete(running)
         {
             (sample.busy_percent, most) = (own, most.min(self.cores * CONTESTED.1));
@@ -124,8 +126,7 @@ impl Capacity {
         self.each_mb = self
             .each_mb
             .max(self.free_before_mb.saturating_sub(sample.free_mb) / labs);
-        self.has_spare =
-            sample.busy_percent < TARGET_PERCENT && sample.free_mb > RESERVE_MB + self.each_mb * 2;
+        self.has_spare = is_idle && sample.free_mb > RESERVE_MB + self.each_mb * 2;
         self.overloaded = if sample.is_overloaded() {
             self.overloaded + 1
         } else {
@@ -235,6 +236,21 @@ mod tests {
             capacity.limit()
         };
         assert_eq!([1, 13, 50].map(labs), [6, 4, 1]);
+    }
+
+    #[test]
+    fn a_waiting_lab_gives_way_only_if_the_machine_is_idle() {
+        let gives_way = |busy_percent| {
+            let mut capacity = Capacity::new(None, false, 2, 8000);
+            let sample = Sample {
+                busy_percent,
+                own_percent: Some(10),
+                free_mb: 8000,
+            };
+            capacity.learn(sample, 1, false);
+            capacity.has_room(1, 1)
+        };
+        assert_eq!([10, 100].map(gives_way), [true, false]);
     }
 
     #[test]
