@@ -60,6 +60,16 @@ pub(crate) fn many(count: impl TryInto<i64>, noun: &str) -> String {
     }
 }
 
+/// Returns a list such as "n1, n2 and n3", with this conjunction.
+pub(crate) fn listed(names: &[impl std::borrow::Borrow<str>], conjunction: &str) -> String {
+    match names {
+        [most @ .., last] if !most.is_empty() => {
+            format!("{} {conjunction} {}", most.join(", "), last.borrow())
+        }
+        _ => names.concat(),
+    }
+}
+
 /// Returns so many of all, as in "1 of 3 trials", "both trials" or "all 3 trials".
 pub(crate) fn some_of(some: usize, all: usize, noun: &str) -> String {
     match all {

@@ -16,6 +16,7 @@ use crate::report::leaders::{Lead, leads};
 use crate::report::recorded::{Recorded, nodes};
 use crate::report::verdict::RunVerdict;
 use crate::report::windows::{Window, single_faults};
+use crate::report::words::listed;
 use crate::systems::clients::ANY_NODE;
 use crate::systems::layout::Layout;
 
@@ -54,7 +55,7 @@ pub(super) fn words(window: &Window, all: &[&str]) -> (String, String) {
         some if all.iter().all(|node| some.iter().any(|one| one == node)) => {
             ("all nodes".to_owned(), "were")
         }
-        some => (some.join(" and "), "were"),
+        some => (listed(some, "and"), "were"),
     };
     let (start, end) = narrate(&window.fault, &who, was);
     (start + &window.detail, end)

@@ -6,7 +6,7 @@ use super::super::faults::{JUST_AFTER, began, ended};
 use super::{Act, Cause, Group, Kind, absence, hits, separates, takes_away};
 use crate::report::leaders::Lead;
 use crate::report::windows::Window;
-use crate::report::words::micros;
+use crate::report::words::{listed, micros};
 
 /// Whether a fault was in force for the whole write. One that began later may have let it through.
 fn spans(window: &Window, write: Act<'_>) -> bool {
@@ -275,7 +275,7 @@ impl<'a> Group<'a> {
         (self.leads.is_empty() && !others.is_empty() && is_kept && has_rival).then(|| {
             let names = match others.len() {
                 count @ 2.. if count + 1 == self.nodes.len() => "the others".to_owned(),
-                _ => others.join(" and "),
+                _ => listed(&others, "and"),
             };
             let sentence = format!(
                 "{source} was cut off from {names} during that write. No node restarted, so replication dropped it."
@@ -298,14 +298,14 @@ impl<'a> Group<'a> {
             })?;
         let back = crashes.iter().map(|crash| ended(crash)).max()?;
         let only = (holders.len() < self.nodes.len())
-            .then(|| format!("Only {} could get it at first. ", holders.join(" and ")));
+            .then(|| format!("Only {} could get it at first. ", listed(&holders, "and")));
         let away = Vec::from_iter(
             holders
                 .into_iter()
                 .filter(|holder| !crashes.iter().any(|crash| hits(crash, holder))),
         );
         let away =
-            (!away.is_empty()).then(|| format!(" and could not reach {}", away.join(" or ")));
+            (!away.is_empty()).then(|| format!(" and could not reach {}", listed(&away, "or")));
         let last = crashes.iter().copied().max_by_key(|crash| crash.from_ms);
         let sentences = format!(
             "{}In between {}{}: it was not durable there, or the recovery dropped it.",
