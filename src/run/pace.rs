@@ -97,7 +97,10 @@ impl Pace {
             Some(situation) => format!("missed the situation {situation}"),
             // More time does not give a server files.
             None if coverage.is_some_and(|all| all.saw_no_files()) => return None,
-            None if gap == Some(GapKind::Missed) && plan.ends_after_faults() => {
+            // Only these loads get longer in a repeat. One without faults may abandon writes.
+            None if gap == Some(GapKind::Missed)
+                && (plan.ends_after_faults() || plan.faults.is_empty()) =>
+            {
                 "missed a fault".to_owned()
             }
             None => return None,
@@ -341,6 +344,19 @@ mod tests {
             [GapKind::Missed, GapKind::Unproven].map(timeout),
             [Some(plan.load.timeout * 2), None]
         );
+    }
+
+    #[test]
+    fn a_trial_that_abandoned_no_write_gets_more_time() {
+        let mut plan = standard("standard/leaderless/3-");
+        (plan.faults, plan.reach, plan.load.until_recovered) = Default::default();
+        let figures = serde_json::json!({"outcome": {"gap": {"kind": GapKind::Missed, "why": ""}}});
+        let verdict = RunVerdict {
+            figures: serde_json::from_value(figures).unwrap(),
+            ..RunVerdict::default()
+        };
+        let pace = Pace::default().after(&plan, &verdict, Vec::new()).unwrap();
+        assert_eq!(pace.fit(&plan).load.time, plan.load.time * 2);
     }
 
     #[test]

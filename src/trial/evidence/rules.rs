@@ -131,7 +131,7 @@ fn untested(facts: &Facts<'_>) -> Option<String> {
     );
     let is_abandoned = |(_, error)| ErrorKind::parse(error) == ErrorKind::Abandoned;
     let too_fast = (facts.plan.load.abandon_percent > 0 && !facts.calls.errors().any(is_abandoned))
-        .then_some("every write had its response before its client could hang up");
+        .then_some("no client hung up before the response to its write");
     // A standard trial does not apply to such a system.
     let no_cut = tally
         .filter(|tally| tally.coverage.elections == Some(0) && !facts.plan.policy().is_chosen());
