@@ -1,5 +1,6 @@
 //! The situations in which replication bugs show. A pass says which of them occurred.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use schemars::JsonSchema;
@@ -205,16 +206,22 @@ impl Situations {
         }
     }
 
-    /// A sentence on the wanted situations that this system cannot get into.
+    /// A sentence on the wanted situations that this system cannot get into, or in which it cannot be seen.
     fn never_arose(&self) -> Option<String> {
-        let absent = self.with(Reach::NotApplicable);
-        let absent = Vec::from_iter(absent.filter(|one| self.wanted.contains(&one.situation)));
-        let names = Vec::from_iter(absent.iter().map(|one| one.situation.to_string()));
-        Some(format!(
-            "Not tested, because the situation never arose: {} ({}).",
-            names.join(", "),
-            absent.first()?.detail
-        ))
+        let mut by_reason = BTreeMap::<_, Vec<_>>::new();
+        for one in self.with(Reach::NotApplicable) {
+            if self.wanted.contains(&one.situation) {
+                let names = by_reason.entry(&one.detail).or_default();
+                names.push(one.situation.to_string());
+            }
+        }
+        let sentences = by_reason.iter().map(|(reason, names)| {
+            format!(
+                "This result does not cover {}, since {reason}.",
+                names.join(" or ")
+            )
+        });
+        sentences.reduce(|all, next| format!("{all} {next}"))
     }
 
     /// The sentence that no headline may leave out.

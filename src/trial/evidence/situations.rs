@@ -350,7 +350,7 @@ impl<'c> Course<'c> {
                 "an operator promotes only once in a run"
             }
             DeposedLeader | BothSides | PausedLeader | OldLeaderReturns if !names_nodes => {
-                "the history names no nodes"
+                "the client does not say which node served a request"
             }
             _ => return None,
         })
