@@ -51,7 +51,7 @@ class Galera(lab.Case):
         (table,) = sql("n1", "show tables from app like '%elements'")
         # The key s0 has the writes that show the recovery.
         self.assert_counts_the_loss(said, sql("n1", f"select v from app.{table} where k not like '%s0'"))
-        self.assertRegex(said, "prevention At a crash: set innodb_flush_log_at_trx_commit = 1. (?!At a)")
+        self.assertRegex(said, "prevention To survive a crash, set innodb_flush_log_at_trx_commit = 1. (?!To survive)")
         schism(0, "clean", MYSQL_PWD=PASSWORD)
         sh("rm -r runs")
         for host in HOSTS:
