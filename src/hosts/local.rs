@@ -1,7 +1,8 @@
 //! A user's shell command on the control node.
 
+use std::fs::File;
 use std::io::{self, Read, Seek};
-use std::process::{Output, Stdio};
+use std::process::{ExitStatus, Output, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::Command;
@@ -23,21 +24,30 @@ pub(crate) async fn output(command: &mut Command) -> io::Result<Output> {
             let _gone = self.0.map(|group| kill_process_group(group, Signal::KILL));
         }
     }
-    // It may leave a server running, which would keep a pipe open.
+    let files = capture(command.as_std_mut())?;
+    let mut child = command.process_group(0).spawn()?;
+    let mut group = Group(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
+    let status = child.wait().await?;
+    group.0.take();
+    captured(status, files)
+}
+
+/// Sends the output of a command to two files. It may leave a server running, which would keep a pipe open.
+pub(super) fn capture(command: &mut std::process::Command) -> io::Result<[File; 2]> {
     let files = [tempfile::tempfile()?, tempfile::tempfile()?];
     command
         .stdin(Stdio::null())
         .stdout(files[0].try_clone()?)
         .stderr(files[1].try_clone()?);
-    let mut child = command.process_group(0).spawn()?;
-    let mut group = Group(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)));
-    let status = child.wait().await?;
-    group.0.take();
+    Ok(files)
+}
+
+/// Reads the files of [`capture`], once their command has ended.
+pub(super) fn captured(status: ExitStatus, files: [File; 2]) -> io::Result<Output> {
     let [stdout, stderr] = files.map(|mut file| {
         let mut bytes = Vec::new();
-        file.rewind()
-            .and_then(|()| file.read_to_end(&mut bytes))
-            .map(|_| bytes)
+        file.rewind()?;
+        file.read_to_end(&mut bytes).map(|_| bytes)
     });
     Ok(Output {
         status,

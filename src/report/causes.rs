@@ -96,8 +96,7 @@ impl Causes {
 }
 
 pub(crate) fn not_reproduced(tries: u32) -> String {
-    let noun = if tries == 1 { "try" } else { "tries" };
-    format!("not reproduced in {tries} {noun}")
+    format!("not reproduced in {}", super::words::many(tries, "try"))
 }
 
 impl RunVerdict {

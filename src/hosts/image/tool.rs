@@ -1,11 +1,12 @@
 //! Runs the package managers that make a layer, and shows that they are still at work.
 
-use std::io::{self, Read, Seek};
-use std::process::{Command, Output, Stdio};
+use std::io;
+use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use super::ImageError;
 use super::build::Builder;
+use crate::hosts::local::{capture, captured};
 
 /// How often a long step says that it goes on.
 const REPORT_EVERY: Duration = Duration::from_secs(10);
@@ -45,11 +46,7 @@ impl Builder<'_> {
 
     /// Uses no thread, because the lab forks afterwards.
     fn output(&mut self, command: &mut Command, what: &str) -> io::Result<Output> {
-        let files = [tempfile::tempfile()?, tempfile::tempfile()?];
-        command
-            .stdin(Stdio::null())
-            .stdout(files[0].try_clone()?)
-            .stderr(files[1].try_clone()?);
+        let files = capture(command)?;
         let (mut child, begun, mut next) = (command.spawn()?, Instant::now(), REPORT_EVERY);
         let status = loop {
             if let Some(status) = child.try_wait()? {
@@ -61,16 +58,6 @@ impl Builder<'_> {
             }
             std::thread::sleep(POLL);
         };
-        let [stdout, stderr] = files.map(|mut file| {
-            let mut bytes = Vec::new();
-            file.rewind()
-                .and_then(|()| file.read_to_end(&mut bytes))
-                .map(|_| bytes)
-        });
-        Ok(Output {
-            status,
-            stdout: stdout?,
-            stderr: stderr?,
-        })
+        captured(status, files)
     }
 }
