@@ -53,7 +53,10 @@ impl Faults<'_> {
                     .and_then(Class::of)
             }
             (Shape::Uncommitted { write, .. }, _) if write.has_failed() => None,
-            (Shape::Lost { write, miss, .. }, _) => self.before_loss(write, miss),
+            (Shape::Lost { write, miss, .. }, _) => match self.cause(shape) {
+                Some(cause) if cause.needs_no_restart => Some(Class::CutOff),
+                _ => self.before_loss(write, miss),
+            },
             (
                 Shape::Stale { newer: first, read }
                 | Shape::Uncommitted {

@@ -109,7 +109,7 @@ pub(in crate::report) fn bugs(
     incidents.sort_by_key(|one| allowed.iter().any(|claim| claim.claim == one.finding.claim));
     // Few bugs bring several deleted keys back and lose nothing else, so that symptom needs no circumstance.
     let lost = incidents.iter().filter_map(|one| match &one.shape {
-        Shape::Lost { write, .. } => Some((write.call, write.f == "delete")),
+        Shape::Lost { write, .. } => Some((write.call, write.is_delete())),
         _ => None,
     });
     let lost = BTreeMap::from_iter(lost);

@@ -94,6 +94,10 @@ impl Operation {
         self.is_ok() && !self.is_write
     }
 
+    pub(super) fn is_delete(&self) -> bool {
+        matches!(&*self.f, "delete" | "remove")
+    }
+
     pub(super) fn is_final(&self) -> bool {
         self.f.starts_with("final-")
     }
@@ -153,7 +157,7 @@ impl Operation {
 
     pub(super) fn lost_as(&self) -> &'static str {
         match &*self.f {
-            "delete" => "lost delete",
+            _ if self.is_delete() => "lost delete",
             "send" | "enqueue" => "lost message",
             _ => "lost write",
         }

@@ -67,6 +67,11 @@ impl Shape {
                 .or_else(|| register.went_back(&proof))
                 .or_else(|| lacking(&proof)),
             "dirty-read" | "dirty-write" => dirty(&proof),
+            // A value that a node first lacked and then had again has a longer proof, and its delete was not just lost.
+            "resurrected-delete" => match &proof[..] {
+                [_, delete, read] => Some(register.loss_of(delete, read)),
+                _ => None,
+            },
             _ => None,
         };
         shape.unwrap_or(Self::Other(proof))
@@ -130,7 +135,7 @@ impl Shape {
             .map(|call| Operation::of(calls, call, false));
         // An absent key does not tell which delete left it so.
         Vec::from_iter(reads.filter(|read| match (&read.value, self.element()) {
-            (Value::List(all), Some(element)) => all.contains(element),
+            (Value::List(all), Some(element)) => all.contains(element) != write.is_delete(),
             (value, _) => *value == write.value && *value != Value::Nil,
         }))
     }
@@ -149,7 +154,7 @@ impl Shape {
     pub(super) fn distance(&self) -> (bool, Nanos) {
         match self {
             Self::Lost { write, miss, .. } => {
-                (write.f == "delete", miss.ended.saturating_sub(write.ended))
+                (write.is_delete(), miss.ended.saturating_sub(write.ended))
             }
             _ => (false, self.culprit().map_or(0, |op| op.ended)),
         }
@@ -666,6 +671,19 @@ mod tests {
             Vec::from_iter(shape.found(&calls).iter().map(|op| op.index)),
             [6, 4]
         );
+    }
+
+    #[test]
+    fn a_value_that_is_back_in_the_end_is_a_lost_delete() {
+        let calls = Calls::of(&h("0:w7%n1 0:ok%n1 0:d%n1 0:ok%n1 1:fr%n2 1:ok=7%n2"));
+        let finding = Finding {
+            anomaly: "resurrected-delete".into(),
+            ops: (0..6).collect(),
+            ..Finding::default()
+        };
+        let account = Account::of(&Recorded::of_history(calls, Default::default()), &finding);
+        assert_eq!(account.name, "lost delete");
+        assert!(account.gist.ends_with("later n2 returned 7."));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use checkers::calls::Calls;
 use checkers::history::{Kind, Nanos};
 
-use super::cause::Cause;
+use super::cause::{Cause, POLL};
 use super::faults::{Faults, JUST_AFTER, MS, began};
 use super::operations::Operation;
 use super::shape::Shape;
@@ -50,11 +50,6 @@ impl Story {
             .map_or(from, |(_, at)| at);
         let operations = shape.culprit().into_iter().chain(shown.iter().copied());
         let mut moments = Vec::from_iter(operations.map(|op| op.ended).filter(|at| *at <= to));
-        let elections = |from| {
-            faults
-                .elections()
-                .filter(move |step| (from..=to).contains(&step.at))
-        };
         let mut cause = faults.cause(shape);
         let traced = cause.as_ref().and_then(|cause| cause.restart.clone());
         let mut nodes = match shape {
@@ -75,6 +70,11 @@ impl Story {
                 last_overwrite(&run.calls, reads.first())
             }
             (Shape::Other(_), Some((first, _))) => first.saturating_sub(JUST_AFTER),
+            // A cluster may still be settling from its last fault.
+            (Shape::Lost { .. }, _) if cause.is_none() => {
+                let last = faults.touching(&[], 0, to).last();
+                last.map_or(from, |window| began(window).min(from))
+            }
             _ => from,
         };
         let mut between = faults.steps(&nodes, since, to);
@@ -84,7 +84,9 @@ impl Story {
                 Vec::from_iter(faults.restarts_of(crashed(finding), from, to).map(began));
             between.retain(|step| restarts.contains(&step.at));
         } else {
-            between.extend(elections(from));
+            // A poll sees a new leader a little after it has begun to serve.
+            let is_near = |step: &Step| (since.min(from)..=to + POLL).contains(&step.at);
+            between.extend(faults.elections().filter(is_near));
         }
         between.sort_by_key(|step| step.at);
         // Without operations nothing bounds the time, and the first faults of a run tell little of its end.

@@ -160,13 +160,13 @@ fn the_cause_and_the_prevention_fit_the_planted_bug() {
         ("ack-before-replicate", "was promoted without it", "only when a quorum has it"),
         ("dropped-hint", "replication dropped it", "merge both sides"),
         ("lease-read-after-expiry", "took itself for the leader", "that it still leads"),
+        ("lost-tombstone", "replication dropped it", "merge both sides"),
         ("lww-wall-clock-backwards", "the clock of all nodes was moved", "a logical clock"),
         ("no-epoch-check", "both took themselves for the leader", "Fence the old primary"),
         ("promote-stale-follower", "was promoted without it", "promote only a replica that has all"),
         ("read-uncommitted-tail", "served it as the leader", "Serve only writes that a quorum has"),
         ("retry-applies-twice", "a retry may have applied", "Give each request an id"),
         // These have no cause that a history could show.
-        ("lost-tombstone", "returned 18 in its final read", ""),
         ("stale-cas", "No fault was injected", ""),
         ("vote-twice", "4.1 s n3 said that it leads", ""),
     ];

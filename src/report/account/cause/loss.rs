@@ -2,8 +2,8 @@
 
 use checkers::history::Nanos;
 
-use super::super::faults::{JUST_AFTER, began, ended};
-use super::{Act, Cause, Group, Kind, absence, hits, separates, takes_away};
+use super::super::faults::{JUST_AFTER, began, ended, words};
+use super::{Act, Cause, Group, Kind, Step, absence, hits, separates, takes_away};
 use crate::report::leaders::Lead;
 use crate::report::windows::Window;
 use crate::report::words::{listed, micros};
@@ -33,6 +33,7 @@ impl<'a> Group<'a> {
         };
         [
             self.promotion(source, write, miss.ended),
+            self.split_brain(source, write),
             self.forgetting(source, write, miss),
             self.failover(source, write, miss.ended),
             self.catch_up(source, write, miss),
@@ -74,7 +75,7 @@ impl<'a> Group<'a> {
         !self.leads.iter().any(is_new) && self.restarts(None, from, to).is_empty()
     }
 
-    /// The first new leader, if a fault had kept it from the write, or if it led already.
+    /// The first new leader, if a fault had kept it from the write.
     fn promotion(&self, old: &str, write: Act<'_>, missed: Nanos) -> Option<Cause> {
         let own = self.lead_of(old, write.ended)?;
         let next = *self.successors(own, write.ended, missed).first()?;
@@ -85,23 +86,7 @@ impl<'a> Group<'a> {
                     [false, true] => takes_away(window),
                     _ => false,
                 }
-        });
-        let Some(apart) = apart else {
-            // Both said that they lead, so the old one did not just forward it.
-            let is_split = next.from <= write.began
-                && own.to + JUST_AFTER >= write.ended
-                && own.to > next.from + JUST_AFTER;
-            let mut deposing = self.windows.iter().copied();
-            let deposing = deposing.find(|window| hits(window, old) && window.covers(next.from));
-            return is_split.then(|| {
-                let sentence = format!(
-                    "{} had been promoted, but {old} was not fenced and still took writes.",
-                    next.node
-                );
-                Cause::new(Kind::SplitBrain, sentence)
-                    .shown_by(self.steps(deposing.as_slice(), next))
-            });
-        };
+        })?;
         // The old leader must have had no time to send it.
         let deposing = self.windows.iter().rfind(|window| {
             hits(window, old)
@@ -114,6 +99,35 @@ impl<'a> Group<'a> {
             absence(apart, old)
         );
         Some(self.elected(sentence, vec![apart, deposing], write, [own, next]))
+    }
+
+    /// Another node had been promoted before the write. Both said that they lead, so the old leader did not just forward it.
+    fn split_brain(&self, old: &str, write: Act<'_>) -> Option<Cause> {
+        let near = || {
+            self.leads.iter().copied().filter(|lead| {
+                lead.from <= write.ended + JUST_AFTER && lead.to + JUST_AFTER >= write.ended
+            })
+        };
+        let first = self.leads.iter().find(|lead| lead.node == old)?;
+        let own = near().rfind(|lead| lead.node == old)?;
+        let next = near().rfind(|next| {
+            next.node != old
+                && (first.from + 1..=write.began).contains(&next.from)
+                && own.to > next.from + JUST_AFTER
+                // An old leader may claim its role again after a restart. If its successor then steps down, it was elected again.
+                && (next.from > own.from || next.to >= own.to)
+        })?;
+        let deposing = self.windows.iter().copied().rfind(|window| {
+            hits(window, old) && window.meets(next.from.saturating_sub(JUST_AFTER), next.from)
+        });
+        let sentence = format!(
+            "{} had been promoted, but {old} was not fenced and still took writes.",
+            next.node
+        );
+        let mut steps = self.steps(deposing.as_slice(), next);
+        let back = deposing.filter(|window| ended(window) <= write.ended);
+        steps.extend(back.map(|over| Step::meanwhile(ended(over), words(over, &self.nodes).1)));
+        Some(Cause::new(Kind::SplitBrain, sentence).shown_by(steps))
     }
 
     /// The leader failed after the write, and its only successor had been running all the time.
@@ -181,10 +195,9 @@ impl<'a> Group<'a> {
         };
         faults.extend(restart);
         faults.sort_by_key(|window| window.from_ms);
-        Cause::new(kind, sentences)
-            .shown_by(self.steps(&faults, next))
-            .blaming(restart)
-            .at(next.from)
+        let mut cause = Cause::new(kind, sentences).shown_by(self.steps(&faults, next));
+        cause.needs_no_restart = !faults.into_iter().any(super::restarts);
+        cause.blaming(restart).at(next.from)
     }
 
     /// Only one node restarted. It had missed the write and was back by then, and later it led.

@@ -17,7 +17,7 @@ use crate::report::remedy::FENCE;
 use crate::report::windows::Window;
 
 /// Leaders are polled a little more often.
-const POLL: Nanos = JUST_AFTER / 4;
+pub(super) const POLL: Nanos = JUST_AFTER / 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -124,6 +124,8 @@ pub(super) struct Cause {
     pub steps: Option<Vec<Step>>,
     /// The restart that may have lost the write.
     pub restart: Option<Window>,
+    /// Whether partitions and pauses alone explain it, whatever other faults came meanwhile.
+    pub needs_no_restart: bool,
     /// When an election or a restart had lost the write.
     lost_by: Option<Nanos>,
 }
@@ -135,6 +137,7 @@ impl Cause {
             sentences,
             steps: None,
             restart: None,
+            needs_no_restart: false,
             lost_by: None,
         }
     }

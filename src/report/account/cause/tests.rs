@@ -128,6 +128,18 @@ fn a_failover_is_blamed_only_if_one_successor_ran_all_the_time() {
 }
 
 #[test]
+fn an_old_leader_that_takes_writes_after_its_restart_is_a_split_brain() {
+    let kind = |successor_until| {
+        let leaders = [("a", 0, 1), ("b", 3, successor_until), ("a", 6, 12)];
+        traced(&[("kill", "a", 1, 4)], &leaders, |group| {
+            group.loss(act("a", 5), act("b", 9), &[])
+        })
+        .map(|(kind, _)| kind)
+    };
+    assert_eq!([kind(20), kind(6)], [Some(Kind::SplitBrain), None]);
+}
+
+#[test]
 fn a_fault_that_began_within_a_write_did_not_keep_it_from_a_replica() {
     let (cut, leaders) = (("partition", "a", 2, 20), [("a", 0, 20), ("b", 5, 20)]);
     assert_eq!(
