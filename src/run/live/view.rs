@@ -205,6 +205,7 @@ fn told(f: &str, of: &str, value: &Value, record: &Record) -> String {
         (Meaning::Injects(fault), _) if is_done => narrate(fault.name, of, "was").0,
         (Meaning::Undoes(fault), _) if is_done => narrate(fault.name, of, "was").1,
         (_, Some(leader)) if f == "promote" => format!("{} was promoted", words(leader)),
+        _ if f == "heal" && of.is_empty() => "all faults were undone".to_owned(),
         _ => format!("{f} {of}").trim_end().to_owned(),
     };
     done + &String::from_iter(record.proof.iter().map(|proof| format!("   {proof}")))
