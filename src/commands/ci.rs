@@ -20,7 +20,7 @@ use crate::report::recorded::Recorded;
 use crate::report::set::Set;
 use crate::report::set::brief::{BUGS, Style};
 use crate::report::table::{Charset, plain};
-use crate::report::verdict::decision::{Decision, Terms};
+use crate::report::verdict::decision::Terms;
 use crate::report::verdict::word::Word;
 use crate::report::verdict::{Finding, RunVerdict, Status};
 use crate::report::{ci, conditions, describe, terminal};
@@ -128,7 +128,7 @@ pub(crate) fn run(
         let is_notable = decision.word == Word::Skipped
             || decision.word.passes() && decision.symptoms().next().is_some();
         let warning = is_notable.then(|| describe::headline(verdict));
-        let (code, sentences) = (decision.code(), reasons(verdict, &decision, &context));
+        let (code, sentences) = (decision.code(), reasons(&run, &context));
         result = decision.sentence();
         verdict_of_ci::put(&run.directory, &result)?;
         fine += usize::from(code == 0);
@@ -334,7 +334,8 @@ fn context(args: &CiArgs) -> Result<Context, Refused> {
         None => None,
         Some(previous) => {
             let runs = runs_in(&run_directory(previous, &args.runs)?).into_iter();
-            let bugs = runs.flat_map(|run| Recorded::read(&run).verdict.bugs());
+            let verdicts = runs.map(|run| Recorded::read(&run).verdict);
+            let bugs = verdicts.flat_map(|run| [run.bugs(), run.proven_bugs()].concat());
             Some(bugs.map(|bug| bug.fingerprint).collect())
         }
     };
@@ -354,13 +355,15 @@ fn terms(args: &CiArgs, context: &Context) -> Terms {
 }
 
 /// Why a run fails: titles and sentences, one for each bug.
-fn reasons(
-    verdict: &RunVerdict,
-    decision: &Decision<'_>,
-    context: &Context,
-) -> Vec<(String, String)> {
+fn reasons(run: &Recorded, context: &Context) -> Vec<(String, String)> {
+    let (verdict, proven) = (&run.verdict, run.verdict.proven_in(&run.directory));
+    if proven != run.directory {
+        let mut control = Recorded::read(&proven);
+        control.verdict.apply(verdict.terms());
+        return reasons(&control, context);
+    }
     let (mut bugs, mut reasons) = (verdict.bugs(), Vec::new());
-    for test in decision.failing() {
+    for test in verdict.decision().failing() {
         if test.findings.is_empty() {
             reasons.push((verdict.name.clone(), test.why.clone()));
         }

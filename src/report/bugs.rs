@@ -134,6 +134,11 @@ impl RunVerdict {
         all
     }
 
+    /// Returns the bugs that a summary reports for this run, which may be those of its [control](Self::failed_control).
+    pub(crate) fn proven_bugs(&self) -> Vec<Bug> {
+        (self.failed_control().as_ref().unwrap_or(self)).failing_bugs()
+    }
+
     /// Notes what repeats have measured of the bug with this fingerprint.
     pub(crate) fn note_causes_of(&mut self, fingerprint: &str, causes: &Causes) {
         let (mut all, failing) = (self.bugs(), self.failing_bugs());

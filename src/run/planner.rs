@@ -480,7 +480,7 @@ impl<'a> Planner<'a> {
         self.checklist.learn(&verdict);
         let is_new = |bug: &Bug| !self.campaign.budget.known.contains(&bug.fingerprint);
         self.has_new_bug |=
-            verdict.word() == Word::Violated && verdict.failing_bugs().iter().any(is_new);
+            verdict.word() == Word::Violated && verdict.proven_bugs().iter().any(is_new);
         let has_rounds = verdict.rounds().is_some();
         let kept = match self.campaign.is_single {
             true => verdict,

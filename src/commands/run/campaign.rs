@@ -203,7 +203,7 @@ fn run_campaign(
         let word = verdict.decide(&terms).word;
         let has_failed = word.code() == Status::Violated.exit_code();
         done += 1;
-        let failing = verdict.failing_bugs().into_iter().filter(|_| has_failed);
+        let failing = verdict.proven_bugs().into_iter().filter(|_| has_failed);
         let new = Vec::from_iter(failing.filter(|bug| bugs.insert(bug.fingerprint.clone())));
         if let Some(mut overview) = overview.as_ref().map(|shared| shared.borrow_mut()) {
             (overview.done, overview.planned, overview.bugs) = (done, all, bugs.len());

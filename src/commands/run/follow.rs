@@ -13,6 +13,7 @@ use crate::hosts::disks::DISKS;
 use crate::report::account::logs;
 use crate::report::bugs::Bug;
 use crate::report::causes::{BUG, Causes};
+use crate::report::escape::one_line;
 use crate::report::html;
 use crate::report::verdict::RunVerdict;
 use crate::report::verdict::word::Word;
@@ -67,6 +68,7 @@ fn cases(
     let healthy = Vec::from_iter(with(Word::Held).map(|(.., place)| place.clone()));
     let (mut cases, mut seen) = (Vec::<Case>::new(), known.to_vec());
     for (_, row, place) in with(Word::Violated) {
+        let place = &runs[*row].proven_in(place);
         let verdict = verdict_in(place)?;
         for bug in verdict.failing_bugs() {
             let Some(signature) =
@@ -192,11 +194,9 @@ fn reduce(
                 case.signature.claim,
                 &attempt.0.verdict,
             );
-            repeater.say(&format!(
-                "  {} recurred with {}",
-                case.bug.symptom,
-                shown.size()
-            ));
+            if case.shown.is_none() {
+                repeater.say(&format!("  reproduced: {}", one_line(&case.bug.name())));
+            }
             if shown.plan.faults != case.plan.faults {
                 repeater.keep(&attempt, &case.place.join(case.causes.kept()))?;
                 case.causes.smallest = Some(shown.size());

@@ -18,7 +18,7 @@ fn standing(found: &Found) -> &'static str {
 }
 
 /// Adds the section of one bug, with its story, its proof and its trial.
-fn bug(page: &mut Markup, number: usize, found: &Found) {
+fn bug(page: &mut Markup, set: &Set<'_>, number: usize, found: &Found) {
     let run = &found.run;
     let story = found
         .account
@@ -30,11 +30,11 @@ fn bug(page: &mut Markup, number: usize, found: &Found) {
         .clone()
         .filter(|_| found.bug.causes.needs.is_none());
     let trial = found.trial();
-    let trial = trial.file_name().unwrap_or_default().to_string_lossy();
+    let trial = trial.strip_prefix(&set.directory).unwrap_or(&trial);
     page.add(
         r#"<section class="found" id="found{}"><h2>{}. {}{}</h2><p class="plain">{} {}</p>{}{}
         <p class="note">It occurred in {}. The example is {}, and its fingerprint is <code>{}</code>.
-        To see it again, run <code>schism run {}/{}</code> in the directory of these runs.</p></section>"#,
+        To see it again, run <code>schism run {}</code> in the directory of these runs.</p></section>"#,
         &[
             &number,
             &(number + 1),
@@ -47,8 +47,7 @@ fn bug(page: &mut Markup, number: usize, found: &Found) {
             &found.trials.join(", "),
             &found.example(),
             &found.bug.fingerprint,
-            &&*found.place.file_name().unwrap_or_default().to_string_lossy(),
-            &&*trial,
+            &&*trial.to_string_lossy(),
         ],
     );
 }
@@ -87,7 +86,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     }
     page.add("</div>", &[]);
     for (number, found) in set.found.iter().enumerate() {
-        bug(&mut page, number, found);
+        bug(&mut page, set, number, found);
     }
     page.add(
         r#"<section class="found" id="tested"><h2>What was tested</h2><dl class="about">"#,

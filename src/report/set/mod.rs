@@ -20,7 +20,7 @@ use super::verdict::{Finding, RunVerdict};
 use super::words::{capital, many, some_of};
 use super::{assumed, conditions, crashes, isolation, remedy, situations};
 use crate::nemesis::rounds::Round;
-use crate::store::PLAN;
+use crate::store::{CONTROL, PLAN};
 use crate::trial::Scenario;
 
 use crate::trial::checklist::Checklist;
@@ -151,12 +151,13 @@ impl Found {
 
     /// The name of the example. A shrunk repeat has other counts than the row of its trial.
     pub(crate) fn example(&self) -> String {
+        let control = (self.place.ends_with(CONTROL)).then_some(" without its undeclared fault");
         let suffix = if self.is_shrunk { ", shrunk" } else { "" };
-        format!("{}{suffix}", self.trials[0])
+        format!("{}{}{suffix}", self.trials[0], control.unwrap_or_default())
     }
 
     /// The example is the run that has had its causes measured, needed no fault, or names a cause, with the fewest rounds and faults.
-    /// One that needed a control comes last, since its story may blame a fault that the system does not promise to survive.
+    /// One whose control was clean comes last, since its story may blame a fault that the system does not promise to survive.
     fn obscurity(&self) -> impl Ord + use<> {
         (
             self.run.verdict.outcome().control.is_some(),
@@ -375,7 +376,7 @@ impl<'a> Set<'a> {
 
     /// Adds a run to the group of each of its bugs.
     fn add_bugs(&mut self, place: &Path, verdict: &RunVerdict, trial: &str) {
-        let terms = verdict.terms();
+        let (terms, place) = (verdict.terms(), &verdict.proven_in(place));
         let read = || {
             let mut run = Recorded::read(place);
             // An interruption may have kept the verdict from being written.

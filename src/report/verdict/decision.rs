@@ -134,7 +134,7 @@ const OF_AVAILABILITY: [Claim; 3] = [Claim::NO_CRASH, Claim::RECOVERS, Claim::FA
 impl RunVerdict {
     /// Decides whether the run passes on these terms.
     pub(crate) fn decide(&self, terms: &Terms) -> Decision<'_> {
-        let outcome = self.outcome();
+        let outcome = self.outcome_on(terms);
         let claims = self.claims.iter();
         let mut tests = Vec::from_iter(claims.map(|claim| self.test_claim(claim, &outcome, terms)));
         if self.is_judged() {

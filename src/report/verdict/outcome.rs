@@ -1,12 +1,14 @@
 //! What a decision needs besides the claims: the symptoms and the gap of a run, its earlier attempts and its control run.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use checkers::calls::Calls;
 use serde::{Deserialize, Serialize};
 
 use super::RunVerdict;
+use super::decision::Terms;
 use super::excuses::Excuse;
+use super::word::Word;
 use crate::hosts::shortage;
 use crate::nemesis::effects::Kind;
 use crate::settings::is_default;
@@ -91,6 +93,34 @@ pub(super) fn before_failure(plan: &Scenario, calls: &Calls, verdict: &RunVerdic
 impl RunVerdict {
     pub(crate) fn outcome(&self) -> Outcome {
         self.section().unwrap_or_else(|| self.implied_outcome())
+    }
+
+    /// Returns the outcome on these terms. A known bug fails the control run no more than it fails any other.
+    pub(super) fn outcome_on(&self, terms: &Terms) -> Outcome {
+        let mut outcome = self.outcome();
+        if let Some(Control::Run(control)) = &mut outcome.control {
+            control.apply(Terms {
+                known: terms.known.clone(),
+                ..Terms::default()
+            });
+        }
+        outcome
+    }
+
+    /// Returns the control run if this run fails only because that one failed too. Only the control run then proves a bug, since
+    /// each violation of this one came after a fault that does not count.
+    pub(crate) fn failed_control(&self) -> Option<Self> {
+        let Control::Run(control) = self.outcome_on(&self.terms()).control? else {
+            return None;
+        };
+        (control.word() == Word::Violated && self.word() == Word::Violated).then_some(*control)
+    }
+
+    /// Returns the directory of the run that proves the bugs of this one, which is in `place`.
+    pub(crate) fn proven_in(&self, place: &Path) -> PathBuf {
+        Some(place.join(CONTROL))
+            .filter(|control| control.join(VERDICT).exists() && self.failed_control().is_some())
+            .unwrap_or_else(|| place.to_owned())
     }
 
     /// The symptom of replicas that differ although they must not.

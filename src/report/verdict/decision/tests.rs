@@ -1,6 +1,7 @@
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+use serde_json::json;
 
 use super::*;
 use crate::nemesis::effects::Kind;
@@ -125,6 +126,32 @@ fn only_a_violated_control_makes_an_undeclared_fault_count() {
 }
 
 #[test]
+fn a_run_that_rests_on_its_control_has_the_bugs_of_that_one() {
+    let run = |anomaly: &str| -> RunVerdict {
+        let claim = json!({"claim": "watch", "verdict": "violated", "findings": ["F1"]});
+        let finding = json!({"id": "F1", "claim": "watch", "anomaly": anomaly, "ops": []});
+        let all = json!({"status": "violated", "claims": [claim], "findings": [finding]});
+        serde_json::from_value(all).unwrap()
+    };
+    let (mut harsh, control) = (run("watch-gap"), run("watch-duplicate"));
+    harsh.conclude(Outcome {
+        symptoms: vec![Symptom {
+            claim: "watch".into(),
+            excuse: Some(Excuse::NotPromised(POWER_LOSS)),
+            ..Symptom::default()
+        }],
+        control: Some(Control::Run(Box::new(control.clone()))),
+        ..Outcome::default()
+    });
+    assert_eq!((harsh.code(), harsh.proven_bugs()), (1, control.bugs()));
+    harsh.apply(Terms {
+        known: vec![control.bugs().remove(0).fingerprint],
+        ..Terms::default()
+    });
+    assert_eq!((harsh.exit_code, harsh.proven_bugs()), (0, harsh.bugs()));
+}
+
+#[test]
 fn a_later_attempt_closes_a_gap_and_never_removes_a_symptom() {
     for_seeds(|seed, first, rng| {
         let mut last = draw(rng, true);
@@ -145,7 +172,7 @@ fn a_later_attempt_closes_a_gap_and_never_removes_a_symptom() {
 #[test]
 fn the_word_agrees_with_the_stored_code_and_nothing_excuses_the_harness() {
     for_seeds(|seed, run, _| {
-        let stored: RunVerdict = serde_json::from_value(serde_json::json!(run)).unwrap();
+        let stored: RunVerdict = serde_json::from_value(json!(run)).unwrap();
         assert_eq!(stored.row().word().code(), run.exit_code, "{seed}");
         assert_eq!(run.status == Status::NotValid, run.exit_code == 3, "{seed}");
         assert!(!run.cut_short || run.exit_code != 0, "{seed}");
