@@ -186,7 +186,7 @@ impl RunVerdict {
         };
         let evidence = match control {
             Some(Control::NotRecorded) => format!("this run had {fault}"),
-            Some(Control::Run(run)) if run.code() == 0 && !run.word().is_untested() => {
+            Some(Control::Run(run)) if run.word().passes() && !run.word().is_untested() => {
                 format!("the same test without {fault} was clean")
             }
             Some(Control::Run(run)) if run.word() == Word::Violated => {
