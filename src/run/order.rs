@@ -15,6 +15,7 @@ enum Place {
 }
 
 /// The first trials are short and measure a failover. The next ones have found the most bugs for their time.
+/// `far-behind` follows the scripts, because on a slow server it takes the place of two labs for minutes.
 const ORDER: [Place; 17] = [
     Place::Named("deposed-leader"),
     Place::Named("split-brain"),
@@ -29,8 +30,8 @@ const ORDER: [Place; 17] = [
     Place::Named("deposed-reads"),
     Place::Named("io-errors"),
     Place::Named("rounds-2"),
-    Place::Named("far-behind"),
     Place::Scripts,
+    Place::Named("far-behind"),
     Place::Directed,
     Place::FurtherRounds,
 ];

@@ -36,7 +36,8 @@ const STEP_MS: i64 = -86_400_000;
 const TRIES: usize = 3;
 /// Rounds cover nothing new once this number of clusters in a row have added no combination and no crash point.
 const BARREN: usize = 2;
-/// An audit has stalled if it takes this much longer than a start of the cluster and twice the longest audit so far.
+/// An audit has stalled if it takes this much longer than twice the longest audit so far, a start of the cluster, and a read for
+/// each operation of its run.
 const STALL: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy)]
@@ -72,8 +73,8 @@ pub(super) struct Planner<'a> {
     overhead: Duration,
     /// Of the runs that have passed.
     shortest_run: Option<Duration>,
-    /// Of the other trials, and of those with procedures, whose audit may restore backups.
-    longest_audits: [Duration; 2],
+    /// The sorted times of the audits so far: of the other trials, and of those with procedures, which may restore backups.
+    audits: [Vec<Duration>; 2],
     has_new_bug: bool,
 }
 
@@ -93,7 +94,7 @@ impl<'a> Planner<'a> {
             covered: BTreeMap::new(),
             overhead: Duration::ZERO,
             shortest_run: None,
-            longest_audits: Default::default(),
+            audits: Default::default(),
             has_new_bug: false,
         };
         for plan in campaign.plans {
@@ -147,23 +148,20 @@ impl<'a> Planner<'a> {
         });
     }
 
-    fn longest_audit(&self, plan: &Scenario) -> Duration {
-        let [plain, with_procedures] = self.longest_audits;
-        if plan.runs_procedures() {
-            plain.max(with_procedures)
-        } else {
-            plain
-        }
+    /// Returns the time within which this percentage of the audits of such trials has ended.
+    fn audit(&self, plan: &Scenario, percent: usize) -> Duration {
+        let kinds = self.audits[..=usize::from(plan.runs_procedures())].iter();
+        let times = kinds.filter_map(|all| all.get(all.len() * percent / 100).or(all.last()));
+        times.copied().max().unwrap_or_default()
     }
 
-    /// The load ends early enough for its audit, its logs and its check.
+    /// The load ends early enough for a usual audit, its logs and its check. One long audit must not shorten all later trials.
     fn deadline(&self, plan: &Scenario) -> Option<Deadline> {
         let budget = self.campaign.budget;
         let time = budget
             .time?
             .saturating_sub(budget.follow_up * u32::from(self.has_new_bug));
-        let reserve =
-            (self.overhead + self.longest_audit(plan) * 3 / 2).max(Duration::from_secs(5));
+        let reserve = (self.overhead + self.audit(plan, 50) * 3 / 2).max(Duration::from_secs(5));
         Some(Deadline {
             load: time - reserve.clamp(time / 25, time / 4),
             audit: time,
@@ -425,17 +423,15 @@ impl<'a> Planner<'a> {
         let begun = self.begun.remove(&job.directory).expect("it was supplied");
         let has_held = verdict.word() == Word::Held;
         if has_held {
-            let longest = &mut self.longest_audits[usize::from(job.plan.runs_procedures())];
-            *longest = done.audited.max(*longest);
+            let audits = &mut self.audits[usize::from(job.plan.runs_procedures())];
+            audits.push(done.audited);
+            audits.sort();
             self.shortest_run = Some(self.shortest_run.unwrap_or(done.took).min(done.took));
         }
         let is_late = job.deadline.is_some_and(|end| now >= end.load);
-        let start = self
-            .campaign
-            .budget
-            .measured(&job.plan)
-            .map(|pace| pace.start);
-        let usual = self.longest_audit(&job.plan) * 2 + start.unwrap_or_default() + STALL;
+        let pace = self.campaign.budget.measured(&job.plan);
+        let work = pace.map(|one| one.start + one.time_for(verdict.operations().try_into().ok()));
+        let usual = self.audit(&job.plan, 100) * 2 + work.unwrap_or_default() + STALL;
         let has_stalled = verdict.cut_short && done.audited > usual;
         // A campaign needs one verdict, so the last run that the time ends is kept if there is no other.
         let is_only = self.verdicts.is_empty() && self.begun.is_empty();
