@@ -157,11 +157,11 @@ mod tests {
     }
 
     #[test]
-    fn short_trials_come_before_long_ones() {
+    fn far_behind_precedes_most_scripts_and_other_long_trials_follow_them() {
         let mut trials = trials();
         trials.sort_by_key(crate::run::order::position);
         let names = Vec::from_iter(trials.into_iter().map(|plan| plan.name));
-        let places = ["crash-points", "clock-jumps", "crash-recovery"]
+        let places = ["io-errors", "far-behind", "clock-jumps", "crash-recovery"]
             .map(|name| names.iter().position(|one| one == name).unwrap());
         assert!(places.is_sorted(), "{names:?}");
     }

@@ -1,11 +1,14 @@
 //! The fixed order of the standard trials.
 
 use crate::trial::Scenario;
+use crate::trial::situation::Situation::{self, LaggingNode, PartialPartition, QuorumLoss};
 
 /// A place in the order.
 #[derive(Clone, Copy, PartialEq)]
 enum Place {
     Named(&'static str),
+    /// The scripts that aim at this situation.
+    Reaching(Situation),
     /// The other trials with a fixed script of faults, which take seconds.
     Scripts,
     /// The other trials with crashes or procedures, and the rounds of an upgrade, a resizing or a further workload.
@@ -15,8 +18,8 @@ enum Place {
 }
 
 /// The first trials are short and measure a failover. The next ones have found the most bugs for their time.
-/// `far-behind` follows the scripts, because on a slow server it takes the place of two labs for minutes.
-const ORDER: [Place; 17] = [
+/// The scripts for quorums precede `far-behind`, because on a slow server it takes the place of two labs for minutes.
+const ORDER: [Place; 20] = [
     Place::Named("deposed-leader"),
     Place::Named("split-brain"),
     Place::Named("all-killed"),
@@ -30,8 +33,11 @@ const ORDER: [Place; 17] = [
     Place::Named("deposed-reads"),
     Place::Named("io-errors"),
     Place::Named("rounds-2"),
-    Place::Scripts,
+    Place::Reaching(LaggingNode),
+    Place::Reaching(QuorumLoss),
+    Place::Reaching(PartialPartition),
     Place::Named("far-behind"),
+    Place::Scripts,
     Place::Directed,
     Place::FurtherRounds,
 ];
@@ -39,8 +45,10 @@ const ORDER: [Place; 17] = [
 fn place(plan: &Scenario) -> Place {
     let name = plan.short_name();
     let is_numbered = name.ends_with(|last: char| last.is_ascii_digit());
-    let named =
-        (ORDER.into_iter()).find(|place| matches!(place, Place::Named(own) if *own == name));
+    let named = ORDER.into_iter().find(|place| match place {
+        Place::Reaching(situation) => plan.reach.contains(situation),
+        _ => matches!(place, Place::Named(own) if *own == name),
+    });
     match named {
         _ if !plan.policy().is_of_set => Place::Scripts,
         Some(place) => place,
