@@ -199,6 +199,20 @@ mod tests {
 
     use super::*;
 
+    fn op(kind: Kind, f: F, key: Option<Value>) -> Op {
+        Op {
+            index: 0,
+            time: 0,
+            process: Process::Client(0),
+            kind,
+            f,
+            key,
+            value: Value::Int(1),
+            node: None,
+            error: None,
+        }
+    }
+
     #[test]
     fn keys_written_just_before_a_crash_stay_unwritten_after_three_crashes_of_four() {
         let (audit, rng) = (
@@ -221,18 +235,8 @@ mod tests {
             rng,
         };
         let mut written = Vec::new();
-        while let Next::Invoke(_, Invocation { f, key, value, .. }) = load.next(ctx) {
-            let op = Op {
-                index: 0,
-                time: 0,
-                process,
-                kind: Kind::Ok,
-                f,
-                key,
-                value,
-                node: None,
-                error: None,
-            };
+        while let Next::Invoke(_, Invocation { f, key, .. }) = load.next(ctx) {
+            let op = op(Kind::Ok, f, key);
             load.update(ctx, &op);
             if op.f == "write" {
                 written.extend(op.key.and_then(|key| key.as_int()));
@@ -263,19 +267,8 @@ mod tests {
             total: 1,
             rng,
         };
-        let op = |kind, f, key| Op {
-            index: 0,
-            time: 0,
-            process,
-            kind,
-            f: F::new(f),
-            key,
-            value: Value::Int(1),
-            node: None,
-            error: None,
-        };
         for key in 0..100 {
-            load.update(ctx, &op(Kind::Info, "write", Some(Value::Int(key))));
+            load.update(ctx, &op(Kind::Info, F::new("write"), Some(Value::Int(key))));
         }
         let mut read = |is_thorough| {
             audit.is_thorough.set(is_thorough);
@@ -283,7 +276,7 @@ mod tests {
             while audit.done.get() < asked {
                 if let Next::Invoke(_, read) = load.next(ctx) {
                     keys.insert(read.key.clone());
-                    load.update(ctx, &op(Kind::Ok, "read", read.key));
+                    load.update(ctx, &op(Kind::Ok, read.f, read.key));
                 }
             }
             keys
