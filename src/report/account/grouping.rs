@@ -116,8 +116,12 @@ pub(in crate::report) fn bugs(
     let loses_only_deletes = lost.len() > 1 && lost.values().all(|is_delete| *is_delete);
     let (mut bugs, mut places) = (Vec::<Bug>::new(), Vec::<usize>::new());
     for (at, incident) in incidents.iter().enumerate() {
+        // A replica that is promoted without a write loses it, whatever kind of write it is.
+        let is_promotion = |shape| faults.cause(shape).is_some_and(|one| one.needs_no_restart);
         let symptom = match &incident.shape {
-            Shape::Lost { .. } if loses_only_deletes => Some(LOST_DELETE),
+            lost @ Shape::Lost { .. } if loses_only_deletes && !is_promotion(lost) => {
+                Some(LOST_DELETE)
+            }
             Shape::Lost { .. } => Some("lost write"),
             Shape::Uncommitted { .. } => Some("dirty read"),
             Shape::Stale { .. } => Some("stale read"),
