@@ -62,12 +62,13 @@ impl Found {
     pub(crate) fn title(&self, number: usize, style: &Style<'_>) -> Vec<String> {
         let trials = (self.trials.len() > 1).then(|| format!("{} trials, ", self.trials.len()));
         let (print, trials) = (&self.bug.fingerprint, trials.unwrap_or_default());
-        let doubt = String::from_iter((self.word == Word::Undecided).then_some("undecided, "));
-        let title = format!(
-            "{} ({doubt}{trials}fingerprint {print}){}",
-            capital(&self.name),
-            (style.state)(print)
-        );
+        let (name, state) = (capital(&self.name), (style.state)(print));
+        let standing = match self.word {
+            Word::Undecided => "undecided, ",
+            Word::Observed if state.is_empty() => "allowed, ",
+            _ => "",
+        };
+        let title = format!("{name} ({standing}{trials}fingerprint {print}){state}");
         clip(&format!("{number}. "), &title, style.width.min(WIDEST), 2)
     }
 
@@ -144,13 +145,13 @@ impl Found {
 }
 
 impl Set<'_> {
-    /// Returns the bugs that decide the result. One that fails nothing is told only if there is no other.
+    /// Returns the bugs that decide the result. One that fails nothing is told only in a pass, since it explains no other result.
     pub(crate) fn told(&self) -> Vec<&Found> {
-        let all = self.found.iter().enumerate();
-        Vec::from_iter(
-            all.filter(|(at, found)| *at == 0 || !found.word.passes())
-                .map(|(_, found)| found),
-        )
+        let failing = self.found.iter().filter(|found| !found.word.passes());
+        match self.word.passes() {
+            true => Vec::from_iter(self.found.first()),
+            false => failing.collect(),
+        }
     }
 
     /// Returns the whole verdicts, since the rows of a campaign lack their faults.
@@ -175,7 +176,7 @@ impl Set<'_> {
                     many(faults, "fault")
                 )
             }
-            _ if !self.found.is_empty() => self.found[0].result(),
+            _ if let Some(found) = self.told().first() => found.result(),
             _ if self.rows.len() > 1 || first.word.passes() => self.headline(),
             _ => {
                 let why =
@@ -325,7 +326,7 @@ impl Set<'_> {
     /// Returns the first line.
     pub(crate) fn title(&self) -> String {
         let extent = match (self.word, self.rows.len()) {
-            (Word::Violated, _) if !self.found.is_empty() => {
+            (Word::Violated, _) if !self.told().is_empty() => {
                 let bugs = self
                     .told()
                     .iter()
@@ -356,7 +357,7 @@ impl Set<'_> {
             clip(&format!("  {label:<12}"), text, width, most)
         };
         let (runs, mut lines) = (self.whole_runs(), Vec::new());
-        if self.word != Word::Violated || self.found.is_empty() {
+        if self.word != Word::Violated || self.told().is_empty() {
             lines = clip(
                 "  ",
                 &self.outcome(&runs),

@@ -157,10 +157,8 @@ impl Found {
     }
 
     /// The example is the run that has had its causes measured, needed no fault, or names a cause, with the fewest rounds and faults.
-    /// One whose control was clean comes last, since its story may blame a fault that the system does not promise to survive.
     fn obscurity(&self) -> impl Ord + use<> {
         (
-            self.run.verdict.outcome().control.is_some(),
             self.bug.causes.rates().is_none(),
             !self.run.verdict.is_without_faults(),
             !self
@@ -600,7 +598,7 @@ impl<'a> Set<'a> {
             .rows
             .iter()
             .map(|row| row.run)
-            .filter(|_| self.found.is_empty());
+            .filter(|_| self.told().is_empty());
         let lucky = runs.find(|run| Luck::of(run).is_some());
         lucky
             .map(|run| describe::next_steps(run, None))
