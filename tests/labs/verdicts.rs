@@ -44,7 +44,7 @@ fn a_loss_that_needs_an_undeclared_fault_is_undecided() {
     let parts = [
         "UNDECIDED",
         "were lost",
-        "without the fault power-loss was clean",
+        "without the fault power-loss passed",
         "control ✓ HELD",
         "add promises.survives = [\"power-loss\"]",
         "add promises.survives = []",

@@ -187,7 +187,7 @@ impl RunVerdict {
         let evidence = match control {
             Some(Control::NotRecorded) => format!("this run had {fault}"),
             Some(Control::Run(run)) if run.word().passes() && !run.word().is_untested() => {
-                format!("the same test without {fault} was clean")
+                format!("the same test without {fault} passed")
             }
             Some(Control::Run(run)) if run.word() == Word::Violated => {
                 return (

@@ -99,7 +99,7 @@ fn a_missing_sync_fails_a_run_only_if_power_loss_is_promised() {
         &[
             "UNDECIDED",
             "n1 lost power",
-            "same test without the fault power-loss was clean",
+            "same test without the fault power-loss passed",
         ],
     );
     has(
