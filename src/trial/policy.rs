@@ -12,7 +12,7 @@ pub(crate) struct Policy {
     /// It is one of a set that tests a system. Its times adapt to what the others saw, and if the system does not start, the
     /// rest of the set is not run.
     pub is_of_set: bool,
-    /// It is repeated with more time while it misses a situation that it must reach.
+    /// It is repeated with more time or less load while it misses a fault or a situation, or overloads its system.
     pub repeats: bool,
     /// It measures a failover: it asks about loss alone, its clients follow the primary, and data that it could not read stays.
     pub measures_failover: bool,
@@ -61,10 +61,11 @@ impl Scenario {
     }
 
     pub(crate) fn policy(&self) -> Policy {
+        let is_of_set = self.purpose == Purpose::Standard;
         Policy {
-            is_of_set: self.purpose == Purpose::Standard,
+            is_of_set,
             // The owner of an attached system has agreed to one run.
-            repeats: !self.reach.is_empty() && !self.is_attached(),
+            repeats: (is_of_set || !self.reach.is_empty()) && !self.is_attached(),
             measures_failover: self.purpose == Purpose::Drill,
             is_drawn: self.purpose == Purpose::Episode,
         }
