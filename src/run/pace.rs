@@ -207,11 +207,10 @@ fn is_fixed(fault: &Fault) -> bool {
 
 /// Half of what the healthy cluster took, since faults take nodes away. A read counts as a third of a write.
 fn fit_load(plan: &mut Scenario, taken: Throughput) {
-    // A deposed leader's backlog has one write for each client. At a low rate most of them are idle.
-    let backlog = plan
-        .rounds()
-        .is_some_and(Rounds::cuts_elections)
-        .then_some(plan.load.clients);
+    // A leader without a quorum has one waiting write for each client that reaches it. At a low rate most clients are idle.
+    let has_backlog = plan.reach.contains(&Situation::QuorumLoss)
+        || plan.rounds().is_some_and(Rounds::cuts_elections);
+    let backlog = has_backlog.then_some(plan.load.clients);
     let load = &mut plan.load;
     // Writes overlap only if they queue.
     let percent = match plan.reach.contains(&Situation::Contention) {
