@@ -39,7 +39,7 @@ pub(crate) enum Tenancy {
 /// Whether a trial of the user's means the same as an episode. Accounts are opened only once.
 pub(super) fn can_share_cluster(plan: &Scenario) -> bool {
     let is_plain = |fault: &Fault| fault.effect.options().is_empty();
-    !plan.policy().repeats
+    plan.reach.is_empty()
         && plan.system.is(|system| system.deploy)
         && !plan.load.objects().need_new_cluster()
         && plan.faults.iter().all(is_plain)
@@ -101,6 +101,7 @@ pub(super) struct Ended {
     pub verdict: RunVerdict,
     /// Its time without setting up and judging.
     pub tested: Duration,
+    pub quiet: Duration,
     /// Whether another run may continue its cluster.
     pub has_cluster: bool,
 }
@@ -210,10 +211,8 @@ impl Episodes {
             &self.context,
             (self.run.clone(), tenure),
         ))?;
-        let (tested, with_disks) = (
-            record.of_hosts.tested,
-            record.of_hosts.nodes.clone().filter(|_| plan.keeps_disks()),
-        );
+        let (tested, quiet) = (record.of_hosts.tested, record.recorded.quiet);
+        let with_disks = record.of_hosts.nodes.clone().filter(|_| plan.keeps_disks());
         // Hosts that another run holds must not be wiped.
         let stays = tenure == Tenure::First || tenure == Tenure::Whole && plan.uses_lab();
         if let Some(nodes) = record.of_hosts.nodes.clone().filter(|_| stays) {
@@ -234,6 +233,7 @@ impl Episodes {
             has_cluster: stays && self.started_by.is_some() && is_healthy(&verdict),
             verdict,
             tested,
+            quiet,
         })
     }
 

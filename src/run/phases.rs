@@ -45,7 +45,7 @@ use crate::trial::Scenario;
 use crate::trial::evidence::{
     DONE, EVIDENCE, Evidence, INTERRUPTED, OUT_OF_TIME, Observed, Source, snapshots,
 };
-use crate::wait::{Clock, Wait};
+use crate::wait::{Clock, Expiry, Wait};
 use checkers::Budget;
 
 /// How long a cluster gets to form.
@@ -164,6 +164,8 @@ pub struct Recorded {
     pub trouble: Option<String>,
     /// Why the load was ended early, if a contradiction ended it.
     pub stopped: Option<String>,
+    /// The longest time for which the cluster made no progress after its faults.
+    pub(crate) quiet: Duration,
 }
 
 /// Runs a trial. Faults are undone after any error; the history is in `recorder`.
@@ -185,6 +187,8 @@ pub(crate) async fn run<T: Testbed>(
         faults: None,
         observed: Observed::default(),
         reads_gently: false,
+        was_down: false,
+        quiet: Duration::ZERO,
     };
     let result = phases.run().await;
     if result.is_err() {
@@ -194,7 +198,7 @@ pub(crate) async fn run<T: Testbed>(
         // The first error is the one that is reported.
         drop(phases.heal().await);
     }
-    let stopped = phases.stopped;
+    let (stopped, quiet) = (phases.stopped, phases.quiet);
     let trouble = result.as_ref().err().map(ToString::to_string);
     if let Some(trouble) = &trouble {
         recorder.note_failure(testbed.world().now(), trouble);
@@ -204,6 +208,7 @@ pub(crate) async fn run<T: Testbed>(
         recovery: result.unwrap_or_default(),
         trouble,
         stopped,
+        quiet,
     }
 }
 
@@ -229,6 +234,9 @@ struct Phases<'a, T> {
     observed: Observed,
     /// Whether final reads go a few at a time, since a node broke off a round of them.
     reads_gently: bool,
+    /// Whether the load ended before the cluster had taken a write after its last fault.
+    was_down: bool,
+    quiet: Duration,
 }
 
 impl<T: Testbed> Phases<'_, T> {
@@ -324,6 +332,8 @@ impl<T: Testbed> Phases<'_, T> {
         self.interpreter.overtime.set(0);
         self.observed.throttled = controller.changes;
         self.observed.starved = controller.was_starved;
+        self.was_down = controller.outage.is_some();
+        self.quiet = Duration::from_nanos(controller.outage.map_or(0, |at| self.now() - at));
         let late = Duration::from_nanos(loaded.late);
         if late > LATE {
             let ms = i64::try_from(late.as_millis()).unwrap_or(i64::MAX);
@@ -506,9 +516,15 @@ impl<T: Testbed> Phases<'_, T> {
         Wait::new(timeout, self.clock(), self.elapsed())
     }
 
+    fn expiry(&mut self, wait: &mut Wait) -> Option<Expiry> {
+        let expiry = wait.expiry(self.elapsed());
+        self.quiet = self.quiet.max(wait.quiet());
+        expiry
+    }
+
     /// Whether the wait has expired, or the run was interrupted.
     fn is_over(&mut self, wait: &mut Wait) -> bool {
-        wait.expiry(self.elapsed()).is_some() || self.is_stopped()
+        self.expiry(wait).is_some() || self.is_stopped()
     }
 
     /// An interruption ends a long pause within a second.

@@ -36,8 +36,8 @@ const STEP_MS: i64 = -86_400_000;
 const TRIES: usize = 3;
 /// Rounds cover nothing new once this number of clusters in a row have added no combination and no crash point.
 const BARREN: usize = 2;
-/// An audit has stalled if it takes this much longer than twice the longest audit so far, a start of the cluster, and a read for
-/// each operation of its run.
+/// An audit has stalled if it goes without progress for this much longer than a start of the cluster, plus twice the longest such
+/// time in the runs that have passed.
 const STALL: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy)]
@@ -75,6 +75,8 @@ pub(super) struct Planner<'a> {
     shortest_run: Option<Duration>,
     /// The sorted times of the audits so far: of the other trials, and of those with procedures, which may restore backups.
     audits: [Vec<Duration>; 2],
+    /// The longest time for which one of those audits saw no progress.
+    quiet: Duration,
     has_new_bug: bool,
 }
 
@@ -95,6 +97,7 @@ impl<'a> Planner<'a> {
             overhead: Duration::ZERO,
             shortest_run: None,
             audits: Default::default(),
+            quiet: Duration::ZERO,
             has_new_bug: false,
         };
         for plan in campaign.plans {
@@ -148,20 +151,16 @@ impl<'a> Planner<'a> {
         });
     }
 
-    /// Returns the time within which this percentage of the audits of such trials has ended.
-    fn audit(&self, plan: &Scenario, percent: usize) -> Duration {
-        let kinds = self.audits[..=usize::from(plan.runs_procedures())].iter();
-        let times = kinds.filter_map(|all| all.get(all.len() * percent / 100).or(all.last()));
-        times.copied().max().unwrap_or_default()
-    }
-
     /// The load ends early enough for a usual audit, its logs and its check. One long audit must not shorten all later trials.
     fn deadline(&self, plan: &Scenario) -> Option<Deadline> {
         let budget = self.campaign.budget;
         let time = budget
             .time?
             .saturating_sub(budget.follow_up * u32::from(self.has_new_bug));
-        let reserve = (self.overhead + self.audit(plan, 50) * 3 / 2).max(Duration::from_secs(5));
+        let kinds = self.audits[..=usize::from(plan.runs_procedures())].iter();
+        let medians = kinds.filter_map(|all| all.get(all.len() / 2).copied());
+        let audit = medians.max().unwrap_or_default();
+        let reserve = (self.overhead + audit * 3 / 2).max(Duration::from_secs(5));
         Some(Deadline {
             load: time - reserve.clamp(time / 25, time / 4),
             audit: time,
@@ -426,13 +425,13 @@ impl<'a> Planner<'a> {
             let audits = &mut self.audits[usize::from(job.plan.runs_procedures())];
             audits.push(done.audited);
             audits.sort();
+            self.quiet = self.quiet.max(done.quiet);
             self.shortest_run = Some(self.shortest_run.unwrap_or(done.took).min(done.took));
         }
         let is_late = job.deadline.is_some_and(|end| now >= end.load);
         let pace = self.campaign.budget.measured(&job.plan);
-        let work = pace.map(|one| one.start + one.time_for(verdict.operations().try_into().ok()));
-        let usual = self.audit(&job.plan, 100) * 2 + work.unwrap_or_default() + STALL;
-        let has_stalled = verdict.cut_short && done.audited > usual;
+        let usual = self.quiet * 2 + pace.map_or(Duration::ZERO, |one| one.start);
+        let has_stalled = verdict.cut_short && done.quiet > usual + STALL;
         // A campaign needs one verdict, so the last run that the time ends is kept if there is no other.
         let is_only = self.verdicts.is_empty() && self.begun.is_empty();
         if is_late && !(has_held || has_stalled || verdict.has_symptoms() || is_only) {
@@ -611,6 +610,7 @@ mod tests {
                     took: now,
                     tested: now,
                     audited: now,
+                    quiet: now,
                     slot: 0,
                 };
                 planner.learn(&done, now, true).unwrap();

@@ -36,6 +36,8 @@ pub(super) struct Controller {
     late: u32,
     /// The end of the last fault, until a write succeeds.
     down_since: Option<Nanos>,
+    /// The same, also for a load that the user has chosen, and without the delay before counting resumes.
+    pub outage: Option<Nanos>,
     /// In percent of the timeout.
     overtime: Arc<Number>,
     slowness: Box<dyn Fn() -> f64 + Send>,
@@ -57,12 +59,16 @@ impl Controller {
             failed: 0,
             late: 0,
             down_since: None,
+            outage: None,
             overtime,
             slowness: Box::new(slowness),
         }
     }
 
     pub(super) fn take(&mut self, op: &Op, has_faults: bool) {
+        let is_write = || Access::of(op.f.as_str(), &op.value) == Access::Writes;
+        self.outage.take_if(|_| op.kind == Kind::Ok && is_write());
+        self.outage = has_faults.then_some(op.time).or(self.outage);
         let Some(period) = self.period else { return };
         if has_faults {
             self.down_since = Some(op.time);
@@ -78,8 +84,7 @@ impl Controller {
         match ErrorKind::of(op) {
             None => {
                 self.served += 1;
-                self.down_since
-                    .take_if(|_| Access::of(op.f.as_str(), &op.value) == Access::Writes);
+                self.down_since.take_if(|_| is_write());
             }
             Some(ErrorKind::NotConnected | ErrorKind::NotLeader | ErrorKind::Abandoned) => {}
             // An outage can outlast its fault.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Halt, Labs, Runner, RunnerError};
+use super::{Ended, Halt, Labs, Runner, RunnerError};
 use crate::run::unfinished;
 use crate::trial::evidence::OUT_OF_TIME;
 
@@ -54,9 +54,14 @@ impl Runner<'_> {
             let Some(running) = self.slots.remove(&id).and_then(|slot| slot.running) else {
                 continue;
             };
-            let tested = running.begun.elapsed();
-            let verdict = unfinished::conclude(&running.job, cause, until)?;
-            self.follow(running.end(id, verdict, tested), false)?;
+            let ended = Ended {
+                tested: running.begun.elapsed(),
+                // A run that hangs has reported no progress.
+                quiet: running.audited(),
+                verdict: unfinished::conclude(&running.job, cause, until)?,
+                has_cluster: false,
+            };
+            self.follow(running.end(id, ended), false)?;
         }
         Ok(())
     }

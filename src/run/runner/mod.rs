@@ -88,6 +88,8 @@ pub(crate) struct Done {
     pub tested: Duration,
     /// From the end of the load to the end of the run.
     pub audited: Duration,
+    /// The longest time for which the audit saw no progress.
+    pub quiet: Duration,
     pub slot: usize,
 }
 
@@ -135,13 +137,14 @@ impl Running {
         ended.map_or(Duration::ZERO, |at| at.elapsed())
     }
 
-    fn end(self, slot: usize, verdict: RunVerdict, tested: Duration) -> Done {
+    fn end(self, slot: usize, ended: Ended) -> Done {
         Done {
             took: self.begun.elapsed(),
             audited: self.audited(),
             job: self.job,
-            verdict,
-            tested,
+            verdict: ended.verdict,
+            tested: ended.tested,
+            quiet: ended.quiet,
             slot,
         }
     }
@@ -436,7 +439,7 @@ impl<'a> Runner<'a> {
         }
         self.is_unsafe |= running.job.plan.is_attached() && !has_recovered(&ended.verdict);
         let was_crowded = running.crowded > running.begun.elapsed() / 4;
-        self.follow(running.end(id, ended.verdict, ended.tested), was_crowded)
+        self.follow(running.end(id, ended), was_crowded)
     }
 }
 

@@ -40,11 +40,13 @@ impl VirtualLabs {
                 audit: end.audit.saturating_sub(self.now),
             }),
         );
+        let mut quiet = Duration::ZERO;
         let verdict = if self.profile.failed_starts.contains(&self.begun.len()) {
             RunVerdict::unjudged(&job.plan, Status::NotValid, None, Recovery::default())
         } else {
             let stop = std::sync::Arc::clone(&cluster.stop);
             let recorded = super::record_on(&job.plan, &mut cluster, Recorder::new(None), &stop);
+            quiet = recorded.quiet;
             super::verdict(&job.plan, recorded)
         };
         let took = cluster.age();
@@ -58,6 +60,7 @@ impl VirtualLabs {
                 took,
                 tested: took.saturating_sub(self.profile.start),
                 audited: took - cluster.healed_at.unwrap_or(took),
+                quiet,
                 slot: 0,
             },
         ));

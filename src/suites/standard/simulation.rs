@@ -461,3 +461,62 @@ fn the_time_ends_a_wait_for_a_stalled_cluster_and_accuses_nobody() {
         );
     }
 }
+
+/// The time ends the audit of `all-killed`, after another trial has passed.
+#[test]
+fn a_stall_in_the_last_trial_leaves_the_run_undecided() {
+    let profile = Profile {
+        bug: Some(Bug::NeverServes),
+        ..plain()
+    };
+    let is_taken = |trial: &mut Scenario| {
+        trial.load.rate = Some(200);
+        ["deposed-leader", "all-killed"].contains(&trial.short_name())
+    };
+    for time in [45, 65].map(Duration::from_secs) {
+        let ran = run_some(profile, 1, Some(time), 1, is_taken);
+        let codes = Vec::from_iter(ran.verdict.runs.iter().map(|run| run.exit_code));
+        assert_eq!(codes, [0, 2], "{}", ran.story);
+    }
+}
+
+/// The time ends the load, or also the audit, while the restarted nodes elect a leader.
+#[test]
+fn a_cluster_that_has_no_leader_yet_has_lost_nothing() {
+    let profile = Profile {
+        election: SECOND * 8,
+        ..plain()
+    };
+    let is_taken = |trial: &mut Scenario| trial.short_name() == "all-killed";
+    for time in [24, 27, 33].map(Duration::from_secs) {
+        let ran = run_some(profile, 1, Some(time), 1, is_taken);
+        assert!(!ran.verdict.runs[0].refutes(), "{}", ran.story);
+    }
+}
+
+/// With six clients, these seeds have all of them wait at the paused followers.
+#[test]
+fn a_slow_server_gets_writes_while_it_has_no_quorum() {
+    let profile = Profile {
+        has_fixed_primary: true,
+        ..plain()
+    };
+    let is_taken = |trial: &mut Scenario| trial.short_name() == "quorum-loss";
+    for seed in [2, 4, 13] {
+        let ran = run_some(profile, seed, None, 1, is_taken);
+        assert_eq!(ran.verdict.runs[0].exit_code, 0, "{}", ran.story);
+    }
+}
+
+/// This trial names no situation, and its first attempt overloads the server with this seed.
+#[test]
+fn every_standard_trial_is_repeated_after_an_overload() {
+    let profile = Profile {
+        capacity: Some(7),
+        ..plain()
+    };
+    let is_taken = |trial: &mut Scenario| trial.short_name() == "interrupted-elections";
+    let ran = run_some(profile, 16, None, 1, is_taken);
+    assert!(ran.labs.begun.len() > 1, "{}", ran.story);
+    assert_eq!(ran.verdict.runs[0].exit_code, 0, "{}", ran.story);
+}

@@ -141,9 +141,11 @@ impl Writes {
             || self.has_late_effects && self.lacks_some(reads) && !self.lacks_seen_write(reads)
     }
 
-    /// Whether these final reads lack an acknowledged write.
+    /// Whether these final reads lack an acknowledged write to a key that they have read.
     pub(crate) fn lacks_some(&self, reads: &[Op]) -> bool {
-        !self.missing(&Held::of(reads), Nanos::MAX).is_empty()
+        let held = Held::of(reads);
+        let missing = self.missing(&held, Nanos::MAX);
+        missing.iter().any(|write| held.has_key(&write.parts[0].0))
     }
 
     /// Whether these final reads lack a write that had taken effect.

@@ -125,8 +125,11 @@ impl<T: Testbed> Phases<'_, T> {
                 true => !ledger.lacks_some(events),
                 false => !ledger.awaits_effects(events, plan.reads_at_leader()),
             },
+            may_recover: self.was_down,
             // Equal states after faults that ended on writes leave no deposed leader to wait for.
-            is_hurried: plan.policy().is_of_set && audit.baseline.had_equal_states,
+            is_hurried: plan.policy().is_of_set
+                && audit.baseline.had_equal_states
+                && !self.was_down,
         };
         let members = self.await_members(&audit, &goal).await?;
         self.note_awaited(|| members.awaited());
@@ -147,7 +150,9 @@ impl<T: Testbed> Phases<'_, T> {
             let may_wait = writes.succeeded && audit.aftermath != Aftermath::LostNode;
             let limit =
                 self.clock().stretch(self.next_timeout(&audit, &rest)) * u32::from(may_wait);
+            let mut wait = self.wait(limit);
             inspector.conclude(limit, self.stop).await;
+            self.expiry(&mut wait);
             self.note_awaited(|| "the invariants to hold".to_owned());
         }
         if !(self.is_stopped()

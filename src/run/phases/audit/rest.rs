@@ -26,6 +26,8 @@ pub(super) struct Goal<'g> {
     pub reads: Vec<Invocation>,
     /// Whether a round has all the writes that are worth a wait.
     pub is_complete: &'g dyn Fn(&[Op]) -> bool,
+    /// Whether the cluster may still be recovering. Until a restarted Raft cluster has a leader, all its nodes can serve an old state.
+    pub may_recover: bool,
     /// Whether one round is enough, if it shows that no deposed leader holds anything.
     pub is_hurried: bool,
 }
@@ -72,16 +74,22 @@ impl<T: Testbed> Phases<'_, T> {
                 (&last.replicas, &last.settling) == (&rest.replicas, &rest.settling)
             });
             let since = same.map_or(now, |(since, _)| since);
+            let (before, leaders) = (&audit.baseline.roles.leaders, &rest.settling.leaders);
+            let is_recovering = goal.may_recover
+                && (before.is_empty() || leaders.len() < before.len())
+                && audit.ledger.lacks_some(&rest.events);
             let is_reached = rest.is_read
                 && rest.equal.reached
                 && rest.settling.leadership().is_ok()
                 && (is_compared
-                    || rest.replicas.difference().is_none() && (goal.is_complete)(&rest.events));
+                    || rest.replicas.difference().is_none()
+                        && !is_recovering
+                        && (goal.is_complete)(&rest.events));
             let has_no_rival = rest.equal.is_compared || self.plan.data_count() == 1;
             let stable = is_compared
                 || goal.is_hurried && has_no_rival && is_reached
                 || began >= since + STABLE;
-            let expiry = members.wait.expiry(self.elapsed());
+            let expiry = self.expiry(&mut members.wait);
             let is_over = expiry.is_some()
                 || !rest.equal.reached && (is_compared || audit.aftermath == Aftermath::LostNode);
             // After the wait, what was read still gets one chance to prove stable.
@@ -93,6 +101,9 @@ impl<T: Testbed> Phases<'_, T> {
                 rest.expiry = expiry.filter(|_| !(is_reached && stable));
                 rest.settling.stable = stable;
                 self.conclude(audit, &members, &mut rest);
+                if is_recovering && expiry.is_none() {
+                    rest.settling.pending = Some(Pending::Replication);
+                }
                 return Ok(rest);
             }
             last = Some((since, rest));

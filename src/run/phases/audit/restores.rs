@@ -310,6 +310,7 @@ impl<T: Testbed> Phases<'_, T> {
         let goal = Goal {
             reads: self.of_own_shards(writes.reads(&self.finally_read())),
             is_complete: &|events| first_flaw(events).is_none(),
+            may_recover: false,
             is_hurried: true,
         };
         let members = self.await_members(audit, &goal).await?;
