@@ -11,6 +11,12 @@ pub const INTERNAL: u8 = 70;
 /// After Ctrl-C.
 pub(crate) const INTERRUPTED: u8 = 130;
 
+/// Logs the error of work that a run can do without. Errors of schism read as what it "failed to" do.
+pub(crate) fn or_warn<T>(result: Result<T, impl std::fmt::Display>) -> Option<T> {
+    let warn = |error| tracing::warn!("failed to {error}");
+    result.map_err(warn).ok()
+}
+
 /// A sentence for standard error, and the exit code.
 #[derive(Debug)]
 pub struct Refused {

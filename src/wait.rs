@@ -99,6 +99,14 @@ fn throttling() -> Option<f64> {
     Some(100.0 / (100.0 - percent).max(1.0))
 }
 
+pub(crate) fn ms(time: Duration) -> u64 {
+    time.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+pub(crate) fn nanos(time: Duration) -> u64 {
+    time.as_nanos().try_into().unwrap_or(u64::MAX)
+}
+
 /// Rounds a time down to whole seconds, but not to zero.
 pub(crate) fn whole(time: Duration) -> Duration {
     Duration::from_secs(time.as_secs().max(1))

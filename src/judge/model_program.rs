@@ -2,13 +2,14 @@
 //!
 //! `docs/own-model.md` has the protocol.
 
+use crate::hosts::held;
 use std::collections::HashMap;
 use std::fmt;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use checkers::calls::Calls;
@@ -76,12 +77,7 @@ impl ModelProgram {
         let header: Header = program.ask("", "a first line like {\"initial\": 0}")?;
         let program = Arc::new(Mutex::new(program));
         let shared = Arc::clone(&program);
-        let step = move |state: &State, operation: &Operation| {
-            shared
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .step(state, operation)
-        };
+        let step = move |state: &State, operation: &Operation| held(&shared).step(state, operation);
         let mut spec = Spec::new(State::of(header.initial), step).with_reads(header.reads);
         if header.by_key {
             spec = spec.by_key();
@@ -90,11 +86,7 @@ impl ModelProgram {
             spec = spec.with_processes();
         }
         let report = spec.judge(calls, budget);
-        program
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .finish()
-            .map(|()| report)
+        held(&program).finish().map(|()| report)
     }
 }
 

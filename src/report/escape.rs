@@ -11,17 +11,21 @@ pub(crate) fn is_hidden(c: char) -> bool {
             | '\u{e0000}'..='\u{e007f}')
 }
 
-/// One line: hidden characters are shown by their numbers, and long text is cut.
-pub(crate) fn one_line(text: &str) -> String {
-    let mut line = String::with_capacity(text.len());
-    for c in text.chars().take(2000) {
-        if is_hidden(c) {
+fn revealed(text: impl Iterator<Item = char>, keeps_tabs: bool) -> String {
+    let mut line = String::new();
+    for c in text {
+        if is_hidden(c) && !(keeps_tabs && c == '\t') {
             line.extend(c.escape_unicode());
         } else {
             line.push(c);
         }
     }
     line
+}
+
+/// One line: hidden characters are shown by their numbers, and long text is cut.
+pub(crate) fn one_line(text: &str) -> String {
+    revealed(text.chars().take(2000), false)
 }
 
 /// As [`one_line`], for each line.
@@ -45,14 +49,7 @@ pub(crate) fn output(text: &str) -> Cow<'_, str> {
         } else {
             (line, "")
         };
-        let mut shown = String::with_capacity(content.len());
-        for c in content.chars() {
-            if c != '\t' && is_hidden(c) {
-                shown.extend(c.escape_unicode());
-            } else {
-                shown.push(c);
-            }
-        }
+        let mut shown = revealed(content.chars(), true);
         // GitHub and Azure read a line as a command if it begins with `::`, or has `##[` or
         // `##vso[` anywhere.
         if shown.trim_start().starts_with("::") {

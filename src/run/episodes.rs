@@ -9,6 +9,7 @@ use checkers::Verdict;
 use super::runner::RunnerError;
 use super::{Context, record};
 use crate::consent::Consent;
+use crate::exit::or_warn;
 use crate::hosts::footprint::Run;
 use crate::hosts::inventory::Host;
 use crate::hosts::remote::{ask_all, on_all};
@@ -270,8 +271,6 @@ impl Episodes {
             wiped.map(drop)
         });
         drop(self.runtime.block_on(docker::release(nodes)));
-        if let Err(error) = wiped {
-            tracing::warn!("failed to {error}");
-        }
+        or_warn(wiped);
     }
 }

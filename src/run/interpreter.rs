@@ -20,6 +20,7 @@ use crate::nemesis::scheduler::Scheduler;
 pub use crate::run::recorder::{Recorder, Seeds};
 use crate::systems::client::{Outcome, Reply};
 use crate::systems::steering::Number;
+use crate::wait::nanos;
 
 /// The name that a question for the roles has in the history.
 const STATUS: &str = "status";
@@ -463,9 +464,4 @@ pub(crate) async fn wait(
         () = world.wait(until, events) => {}
         () = faults.woken() => {}
     }
-}
-
-pub(crate) fn nanos(duration: Duration) -> Nanos {
-    // 2^64 nanoseconds are 584 years.
-    Nanos::try_from(duration.as_nanos()).unwrap_or(Nanos::MAX)
 }

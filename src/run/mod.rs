@@ -35,6 +35,7 @@ use checkers::calls::Calls;
 use checkers::history::Value;
 
 use crate::consent::Consent;
+use crate::exit::or_warn;
 use crate::hosts::facts::{self, HostFacts};
 use crate::hosts::footprint::{self, Run};
 use crate::hosts::procedures::Procedures;
@@ -187,10 +188,8 @@ impl Record {
     ) -> Result<RunVerdict, StoreError> {
         let (recorded, mut display) = (self.recorded, self.display);
         let unfinished = RunVerdict::unfinished(plan, recorded.recovery.clone());
-        if recorded.trouble.is_none()
-            && let Err(error) = store::write_json(&directory.join(VERDICT), &unfinished)
-        {
-            tracing::warn!("failed to {error}");
+        if recorded.trouble.is_none() {
+            or_warn(store::write_json(&directory.join(VERDICT), &unfinished));
         }
         // What was recorded is read back from the disk: a long history is in memory once, as columns.
         let loaded = Recording::File(directory.join(HISTORY)).load();
@@ -232,9 +231,7 @@ impl Record {
         if let Ok(calls) = calls {
             draw(plan, &verdict, calls, directory);
             let responses = responses::write_to(directory, &responses);
-            if let Err(error) = ledger::write_to(calls, directory).and(responses) {
-                tracing::warn!("failed to {error}");
-            }
+            or_warn(ledger::write_to(calls, directory).and(responses));
         }
         Ok(verdict)
     }
@@ -398,13 +395,8 @@ impl Testbed for HostTestbed<'_> {
     }
 
     async fn diagnose(&mut self) {
-        if let Some(roles) = self.cluster.db.roles()
-            && let Err(error) = on_all(&self.cluster.nodes, |node| {
-                roles.procedures().diagnose(node)
-            })
-            .await
-        {
-            tracing::warn!("failed to {error}");
+        if let Some((steps, nodes)) = self.steps() {
+            or_warn(on_all(nodes, |node| steps.diagnose(node)).await);
         }
     }
 
@@ -505,11 +497,8 @@ impl<'a> HostTestbed<'a> {
         let nodes = &self.cluster.nodes;
         let tested = self.ready_at.map(|at| at.elapsed()).unwrap_or_default();
         self.witness.end();
-        if self.plan.keeps_clock()
-            && self.is_in_place
-            && let Err(error) = on_all(nodes, |node| agent::end(node, agent::CLOCK)).await
-        {
-            tracing::warn!("failed to {error}");
+        if self.plan.keeps_clock() && self.is_in_place {
+            or_warn(on_all(nodes, |node| agent::end(node, agent::CLOCK)).await);
         }
         display.phase("collect logs");
         self.collect(directory).await;
@@ -540,14 +529,10 @@ impl<'a> HostTestbed<'a> {
         }
         ask_all(&self.cluster.nodes, async |node| {
             let place = directory.join("nodes").join(&*node.name);
-            if let Err(error) = std::fs::create_dir_all(&place) {
-                tracing::warn!("failed to make {}: {error}", place.display());
-            }
+            or_warn(store::make(&place));
             for file in self.cluster.db.log_files(node) {
                 let target = place.join(local_name(&file, &place));
-                if let Err(error) = node.remote.download(&file, &target).await {
-                    tracing::warn!("failed to {error}");
-                }
+                or_warn(node.remote.download(&file, &target).await);
             }
         })
         .await;
@@ -556,16 +541,10 @@ impl<'a> HostTestbed<'a> {
     async fn tear_down(&self, directory: &Path) {
         let Cluster { nodes, db } = &*self.cluster;
         let ours = if self.is_in_place { &nodes[..] } else { &[] };
-        match db.end(ours).await {
-            Ok(kept) => kept.into_iter().for_each(|file| keep(directory, file)),
-            Err(error) => tracing::warn!("failed to {error}"),
-        }
-        if self.tenure == Tenure::Whole
-            && !self.plan.uses_lab()
-            && self.are_taken()
-            && let Err(error) = self.run.leave(nodes).await
-        {
-            tracing::warn!("failed to {error}");
+        let kept = or_warn(db.end(ours).await).unwrap_or_default();
+        kept.into_iter().for_each(|file| keep(directory, file));
+        if self.tenure == Tenure::Whole && !self.plan.uses_lab() && self.are_taken() {
+            or_warn(self.run.leave(nodes).await);
         }
     }
 }
@@ -583,12 +562,7 @@ pub(crate) fn printed(path: &Path) -> String {
 pub(crate) fn keep(directory: &Path, (name, contents): Kept) {
     let path = directory.join(name);
     let place = path.parent().unwrap_or(directory);
-    let written = std::fs::create_dir_all(place).map_err(|error| error.to_string());
-    let written = written
-        .and_then(|()| store::write_file(&path, &contents).map_err(|error| error.to_string()));
-    if let Err(error) = written {
-        tracing::warn!("failed to keep {}: {error}", path.display());
-    }
+    or_warn(store::make(place).and_then(|()| store::write_file(&path, &contents)));
 }
 
 /// The local name of a fetched file: its own, or if that is taken, with the name of its directory.
@@ -600,28 +574,16 @@ fn local_name(file: &str, place: &Path) -> String {
     }
 }
 
-pub(crate) fn json(value: &Value) -> serde_json::Value {
-    serde_json::to_value(value).expect("values have a form in JSON")
-}
-
 /// Writes every finding into a file of its own. An error is only a warning.
 fn draw(plan: &Scenario, verdict: &RunVerdict, calls: &Calls, directory: &Path) {
-    let place = directory.join("findings");
     let sql = plan.system.described().and_then(Statements::of);
     for finding in &verdict.findings {
         let bars = timeline::bars(calls, finding, sql.as_ref());
         let text = terminal::describe(verdict, finding, &bars, 120, Charset::Unicode);
         let picture = dot::order(finding, calls);
-        if let Err(error) = std::fs::create_dir_all(&place) {
-            tracing::warn!("failed to make {}: {error}", place.display());
-            return;
-        }
         for (kind, contents) in [("txt", text), ("dot", picture)] {
-            let file = place.join(format!("{}.{kind}", finding.id));
-            if let Err(error) = store::write_file(&file, contents.as_bytes()) {
-                tracing::warn!("failed to {error}");
-                return;
-            }
+            let name = format!("findings/{}.{kind}", finding.id);
+            keep(directory, (name, contents.into_bytes()));
         }
     }
 }

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use checkers::calls::Calls;
 use checkers::history::{Columns, Kind, Nanos, Op, Process, Value};
+use serde_json::json;
 use workloads::generator::{Context, Generator, Next, time_limit};
 
 use self::audit::{Aftermath, Audit};
@@ -35,7 +36,6 @@ use crate::report::verdict::{Recovery, RunVerdict, Status};
 use crate::run::interpreter::{
     InterpretError, Interpreter, Progress, Recorder, Script, Seeds, World, wait,
 };
-use crate::run::json;
 use crate::run::progress::Display;
 use crate::run::runner::has_own_hosts;
 use crate::settings;
@@ -45,7 +45,7 @@ use crate::trial::Scenario;
 use crate::trial::evidence::{
     DONE, EVIDENCE, Evidence, INTERRUPTED, OUT_OF_TIME, Observed, Source, snapshots,
 };
-use crate::wait::{Clock, Expiry, Wait};
+use crate::wait::{Clock, Expiry, Wait, ms};
 use checkers::Budget;
 
 /// How long a cluster gets to form.
@@ -274,7 +274,7 @@ impl<T: Testbed> Phases<'_, T> {
         let states = equal.states.into_iter();
         Ok(Recovery {
             equal: equal.is_compared.then_some(equal.reached),
-            nodes: states.map(|(name, state)| (name, json(&state))).collect(),
+            nodes: states.map(|(name, state)| (name, json!(state))).collect(),
         })
     }
 
@@ -336,8 +336,8 @@ impl<T: Testbed> Phases<'_, T> {
         self.quiet = Duration::from_nanos(controller.outage.map_or(0, |at| self.now() - at));
         let late = Duration::from_nanos(loaded.late);
         if late > LATE {
-            let ms = i64::try_from(late.as_millis()).unwrap_or(i64::MAX);
-            self.note("late", Value::map([("by-ms", Value::Int(ms))]));
+            let ms = Value::Int(ms(late).cast_signed());
+            self.note("late", Value::map([("by-ms", ms)]));
         }
         let has_failed = self.end_watch() && self.plan.promises_linearizability();
         let aftermath = if loaded.ok == 0 {

@@ -9,9 +9,10 @@ use futures_util::future::{Fuse, FutureExt};
 use tokio::sync::mpsc;
 use workloads::generator::Invocation;
 
-use crate::run::interpreter::{Event, InterpretError, Roles, World, nanos};
+use crate::run::interpreter::{Event, InterpretError, Roles, World};
 use crate::run::worker;
 use crate::systems::client::Connect;
+use crate::wait::nanos;
 
 /// While the loop never has to wait, the question for the roles gets its turn this often.
 const ROLES_TURN: Nanos = 1_000_000;

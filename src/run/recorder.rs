@@ -95,22 +95,10 @@ impl Recorder {
         operation: Invocation,
         error: Option<String>,
     ) -> &Op {
-        let Invocation {
-            f,
-            key,
-            value,
-            node,
-        } = operation;
         let op = Op {
             index: self.forgotten + self.ops.len(),
-            time,
-            process,
-            kind,
-            f,
-            key,
-            value,
-            node,
             error,
+            ..operation.event(time, process, kind)
         };
         if let Some(watch) = &mut self.watch {
             watch.take(&op);

@@ -35,7 +35,7 @@ use crate::nemesis::partition::Grudge;
 use crate::nemesis::scheduler::record::Record;
 use crate::nemesis::witness::{Crash, Seen};
 use crate::report::verdict::RunVerdict;
-use crate::run::interpreter::{Event, InterpretError, Recorder, Roles, Seeds, World, nanos};
+use crate::run::interpreter::{Event, InterpretError, Recorder, Roles, Seeds, World};
 use crate::run::phases::{self, READY_LIMIT, Recorded, RunError, Testbed};
 use crate::run::progress::{Display, Mode};
 use crate::systems::reference::{Directory, Ended, NETWORK, Simulated};
@@ -43,6 +43,7 @@ use crate::trial::Scenario;
 use crate::trial::evidence::SIMULATED;
 use crate::trial::evidence::Source;
 use crate::trial::scenario::Subject;
+use crate::wait::nanos;
 
 /// Starting an operation takes this long, so no two begin at the same time.
 const START_TAKES: Nanos = 5_000;

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::operator::inspector::Inspector;
 use crate::hosts::held;
+use crate::wait::ms;
 
 /// The file of a run with its [`LogTimes`].
 pub(crate) const LOG_TIMES: &str = "log-times.json";
@@ -89,10 +90,6 @@ struct Received {
     process: u32,
     key: Option<Value>,
     response: Response,
-}
-
-pub(crate) fn ms(time: Duration) -> u64 {
-    time.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
 impl Notebook {

@@ -238,8 +238,10 @@ impl Checker for RunsSoon {
 
 #[cfg(test)]
 mod tests {
+    use checkers::history::{F, Process};
     use rand::{RngExt, SeedableRng};
     use serde_json::json;
+    use workloads::generator::Invocation;
 
     use super::*;
 
@@ -293,16 +295,10 @@ mod tests {
                         (began, Kind::Invoke, json!(value.as_i64())),
                         (ended, Kind::Ok, value.clone()),
                     ]
-                    .map(|(time, kind, value)| Op {
-                        index: 0,
-                        time: *time,
-                        process: checkers::history::Process::Client(process),
-                        kind,
-                        f: checkers::history::F::new(f),
-                        key: None,
-                        value: serde_json::from_value(value).unwrap(),
-                        node: None,
-                        error: None,
+                    .map(|(time, kind, value)| {
+                        let value = serde_json::from_value(value).unwrap();
+                        let call = Invocation::new(F::new(f), None, value);
+                        call.event(*time, Process::Client(process), kind)
                     })
                 },
             ));

@@ -14,7 +14,7 @@ use crate::report::table::plain;
 use crate::report::terminal::{self, Summary};
 use crate::report::verdict::RunVerdict;
 use crate::run::campaign::Campaign;
-use crate::store;
+use crate::run::keep;
 
 /// Prints the verdicts; the text names the exit code of the program.
 pub(super) fn print_verdict(
@@ -71,10 +71,8 @@ pub(super) fn print_verdict(
         },
     };
     // A single run has written that file itself.
-    if !campaign.is_single
-        && let Err(error) = store::write_file(&directory.join("summary.txt"), text.as_bytes())
-    {
-        tracing::warn!("failed to {error}");
+    if !campaign.is_single {
+        keep(directory, ("summary.txt".into(), text.clone().into_bytes()));
     }
     let style = Style {
         program: &console.program,

@@ -434,6 +434,6 @@ impl<'a, B: Backend> Life<'a, B> {
 
     /// A time of the load, in milliseconds since the run began.
     pub(in crate::nemesis) fn stamp(&self, time: Duration) -> u64 {
-        u64::try_from(self.shared.origin.get().saturating_add(time).as_millis()).unwrap_or(u64::MAX)
+        crate::wait::ms(self.shared.origin.get().saturating_add(time))
     }
 }

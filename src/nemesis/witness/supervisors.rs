@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 
 use super::{Life, OBSERVE, Port, SILENCE, Witness, held};
-use crate::wait::{Clock, Wait};
+use crate::wait::{Clock, Wait, ms};
 
 /// How long a restart by design may take.
 const RESTART_LIMIT: Duration = Duration::from_secs(15);
@@ -90,7 +90,6 @@ impl Witness {
         let watched = held(&self.parts[part]).clone();
         let since = watched.down_since.or(watched.paused_since)?;
         let (age, lasted) = (self.successor_age(part).await?, since.elapsed());
-        let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let undone = Undone {
             fault_id,
             node: self.name(part).to_owned(),

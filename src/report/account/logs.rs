@@ -10,6 +10,7 @@ use regex_lite::Regex;
 use walkdir::WalkDir;
 
 use super::Account;
+use crate::exit::or_warn;
 use crate::hosts::uncaught::{is_filler, time_at};
 use crate::report::causes::SHORTEST;
 use crate::report::recorded::{LOG_BYTES, Recorded};
@@ -244,9 +245,7 @@ pub(crate) fn note_healthy(run: &Path, healthy: &[std::path::PathBuf]) {
     for other in healthy.iter().step_by(healthy.len().div_ceil(MOST_HEALTHY)) {
         usual.extend(forms(other).intersection(&own).cloned());
     }
-    if let Err(error) = store::write_json(&file, &usual) {
-        tracing::warn!("failed to {error}");
-    }
+    or_warn(store::write_json(&file, &usual));
 }
 
 /// The time of a line, with its fraction, in milliseconds since the run began.

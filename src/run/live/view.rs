@@ -240,21 +240,14 @@ pub(super) mod tests {
     use std::sync::Arc;
 
     use checkers::history::F;
+    use workloads::generator::Invocation;
 
     use super::*;
 
     fn op(process: Process, kind: Kind, f: &'static str, ms: u64, value: Value) -> Op {
-        Op {
-            index: 0,
-            time: ms * 1_000_000,
-            process,
-            kind,
-            f: F::new(f),
-            key: Some(Value::str("x")),
-            value,
-            node: Some(Arc::from("n1")),
-            error: None,
-        }
+        let mut call = Invocation::new(F::new(f), Some(Value::str("x")), value);
+        call.node = Some(Arc::from("n1"));
+        call.event(ms * 1_000_000, process, kind)
     }
 
     pub(crate) fn history() -> Vec<Op> {

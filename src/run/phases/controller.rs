@@ -9,10 +9,10 @@ use std::time::Duration;
 use checkers::calls::functions::{Access, Function};
 use checkers::history::{Kind, Nanos, Op};
 
-use crate::run::interpreter::nanos;
 use crate::systems::error::ErrorKind;
 use crate::systems::steering::Number;
 use crate::trial::Scenario;
+use crate::wait::nanos;
 
 const LEAST_PERCENT: u32 = 4;
 /// The excess of failures over successes that shows an overload.
@@ -147,6 +147,7 @@ impl Controller {
 #[cfg(test)]
 mod tests {
     use checkers::history::{F, Process, Value};
+    use workloads::generator::Invocation;
 
     use super::*;
     use crate::trial::catalog::built_in;
@@ -167,17 +168,10 @@ mod tests {
         let seconds = || 1 + overtime.get() / 100;
         let all = (0..1200).map(|number| {
             let error = error(number, seconds());
-            let op = Op {
-                index: 0,
-                time: number * SECOND / 10,
-                process: Process::Client(0),
-                kind: error.map_or(Kind::Ok, |_| Kind::Info),
-                f: F::new("write"),
-                key: None,
-                value: Value::Int(1),
-                node: None,
-                error: error.map(|error| error.to_string()),
-            };
+            let write = Invocation::new(F::new("write"), None, Value::Int(1));
+            let kind = error.map_or(Kind::Ok, |_| Kind::Info);
+            let mut op = write.event(number * SECOND / 10, Process::Client(0), kind);
+            op.error = error.map(|error| error.to_string());
             controller.take(&op, number < fault_ends);
             seconds()
         });

@@ -149,20 +149,9 @@ mod tests {
             } else {
                 Kind::Ok
             };
-            mixture.update(
-                ctx,
-                &Op {
-                    index: 0,
-                    time: 0,
-                    process,
-                    kind,
-                    f: call.f,
-                    key: call.key,
-                    value: Value::Int(turn.into()),
-                    node: None,
-                    error: None,
-                },
-            );
+            let mut op = call.event(0, process, kind);
+            op.value = Value::Int(turn.into());
+            mixture.update(ctx, &op);
             if kind == Kind::Info {
                 slots[slot] = Process::Client(12 + turn);
             }

@@ -200,17 +200,7 @@ mod tests {
     use super::*;
 
     fn op(kind: Kind, f: F, key: Option<Value>) -> Op {
-        Op {
-            index: 0,
-            time: 0,
-            process: Process::Client(0),
-            kind,
-            f,
-            key,
-            value: Value::Int(1),
-            node: None,
-            error: None,
-        }
+        Invocation::new(f, key, Value::Int(1)).event(0, Process::Client(0), kind)
     }
 
     #[test]

@@ -12,7 +12,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::process::{Child, Command};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use tracing::level_filters::LevelFilter;
 
 use super::{RunnerError, signals};
+use crate::hosts::held;
 use crate::hosts::image::Layer;
 use crate::hosts::inventory::Host;
 use crate::hosts::lab::{self, Entered, LabSpec, UserNamespace};
@@ -46,20 +47,15 @@ pub(crate) struct Shape {
 impl Shape {
     /// See [`lab::enter`].
     pub(crate) fn enter(self) -> Result<Entered, RunnerError> {
-        let Self {
-            nodes,
-            disks,
-            layers,
-        } = self;
-        let user_namespace = if disks {
+        let user_namespace = if self.disks {
             UserNamespace::Never
         } else {
             UserNamespace::IfPossible
         };
         lab::enter(&LabSpec {
-            nodes,
-            disks,
-            layers,
+            nodes: self.nodes,
+            disks: self.disks,
+            layers: self.layers,
             user_namespace,
             halt_at: None,
         })
@@ -335,12 +331,7 @@ fn in_lab(log_to: impl FnOnce(LevelFilter, Log)) -> Option<u8> {
         log_level,
     } = receive(&mut orders)?.ok()?;
     let socket = Mutex::new(socket);
-    let tell: Tell = Arc::new(move |event| {
-        send(
-            &socket.lock().unwrap_or_else(PoisonError::into_inner),
-            &event,
-        )
-    });
+    let tell: Tell = Arc::new(move |event| send(&held(&socket), &event));
     secrets::import(secrets);
     log_to(log_level.parse().ok()?, Log(Arc::clone(&tell)));
     let lab = match shape

@@ -50,6 +50,12 @@ fn run(profile: Profile, seed: u64, time: Option<Duration>, width: usize) -> Ran
     run_some(profile, seed, time, width, is_taken)
 }
 
+/// Runs only the trials with these names, in one lab.
+fn run_named(profile: Profile, seed: u64, time: Option<Duration>, names: &[&str]) -> Ran {
+    let is_taken = |trial: &mut Scenario| names.contains(&trial.short_name());
+    run_some(profile, seed, time, 1, is_taken)
+}
+
 fn run_some(
     profile: Profile,
     seed: u64,
@@ -222,9 +228,7 @@ fn only_a_second_failed_start_ends_a_run() {
             failed_starts,
             ..plain()
         };
-        let ran = run_some(profile, 1, None, 1, |trial| {
-            ["all-killed", "power-loss"].contains(&trial.short_name())
-        });
+        let ran = run_named(profile, 1, None, &["all-killed", "power-loss"]);
         Vec::from_iter(ran.verdict.runs.iter().map(|run| run.exit_code))
     };
     assert_eq!(codes(&[0]), [0, 0]);
@@ -239,9 +243,7 @@ fn a_failed_start_in_a_repeat_costs_no_attempt() {
             capacity: Some(7),
             ..plain()
         };
-        let ran = run_some(profile, 1, None, 1, |trial| {
-            trial.short_name() == "contention"
-        });
+        let ran = run_named(profile, 1, None, &["contention"]);
         (ran.labs.begun.len(), ran.verdict.runs[0].exit_code)
     };
     assert_eq!(attempts(&[]), (3, 0));
@@ -369,8 +371,7 @@ fn further_time_goes_to_new_seeds() {
 /// The trial holds, and its victim was needed for a quorum.
 fn serves_through_its_victim(name: &str, profile: Profile) {
     for seed in seeds() {
-        let Ran { verdict, story, .. } =
-            run_some(profile, seed, None, 1, |trial| trial.short_name() == name);
+        let Ran { verdict, story, .. } = run_named(profile, seed, None, &[name]);
         let coverage = crate::report::crashes::coverage(&verdict.runs).unwrap();
         assert!(
             verdict.runs[0].exit_code == 0 && coverage.through_victim > 0,
@@ -444,9 +445,8 @@ fn the_time_ends_a_wait_for_a_stalled_cluster_and_accuses_nobody() {
         bug: Some(Bug::NeverServes),
         ..plain()
     };
-    let is_taken = |trial: &mut Scenario| trial.short_name() == "all-killed";
     for time in [20, 40].map(Duration::from_secs) {
-        let ran = run_some(profile, 1, Some(time), 1, is_taken);
+        let ran = run_named(profile, 1, Some(time), &["all-killed"]);
         assert!(
             ran.labs.now() <= time * 11 / 10,
             "{:?}, {}",
@@ -487,9 +487,8 @@ fn a_cluster_that_has_no_leader_yet_has_lost_nothing() {
         election: SECOND * 8,
         ..plain()
     };
-    let is_taken = |trial: &mut Scenario| trial.short_name() == "all-killed";
     for time in [24, 27, 33].map(Duration::from_secs) {
-        let ran = run_some(profile, 1, Some(time), 1, is_taken);
+        let ran = run_named(profile, 1, Some(time), &["all-killed"]);
         assert!(!ran.verdict.runs[0].refutes(), "{}", ran.story);
     }
 }
@@ -501,9 +500,8 @@ fn a_slow_server_gets_writes_while_it_has_no_quorum() {
         has_fixed_primary: true,
         ..plain()
     };
-    let is_taken = |trial: &mut Scenario| trial.short_name() == "quorum-loss";
     for seed in [2, 4, 13] {
-        let ran = run_some(profile, seed, None, 1, is_taken);
+        let ran = run_named(profile, seed, None, &["quorum-loss"]);
         assert_eq!(ran.verdict.runs[0].exit_code, 0, "{}", ran.story);
     }
 }
@@ -515,8 +513,7 @@ fn every_standard_trial_is_repeated_after_an_overload() {
         capacity: Some(7),
         ..plain()
     };
-    let is_taken = |trial: &mut Scenario| trial.short_name() == "interrupted-elections";
-    let ran = run_some(profile, 16, None, 1, is_taken);
+    let ran = run_named(profile, 16, None, &["interrupted-elections"]);
     assert!(ran.labs.begun.len() > 1, "{}", ran.story);
     assert_eq!(ran.verdict.runs[0].exit_code, 0, "{}", ran.story);
 }

@@ -9,7 +9,8 @@ use crate::systems::clients::request::Request;
 use crate::systems::clients::{Answer, Shared};
 use crate::systems::error::ErrorKind;
 use crate::systems::host::retry;
-use crate::systems::notebook::{Fresh, Notebook, ms};
+use crate::systems::notebook::{Fresh, Notebook};
+use crate::wait::ms;
 
 const TIMEOUT: Duration = Duration::from_secs(4);
 const PAUSE: Duration = Duration::from_millis(250);

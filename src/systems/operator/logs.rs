@@ -5,7 +5,8 @@ use std::time::{Duration, UNIX_EPOCH};
 use super::{Operator, held};
 use crate::hosts::remote::{Command, ask_all, quote};
 use crate::hosts::{DbError, Kept, Node, agent};
-use crate::systems::notebook::{LOG_TIMES, LogTimes, ms};
+use crate::systems::notebook::{LOG_TIMES, LogTimes};
+use crate::wait::ms;
 
 /// Of a longer log, so many bytes are kept from the start, and as many from the end.
 const HALF: usize = 16 << 20;

@@ -36,6 +36,7 @@ use tokio::task::JoinSet;
 use self::pace::Pace;
 use self::processes::Control;
 use self::stage::{Said, Stage};
+use crate::exit::or_warn;
 use crate::hosts::agent::files;
 use crate::hosts::attached::Attached;
 use crate::hosts::durability::Durability;
@@ -566,9 +567,7 @@ impl Db for Operator {
                 programs.end().await;
                 kept.extend(programs.logs(at * 100));
             }
-            if let Err(error) = done.and(self.note_other_copies()) {
-                tracing::warn!("failed to {error}");
-            }
+            or_warn(done.and(self.note_other_copies()));
             Ok(kept
                 .into_iter()
                 .map(|(name, log)| (name, scrub(&String::from_utf8_lossy(&log)).into_bytes()))

@@ -24,6 +24,7 @@ use super::session::{Asked, Session, Sessions};
 use super::{ClusterKind, Directory, node_states};
 use crate::hosts::{Equal, NodeState};
 use crate::systems::client::{Clientele, NoAnswer, Reply};
+use crate::wait::nanos;
 
 /// Messages of nodes, clients and operator take this long, and disks too: a local network and a
 /// modest disk, so that operations overlap and followers lag.
@@ -542,8 +543,4 @@ fn of_operation(reply: replica::Reply) -> Response {
             unreachable!("operations are not answered so")
         }
     }
-}
-
-fn nanos(duration: Duration) -> Nanos {
-    Nanos::try_from(duration.as_nanos()).unwrap_or(Nanos::MAX)
 }

@@ -9,9 +9,10 @@ use super::course::Run;
 use super::facts::Facts;
 use super::{Observed, Settling, situations};
 use crate::systems::description::{Failover, SystemFile};
-use crate::systems::notebook::{Fresh, ms};
+use crate::systems::notebook::Fresh;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
+use crate::wait::ms;
 
 /// Fresh clients go on until a fault is healed, so their last refusal can come this long after healing began.
 const HEALING_MS: u64 = 2000;

@@ -24,7 +24,7 @@ pub use context::Context;
 pub use limit::{Limit, TimeLimit, limit, time_limit};
 pub use rate::{Rate, rate};
 
-use checkers::history::{F, Nanos, Op, Process, Value};
+use checkers::history::{F, Kind, Nanos, Op, Process, Value};
 use rand::RngExt;
 
 /// An operation that is not sent yet.
@@ -49,6 +49,22 @@ impl Invocation {
             key,
             value,
             node: None,
+        }
+    }
+
+    /// Returns its start or its end as an event of a history, with the index 0 and no error.
+    #[must_use]
+    pub fn event(self, time: Nanos, process: Process, kind: Kind) -> Op {
+        Op {
+            index: 0,
+            time,
+            process,
+            kind,
+            f: self.f,
+            key: self.key,
+            value: self.value,
+            node: self.node,
+            error: None,
         }
     }
 }

@@ -113,14 +113,7 @@ pub fn simulate(
 fn entry(ops: &[Op], time: Nanos, process: Process, kind: Kind, asked: &Invocation) -> Op {
     Op {
         index: ops.len(),
-        time,
-        process,
-        kind,
-        f: asked.f.clone(),
-        key: asked.key.clone(),
-        value: asked.value.clone(),
-        node: asked.node.clone(),
-        error: None,
+        ..asked.clone().event(time, process, kind)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::nemesis::rounds::record::Stall;
 use crate::nemesis::rounds::{End, Load, Rounds, Source};
 use crate::nemesis::scheduler::WRITES;
 use crate::nemesis::servers::Servers;
-use crate::systems::notebook::ms;
+use crate::wait::ms;
 
 const LEADER_POLL: Duration = Duration::from_millis(200);
 /// After this many bare quorums in a row that took no writes, no partition chooses a quorum any more.

@@ -6,8 +6,7 @@ use super::rest::Goal;
 use super::{Aftermath, Audit, Phases, RunError, Testbed};
 use crate::hosts::Equal;
 use crate::hosts::health::{Condition, Health, Member};
-use crate::run::interpreter::nanos;
-use crate::wait::Wait;
+use crate::wait::{Wait, nanos};
 
 /// The shortest and the longest time between two looks at a cluster that makes progress.
 const POLL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));

@@ -172,22 +172,10 @@ impl<T: Testbed> Phases<'_, T> {
         let must_agree = !self.plan.may_differ() && !has_proxy;
         let mut twins: BTreeMap<Process, Process> = BTreeMap::new();
         for op in events {
-            let Op {
-                time,
-                process,
-                kind,
-                f,
-                key,
-                value,
-                node,
-                error,
-                ..
-            } = op;
+            let (time, process, kind, error) = (op.time, op.process, op.kind, op.error);
             let read = Invocation {
-                f,
-                key,
-                value,
-                node,
+                node: op.node,
+                ..Invocation::new(op.f, op.key, op.value)
             };
             let ordinary = ordinary(read.f.as_str());
             if let Some(f) = ordinary.filter(|f| must_agree && !self.testbed.reads_locally(f)) {

@@ -11,11 +11,9 @@ use super::reads::attribute;
 use super::{Aftermath, Audit, Phases, RunError, Testbed};
 use crate::hosts::Equal;
 use crate::hosts::health::Member;
-use crate::run::interpreter::nanos;
-use crate::systems::notebook::ms;
 use crate::trial::evidence::replicas::Replicas;
 use crate::trial::evidence::{Divergence, Pending, Settling};
-use crate::wait::{Expiry, Wait};
+use crate::wait::{Expiry, Wait, ms, nanos};
 
 /// How long a cluster must stay unchanged.
 const STABLE: Nanos = 2_000_000_000;

@@ -15,12 +15,11 @@ use super::rest::Rest;
 use super::writes::FIRST_WRITE;
 use super::{Phases, RunError, Testbed};
 use crate::nemesis::effects::Kind as Fault;
-use crate::run::interpreter::nanos;
 use crate::systems::error::ErrorKind;
 use crate::systems::shards::pinned;
 use crate::trial::evidence::replicas::{Refusal, is_refusal};
 use crate::trial::evidence::snapshots::Held;
-use crate::wait::Expiry;
+use crate::wait::{Expiry, nanos};
 
 /// The shortest and the longest time between two tries.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));

@@ -10,7 +10,7 @@ use crate::hosts::remote::ask_all;
 use crate::systems::description::FinalReads;
 use crate::systems::description::own::{Holds, Invariant};
 use crate::systems::inspection::{Denial, Sample};
-use crate::systems::notebook::ms;
+use crate::wait::ms;
 
 impl Inspector {
     async fn ask(&self, invariant: &Invariant, at: usize) -> Meaning {

@@ -10,7 +10,7 @@ use super::reply::Reply;
 use super::{FIRST, Inspector, PAUSE, held};
 use crate::systems::description::own::Generator;
 use crate::systems::host::retry;
-use crate::systems::notebook::ms;
+use crate::wait::ms;
 
 const SHORTEST_LIMIT: Duration = Duration::from_secs(3);
 
