@@ -319,24 +319,19 @@ fn a_store_that_forgets_its_last_writes_is_caught() {
             latency: 1,
         }
     });
-    let (index, time) = (ops.len(), ops.last().expect("some").time + 1);
+    let time = ops.last().expect("some").time + 1;
     let finals = Finals::from_iter(&ops);
     let keys = finals.keys();
-    for (step, key) in keys.registers.iter().enumerate() {
+    for key in &keys.registers {
         for (kind, value) in [
             (Kind::Invoke, Value::Nil),
             (Kind::Ok, kept.get(key).cloned().unwrap_or_default()),
         ] {
+            let read = Invocation::new(F::new("final-read"), Some(key.clone()), value);
             ops.push(Op {
-                index: index + step * 2 + usize::from(kind == Kind::Ok),
-                time,
-                process: Process::Client(7),
-                kind,
-                f: F::new("final-read"),
-                key: Some(key.clone()),
-                value,
+                index: ops.len(),
                 node: Some(Arc::from("n1")),
-                error: None,
+                ..read.event(time, Process::Client(7), kind)
             });
         }
     }
