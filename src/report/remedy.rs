@@ -132,7 +132,11 @@ pub(super) fn explained(advice: Vec<String>, unknown: &[String], events: &[Event
         true => "The settings could not be read.",
         false => "No reported setting explains the loss.",
     };
-    let check = match events.contains(&Event::Failover) {
+    let has = |event| events.contains(&event);
+    let check = match has(Event::Failover) {
+        true if has(Event::Crash) => {
+            "Check that a restarted server still has all its writes, and that a failover promotes a replica that has them."
+        }
         true => "Check that the failover promotes a replica that has all writes.",
         false => "Check that the data is on storage that outlasts a restart.",
     };
