@@ -294,12 +294,9 @@ impl<T: Testbed> Phases<'_, T> {
             (watch.stops, watch.has_counters) = (load.stop_on_first, !load.beside.is_empty());
         }
         let observe = self.testbed.has_roles().then_some(OBSERVE_EVERY);
+        let built = load.build_for(shards, self.plan.has_late_effects());
         let main = revisit::sometimes(
-            operations::fitted(
-                load.build_for(shards, self.plan.has_late_effects())
-                    .generator,
-                load,
-            ),
+            operations::fitted(built.generator, load),
             load.revisit_percent,
             Arc::clone(&directory.steering.read_back),
         );

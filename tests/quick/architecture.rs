@@ -346,7 +346,8 @@ fn no_function_that_builds_or_plays_a_trial_exceeds_70_lines_and_no_source_touch
     {
         let text = fs::read_to_string(file).unwrap();
         let lines = Vec::from_iter(text.lines());
-        let is_head = |line: &str| line.split(' ').any(|word| word == "fn") && !line.ends_with(';');
+        let is_head =
+            |line: &str| line.split(' ').any(|word| word == "fn") && !line.ends_with([';', '}']);
         for (at, head) in lines.iter().enumerate().filter(|(_, line)| is_head(line)) {
             let end = format!("{}}}", &head[..head.len() - head.trim_start().len()]);
             // The methods of a trait may have no body.
