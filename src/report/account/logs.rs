@@ -437,6 +437,7 @@ impl Account {
                         || is_filler(&line.text)
                         || crate::hosts::fatal::is_frame(&line.text)
                         || self.is_crash && usual.contains(&form));
+                line.is_telling &= !line.is_routine;
             }
             lines.sort_by_key(|(rank, _, line)| (line.is_routine, *rank));
             // A server may warn of each slow request, and those lines would displace all others.
