@@ -236,6 +236,7 @@ struct Phases<'a, T> {
     reads_gently: bool,
     /// Whether the load ended before the cluster had taken a write after its last fault.
     was_down: bool,
+    /// The longest time so far for which the cluster has made no progress after its faults.
     quiet: Duration,
 }
 

@@ -36,7 +36,7 @@ pub(super) struct Controller {
     late: u32,
     /// The end of the last fault, until a write succeeds.
     down_since: Option<Nanos>,
-    /// The same, also for a load that the user has chosen, and without the delay before counting resumes.
+    /// When a fault was last in force, unless a write has succeeded since. Unlike `down_since`, it is exact, and every load has it.
     pub outage: Option<Nanos>,
     /// In percent of the timeout.
     overtime: Arc<Number>,

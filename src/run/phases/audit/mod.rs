@@ -152,6 +152,7 @@ impl<T: Testbed> Phases<'_, T> {
                 self.clock().stretch(self.next_timeout(&audit, &rest)) * u32::from(may_wait);
             let mut wait = self.wait(limit);
             inspector.conclude(limit, self.stop).await;
+            // The invariants report no progress, so the whole wait for them counts as a stall.
             self.expiry(&mut wait);
             self.note_awaited(|| "the invariants to hold".to_owned());
         }
