@@ -590,8 +590,9 @@ impl<G: Generator> Generator for Noted<'_, G> {
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {
-        self.ledger.iter_mut().for_each(|writes| writes.take(op));
-        self.ledger.take_if(|writes| writes.len() > self.most);
+        if let Some(writes) = self.ledger {
+            writes.take_up_to(op, self.most);
+        }
         self.operations.update(ctx, op);
     }
 }

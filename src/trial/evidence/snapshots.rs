@@ -29,6 +29,8 @@ pub(crate) struct Writes {
     reads_began: BTreeMap<Process, Nanos>,
     /// Whether a node has shown a write only some time after it had acknowledged it, as a job queue does.
     has_late_effects: bool,
+    /// Whether the load had too many writes to keep.
+    has_forgotten: bool,
 }
 
 #[derive(Default, PartialEq)]
@@ -79,8 +81,13 @@ fn steps<'v>(txn: &'v Value, name: &'v str) -> impl Iterator<Item = (&'v Value, 
 }
 
 impl Writes {
-    pub(crate) fn len(&self) -> usize {
-        self.all.len() + self.increments.len()
+    /// Takes an operation, unless it has ever had more writes than this.
+    pub(crate) fn take_up_to(&mut self, op: &Op, most: usize) {
+        if !self.has_forgotten && self.all.len() + self.increments.len() <= most {
+            return self.take(op);
+        }
+        *self = Self::default();
+        self.has_forgotten = true;
     }
 
     fn list_of(&mut self, op: &Op) -> &mut Vec<Write> {
@@ -141,11 +148,13 @@ impl Writes {
             || self.has_late_effects && self.lacks_some(reads) && !self.lacks_seen_write(reads)
     }
 
-    /// Whether these final reads lack an acknowledged write to a key that they have read.
+    /// Whether these final reads may lack an acknowledged write to a key that they have read.
     pub(crate) fn lacks_some(&self, reads: &[Op]) -> bool {
-        let held = Held::of(reads);
-        let missing = self.missing(&held, Nanos::MAX);
-        missing.iter().any(|write| held.has_key(&write.parts[0].0))
+        let (held, end) = (Held::of(reads), Nanos::MAX);
+        let missing = self.missing(&held, end);
+        self.has_forgotten
+            || missing.iter().any(|write| held.has_key(&write.parts[0].0))
+            || !self.miscounted(&held, &Held::default(), end).is_empty()
     }
 
     /// Whether these final reads lack a write that had taken effect.

@@ -171,6 +171,19 @@ fn a_counter_is_wrong_if_no_subset_of_its_open_changes_explains_it() {
 }
 
 #[test]
+fn an_old_state_is_suspected_for_a_counter_and_after_too_many_writes() {
+    for (count, most, lacks) in [(3, 9, false), (1, 9, true), (3, 1, true)] {
+        let mut writes = Writes::default();
+        for mut op in ops("0:w1@x 0:ok@x 0:w2@x 0:ok@x") {
+            op.f = F::new("increment");
+            writes.take_up_to(&op, most);
+        }
+        let reads = ops(&format!("9:frc@x 9:ok={count}@x"));
+        assert_eq!(writes.lacks_some(&reads), lacks, "{count} {most}");
+    }
+}
+
+#[test]
 fn only_a_system_with_late_effects_gets_time_for_a_write_that_no_read_has_shown() {
     const LATE: &str = "0:a1@x 0:ok@x 0:rs@x 0:ok=[]@x 0:rs@x 0:ok=[1]@x 0:a2@x 0:ok@x";
     const PROMPT: &str = "0:a1@x 0:ok@x 0:rs@x 0:ok=[1]@x 0:a2@x 0:ok@x";
