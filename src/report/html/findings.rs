@@ -188,7 +188,7 @@ fn definition(finding: &Finding) -> Markup {
     let claim = finding.claim.parse::<Claim>();
     if let Some(meaning) = claim.ok().and_then(|claim| claim.about().meaning(base)) {
         page.add(
-            r#"<p class="note">Definition of {}</p>"#,
+            r#"<p class="note">Definition of the anomaly in the proof, {}</p>"#,
             &[&Prose(&meaning)],
         );
     }

@@ -227,12 +227,12 @@ impl Set<'_> {
             partly.unwrap_or_default(),
             listed(&(&claims(Verdict::Undecided) - &held) - &violated),
         ];
-        left.extend((self.planned > runs.len()).then(|| {
-            format!(
-                "{} that a longer --time would add",
-                many(self.planned - runs.len(), "trial")
-            )
-        }));
+        let why = match self.omitted {
+            Some(_) => " that a longer --time would add",
+            None => " that did not run",
+        };
+        let unrun = self.planned.saturating_sub(runs.len());
+        left.extend((unrun > 0).then(|| many(unrun, "trial") + why));
         left.retain(|words| !words.is_empty());
         let allowed = self
             .rows
