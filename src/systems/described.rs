@@ -215,17 +215,22 @@ impl SystemFile {
         if !drivers.is_empty() {
             let layer = images.of_clients().provide(&drivers, progress)?;
             self.client.environment = drivers.environment(&layer);
-            if !drivers.wheels.is_empty()
-                && let Some(directory) = Python::OfClients.behind_shim()
-            {
-                self.client.add_path("PATH", &directory);
-            }
             let libraries = format!("usr/lib/{}-linux-gnu", std::env::consts::ARCH);
             let of_debian = DEBIAN.into_iter().chain([("LD_LIBRARY_PATH", &*libraries)]);
             for (variable, place) in of_debian.filter(|_| !drivers.packages.is_empty()) {
                 self.client.add_path(variable, &layer.files.join(place));
             }
         }
+        // Wheels fit the Python of the current directory. Without them, the system's directory must not hide the user's programs.
+        let (python, client) = (Python::OfClients, &mut self.client);
+        let real = match client.program.first() {
+            _ if !drivers.wheels.is_empty() => python.behind_shim(Path::new(".")),
+            Some(name) if name == "python3" => python
+                .behind_shim(client.directory.as_ref().unwrap_or(&self.directory))
+                .filter(|directory| !crate::hosts::lab::tools::is_of_system(directory)),
+            _ => None,
+        };
+        real.inspect(|directory| client.add_path("PATH", directory));
         if self.lacks_library() {
             let name = format!("library-{}", hex::encode(&Sha256::digest(LIBRARY)[..8]));
             let write = |place: &Path| std::fs::write(place.join("schism.py"), LIBRARY);

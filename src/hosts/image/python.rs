@@ -20,11 +20,13 @@ impl Python {
         }
     }
 
-    /// The directory of the real interpreter, if the program is the shim of a version manager. A
-    /// shim chooses the version by the current directory, and clients start in another one.
-    pub(crate) fn behind_shim(self) -> Option<PathBuf> {
+    /// The directory of the real interpreter, if the program is the shim of a version manager. A shim starts dozens of processes
+    /// each time, and chooses the version by the `place` in which it starts.
+    pub(crate) fn behind_shim(self, place: &Path) -> Option<PathBuf> {
+        const ASK: &str = r#"cd "$1" && exec "$0" -c 'import sys; print(sys.executable)'"#;
         let program = self.program()?;
-        let real = tools::printed(&program, &["-c", "import sys; print(sys.executable)"])?;
+        let words = ["-c", ASK, program.to_str()?, place.to_str()?];
+        let real = tools::printed(Path::new("/bin/sh"), &words)?;
         let directory = Path::new(real.trim_end()).parent()?;
         (program.parent() != Some(directory)).then(|| directory.to_owned())
     }

@@ -80,7 +80,7 @@ pub(super) fn succeeded(output: io::Result<Output>) -> Result<(), String> {
     }
 }
 
-fn is_of_system(directory: &Path) -> bool {
+pub(crate) fn is_of_system(directory: &Path) -> bool {
     SYSTEM.iter().any(|place| directory == Path::new(place))
 }
 
