@@ -19,7 +19,7 @@ enum Place {
 
 /// The first trials are short and measure a failover. The next ones have found the most bugs for their time.
 /// The scripts for quorums precede `far-behind`, because on a slow server it takes the place of two labs for minutes.
-const ORDER: [Place; 20] = [
+const ORDER: [Place; 21] = [
     Place::Named("deposed-leader"),
     Place::Named("split-brain"),
     Place::Named("all-killed"),
@@ -32,11 +32,12 @@ const ORDER: [Place; 20] = [
     Place::Named("power-points"),
     Place::Named("deposed-reads"),
     Place::Named("io-errors"),
-    Place::Named("rounds-2"),
+    Place::Named("interrupted-elections"),
     Place::Reaching(LaggingNode),
     Place::Reaching(QuorumLoss),
     Place::Reaching(PartialPartition),
     Place::Named("far-behind"),
+    Place::Named("rounds-2"),
     Place::Scripts,
     Place::Directed,
     Place::FurtherRounds,
