@@ -247,11 +247,7 @@ impl<T: Testbed> Phases<'_, T> {
         self.testbed.directory().large_kb.set(load.large_kb);
         self.testbed.set_up().await?;
         let baseline = Box::pin(self.baseline()).await?;
-        let mut ledger = self
-            .plan
-            .system
-            .described()
-            .map(|_| snapshots::Writes::default());
+        let mut ledger = snapshots::Writes::default();
         self.note_awaited(|| "the new cluster to serve".to_owned());
         let (mut workload, aftermath) = self.load(&mut ledger).await?;
         self.note_awaited(|| "the load and its faults to end".to_owned());
@@ -265,7 +261,7 @@ impl<T: Testbed> Phases<'_, T> {
         }
         let audit = Audit {
             baseline: &baseline,
-            ledger: &ledger.unwrap_or_default(),
+            ledger: &ledger,
             workload: &mut *workload,
             aftermath,
         };
@@ -282,7 +278,7 @@ impl<T: Testbed> Phases<'_, T> {
     /// Runs the load with its faults. Returns the workload, which can go on.
     async fn load(
         &mut self,
-        ledger: &mut Option<snapshots::Writes>,
+        ledger: &mut snapshots::Writes,
     ) -> Result<(Box<dyn Generator>, Aftermath), RunError> {
         let (load, directory) = (&self.plan.load, self.testbed.directory());
         self.begin("load");
@@ -317,10 +313,10 @@ impl<T: Testbed> Phases<'_, T> {
         let noted = Noted {
             operations: Steered::new(self.plan, &directory, &mut controller, operations),
             ledger,
-            most: if self.plan.takes_backups() {
-                usize::MAX
-            } else {
-                MOST_NOTED
+            most: match self.plan.system.described() {
+                Some(_) if self.plan.takes_backups() => usize::MAX,
+                Some(_) => MOST_NOTED,
+                None => 0,
             },
         };
         let loaded = self
@@ -580,7 +576,7 @@ impl<T: Testbed> Phases<'_, T> {
 /// A load whose writes are noted, unless they are too many.
 struct Noted<'w, G> {
     operations: G,
-    ledger: &'w mut Option<snapshots::Writes>,
+    ledger: &'w mut snapshots::Writes,
     most: usize,
 }
 
@@ -590,9 +586,7 @@ impl<G: Generator> Generator for Noted<'_, G> {
     }
 
     fn update(&mut self, ctx: &Context<'_>, op: &Op) {
-        if let Some(writes) = self.ledger {
-            writes.take_up_to(op, self.most);
-        }
+        self.ledger.take_up_to(op, self.most);
         self.operations.update(ctx, op);
     }
 }

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use crate::hosts::Equal;
 use crate::wait::{Clock, Wait};
 
 const POLL: Duration = Duration::from_millis(50);
@@ -48,21 +47,4 @@ where
             }
         }
     }
-}
-
-/// Compares the nodes again until they are equal, at most for `limit`.
-pub(super) async fn until_equal<F>(limit: Duration, mut compare: impl FnMut() -> F) -> Equal
-where
-    F: Future<Output = Equal>,
-{
-    let compared = retry(limit, || {
-        let equal = compare();
-        async {
-            match equal.await {
-                equal if equal.reached => Ok(equal),
-                equal => Err(equal),
-            }
-        }
-    });
-    compared.await.unwrap_or_else(|equal| equal)
 }

@@ -227,12 +227,9 @@ impl Set<'_> {
             partly.unwrap_or_default(),
             listed(&(&claims(Verdict::Undecided) - &held) - &violated),
         ];
-        let why = match self.omitted {
-            Some(_) => " that a longer --time would add",
-            None => " that did not run",
-        };
+        let why = (self.omitted.as_ref()).map_or("did not run", |_| "a longer --time would add");
         let unrun = self.planned.saturating_sub(runs.len());
-        left.extend((unrun > 0).then(|| many(unrun, "trial") + why));
+        left.extend((unrun > 0).then(|| format!("{} that {why}", many(unrun, "trial"))));
         left.retain(|words| !words.is_empty());
         let allowed = self
             .rows

@@ -44,7 +44,7 @@ use crate::hosts::procedures::Act;
 use crate::hosts::remote::{RemoteError, ask_all, on_all};
 use crate::hosts::roles::Roles;
 use crate::hosts::{
-    Clocks, Db, Equal, Job, Kept, Leaders, Members, Node, NodeState, Processes, held, wrong,
+    Clocks, Db, Job, Kept, Leaders, Members, Node, NodeState, Processes, held, wrong,
 };
 use crate::secrets::scrub;
 use crate::systems::clients::Shared;
@@ -53,7 +53,7 @@ use crate::systems::clients::request::enough_for;
 use crate::systems::described::Tenure;
 use crate::systems::description::Permission;
 use crate::systems::description::process::Process;
-use crate::systems::host::{retry, until, until_equal};
+use crate::systems::host::until;
 use crate::systems::routing::Directory;
 use crate::wait::Clock;
 
@@ -478,23 +478,6 @@ impl Db for Operator {
                 held(&self.watches).spawn(refused);
             }
             self.inspect().await
-        })
-    }
-
-    fn await_equal<'a>(&'a self, nodes: &'a [Node], limit: Duration) -> Job<'a, Equal> {
-        Box::pin(async move {
-            self.rejoin_all(nodes).await?;
-            let look = || self.ask_health(nodes, "end");
-            if retry(limit, || async {
-                look().await.is_well().then_some(()).ok_or(())
-            })
-            .await
-            .is_err()
-            {
-                return Ok(Equal::from(&look().await));
-            }
-            self.before_final_reads(nodes).await?;
-            Ok(until_equal(limit, || async { Equal::from(&look().await) }).await)
         })
     }
 

@@ -21,7 +21,7 @@ use crate::hosts::remote::{ask_all, on_all};
 use crate::hosts::{
     Clocks, Db, DbError, Equal, Failure, Job, Leaders, Node, NodeState, Processes, Steps, wrong,
 };
-use crate::systems::host::{OBSERVE_LIMIT, until, until_equal};
+use crate::systems::host::{OBSERVE_LIMIT, retry, until};
 use crate::systems::http::in_words;
 
 /// How long a healthy node may take to answer the operator.
@@ -322,8 +322,11 @@ impl Db for Nodes {
         Box::pin(async move {
             let kind = ClusterKind::of(&self.mode, nodes.len());
             let names = || nodes.iter().map(|node| &node.name);
-            let compared = || async { compare(kind, names(), self.statuses(nodes).await) };
-            Ok(until_equal(limit, compared).await)
+            let compared = || async {
+                let equal = compare(kind, names(), self.statuses(nodes).await);
+                if equal.reached { Ok(equal) } else { Err(equal) }
+            };
+            Ok(retry(limit, compared).await.unwrap_or_else(|equal| equal))
         })
     }
 

@@ -81,9 +81,9 @@ fn steps<'v>(txn: &'v Value, name: &'v str) -> impl Iterator<Item = (&'v Value, 
 }
 
 impl Writes {
-    /// Takes an operation, unless it has ever had more writes than this.
+    /// Takes an operation, unless it has ever had this many writes.
     pub(crate) fn take_up_to(&mut self, op: &Op, most: usize) {
-        if !self.has_forgotten && self.all.len() + self.increments.len() <= most {
+        if !self.has_forgotten && self.all.len() + self.increments.len() < most {
             return self.take(op);
         }
         *self = Self::default();

@@ -125,7 +125,7 @@ impl<T: Testbed> Phases<'_, T> {
                 true => !ledger.lacks_some(events),
                 false => !ledger.awaits_effects(events, plan.reads_at_leader()),
             },
-            may_recover: self.was_down,
+            may_recover: self.was_down && plan.system.described().is_some(),
             // Equal states after faults that ended on writes leave no deposed leader to wait for.
             is_hurried: plan.policy().is_of_set
                 && audit.baseline.had_equal_states
