@@ -105,8 +105,9 @@ impl<T: Testbed> Phases<'_, T> {
                 return Ok(rest);
             }
             last = Some((since, rest));
-            let stalled = nanos(members.wait.pause()) * u64::from(!is_reached);
-            self.pause(PAUSE.max(stalled)).await;
+            // A round can take minutes, so the next one comes only when it can show that nothing has changed.
+            let stalled = PAUSE.max(nanos(members.wait.pause()));
+            self.pause(if is_reached { STABLE } else { stalled }).await;
             if !members.equal.reached {
                 self.look(&mut members).await?;
             }
