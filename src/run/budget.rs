@@ -106,6 +106,12 @@ impl Budget {
         plan
     }
 
+    /// How long a node of this trial takes to fall behind and to catch up. Beside other labs, that is several times the measured time.
+    pub(super) fn lag(&self, plan: &Scenario) -> Duration {
+        let behind = plan.rounds().and_then(|rounds| rounds.behind);
+        (self.measured(plan)).map_or(Duration::ZERO, |pace| pace.time_for(behind) * 5)
+    }
+
     /// What the first contact tells of its pace.
     pub(super) fn pace(&self, plan: &Scenario) -> Pace {
         Pace::of(self.measured(plan))
@@ -121,14 +127,8 @@ mod tests {
     use crate::trial::scenario::Purpose;
 
     fn budget(start: u64, writes_per_s: u32, time: Option<u64>) -> Budget {
-        let (start, load) = (
-            Duration::from_secs(start),
-            Some(Throughput {
-                writes_per_s,
-
-                cpu: Duration::ZERO,
-            }),
-        );
+        let (start, cpu) = (Duration::from_secs(start), Duration::ZERO);
+        let load = Some(Throughput { writes_per_s, cpu });
         let pace = Measured {
             start,
             start_cpu: start * 2,
@@ -182,7 +182,7 @@ mod tests {
             for trial in &trials {
                 let fitted = budget.fitted(trial, &budget.pace(trial), budget.time, false);
                 fitted.validate().unwrap();
-                let behind = |plan: &Scenario| plan.faults.first()?.effect.rounds()?.behind;
+                let behind = |plan: &Scenario| plan.rounds()?.behind;
                 assert_eq!(behind(&fitted), behind(trial));
                 if trial.name == "interrupted-elections" {
                     assert_eq!(fitted.load.clients, 40);

@@ -175,7 +175,7 @@ impl<'a> Planner<'a> {
     fn fits(&self, at: usize, now: Duration) -> bool {
         let plan = &self.plans[at];
         let needed = match plan.ends_after_faults() {
-            true => self.shortest_run.unwrap_or_default(),
+            true => self.shortest_run.unwrap_or_default() + self.campaign.budget.lag(plan),
             false => plan.load.time,
         };
         self.left(plan, now).is_none_or(|left| needed < left)

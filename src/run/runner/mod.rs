@@ -228,8 +228,7 @@ impl<'a> Runner<'a> {
 
     /// A run in which a node falls far behind takes all the load that it can get, so it counts twice.
     fn weight(&self) -> usize {
-        let faults = self.running().flat_map(|running| &running.job.plan.faults);
-        let lags = faults.filter_map(|fault| fault.effect.rounds()?.behind);
+        let lags = (self.running()).filter_map(|one| one.job.plan.rounds()?.behind);
         self.running().count() + lags.filter(|_| self.settings.jobs.is_none()).count()
     }
 

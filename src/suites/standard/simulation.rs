@@ -403,6 +403,16 @@ fn an_evicted_member_that_needs_all_peers() {
     );
 }
 
+#[test]
+fn a_lag_begins_only_if_it_can_end_in_time() {
+    for (time, begins) in [(45, false), (200, true)] {
+        let names = ["all-killed", "far-behind"];
+        let ran = run_named(plain(), 1, Some(SECOND * time), &names);
+        let is_lag = |plan: &Scenario| plan.short_name() == "far-behind";
+        assert_eq!(ran.labs.begun.iter().any(is_lag), begins, "{}", ran.story);
+    }
+}
+
 /// Each cluster plays the same single round.
 #[test]
 fn a_default_run_ends_early_when_its_rounds_cover_nothing_new() {
