@@ -183,7 +183,7 @@ pub trait Db: Send + Sync {
     /// Waits, after all faults are healed, until the nodes are equal again; returns whether they
     /// came to be within the limit, and what each said last. The audit itself compares a system that has steps.
     fn await_equal<'a>(&'a self, _nodes: &'a [Node], _limit: Duration) -> Job<'a, Equal> {
-        Box::pin(async { Ok(Equal::from(&health::Health::default())) })
+        Box::pin(async { Ok(Equal::default()) })
     }
 
     /// The log files of a node, for the run's directory.
@@ -273,7 +273,7 @@ pub struct NodeState {
 }
 
 /// Whether the nodes came to agree.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Equal {
     /// Whether they did, within the limit.
     pub reached: bool,

@@ -80,11 +80,15 @@ pub(crate) trait Testbed {
     /// Undoes all faults.
     async fn heal(&mut self) -> Result<Value, NemesisError>;
 
-    /// Waits until the nodes have the same state, at most for `limit`.
-    async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError>;
+    /// Waits until the nodes have the same state, at most for `limit`. The audit itself compares nodes that have steps.
+    async fn await_equal(&mut self, _limit: Duration) -> Result<Equal, DbError> {
+        Ok(Equal::default())
+    }
 
     /// What the nodes keep that checkers read.
-    async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError>;
+    async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError> {
+        Ok(Vec::new())
+    }
 
     /// What its clients know of the nodes.
     fn directory(&self) -> Arc<Directory>;

@@ -15,8 +15,8 @@ use checkers::history::{Nanos, Value};
 
 use self::servers::Cluster;
 use super::VirtualTime;
+use crate::hosts::Node;
 use crate::hosts::procedures::Procedures;
-use crate::hosts::{DbError, Equal, Node, NodeState};
 use crate::nemesis::NemesisError;
 use crate::nemesis::witness::Seen;
 use crate::run::interpreter::{Event, InterpretError, Roles, World};
@@ -224,14 +224,6 @@ impl Testbed for Profiled {
     async fn heal(&mut self) -> Result<Value, NemesisError> {
         self.healed_at = Some(self.age());
         self.inner.heal().await
-    }
-
-    async fn await_equal(&mut self, limit: Duration) -> Result<Equal, DbError> {
-        self.inner.await_equal(limit).await
-    }
-
-    async fn node_states(&mut self) -> Result<Vec<NodeState>, DbError> {
-        Ok(Vec::new())
     }
 
     fn directory(&self) -> Arc<Directory> {
