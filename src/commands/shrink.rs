@@ -223,7 +223,6 @@ impl Shown {
             .filter(|_| plan.ends_after_faults());
         Self {
             plan: plan.clone(),
-
             conditions: crate::report::conditions::remarks(verdict),
             claim,
             operations: verdict.operations(),

@@ -7,7 +7,7 @@ use super::campaign::read_runs;
 use super::metric::Metric;
 use super::table::thousands;
 use super::verdict::{RunVerdict, Status};
-use super::words::{many, permille};
+use super::words::{in_ms, many, permille};
 
 /// A figure that is followed: its title, its metric, and how it is written.
 type Followed = (&'static str, Metric, fn(i64) -> String);
@@ -15,15 +15,11 @@ type Followed = (&'static str, Metric, fn(i64) -> String);
 const FOLLOWED: [Followed; 6] = [
     ("lost writes", Metric::Lost, thousands),
     ("stale reads", Metric::StaleReads, thousands),
-    ("write p50, ms", Metric::WriteP50Us, milliseconds),
-    ("write p99, ms", Metric::WriteP99Us, milliseconds),
-    ("read p99, ms", Metric::ReadP99Us, milliseconds),
+    ("write p50, ms", Metric::WriteP50Us, in_ms),
+    ("write p99, ms", Metric::WriteP99Us, in_ms),
+    ("read p99, ms", Metric::ReadP99Us, in_ms),
     ("writable", Metric::WritablePermille, permille),
 ];
-
-fn milliseconds(us: i64) -> String {
-    format!("{}.{}", thousands(us / 1000), us % 1000 / 100)
-}
 
 /// The runs of each trial, oldest first.
 pub(crate) type Trends = BTreeMap<String, Vec<RunVerdict>>;
@@ -166,7 +162,7 @@ mod tests {
         let expected: Vec<Vec<String>> = vec![
             row(&["a", "3 runs", "✓✗?", "–", "–", "undecided"]),
             row(&["", "lost writes", "▁█·", "0", "70", "70"]),
-            row(&["", "write p99, ms", "▁▁█", "10.0", "1,500.0", "1,500.0"]),
+            row(&["", "write p99, ms", "▁▁█", "10.0", "1,500", "1,500"]),
             row(&["b", "1 run", "✓", "–", "–", "held"]),
             row(&["", "write p99, ms", "█", "0.0", "0.0", "0.0"]),
         ];

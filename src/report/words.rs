@@ -35,6 +35,14 @@ pub(crate) fn millis(ms: i64) -> String {
     micros(ms.saturating_mul(1000))
 }
 
+/// Microseconds as milliseconds, for a column whose title has the unit.
+pub(crate) fn in_ms(us: i64) -> String {
+    match us {
+        ..100_000 => format!("{}.{}", us / 1000, us % 1000 / 100),
+        _ => thousands(us / 1000),
+    }
+}
+
 /// Permille as percent.
 pub(crate) fn permille(share: i64) -> String {
     format!("{}.{} %", share / 10, share % 10)

@@ -107,7 +107,6 @@ pub fn verdict(plan: &Scenario, mut recorded: Recorded) -> RunVerdict {
 /// The simulated cluster as a world and as a testbed.
 struct VirtualTime {
     nodes: Rc<Nodes>,
-
     is_healed: bool,
 }
 
@@ -186,7 +185,6 @@ impl VirtualTime {
 
         Self {
             nodes,
-
             is_healed: false,
         }
     }

@@ -387,7 +387,6 @@ impl SystemFile {
             changed: Default::default(),
             beside: OnceLock::new(),
             of_database: OnceLock::new(),
-
             programs,
             of_base,
             seats: Default::default(),

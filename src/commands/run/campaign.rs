@@ -163,7 +163,6 @@ fn ask_for(claim: Claim, job: &mut Job<'_>) {
 
 fn run_campaign(
     campaign: &Campaign<'_>,
-
     job: &Job<'_>,
     common: &Common,
     console: &Console,

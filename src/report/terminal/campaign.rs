@@ -12,7 +12,7 @@ use crate::report::metric::Metric;
 use crate::report::sides::Sides;
 use crate::report::table::{Charset, plain, render_within, thousands};
 use crate::report::verdict::RunVerdict;
-use crate::report::words::many;
+use crate::report::words::{in_ms, many};
 use crate::trial::claim::{Claim, Expected};
 
 type Column = fn(&RunVerdict) -> String;
@@ -245,7 +245,7 @@ fn stale(verdict: &RunVerdict) -> String {
         stale => format!(
             "{}, {} ms",
             thousands(stale),
-            ms(verdict.total(Metric::BehindMaxUs))
+            in_ms(verdict.total(Metric::BehindMaxUs))
         ),
     }
 }
@@ -284,17 +284,8 @@ fn few(names: &[&str]) -> String {
     }
 }
 
-/// Microseconds as milliseconds: one decimal where it matters.
-fn ms(us: i64) -> String {
-    if us < 100_000 {
-        format!("{}.{}", us / 1000, us % 1000 / 100)
-    } else {
-        thousands(us / 1000)
-    }
-}
-
 fn latency(verdict: &RunVerdict, metric: Metric) -> String {
-    verdict.metric(metric).map_or_else(|| NOTHING.into(), ms)
+    verdict.metric(metric).map_or_else(|| NOTHING.into(), in_ms)
 }
 
 fn writable(verdict: &RunVerdict) -> String {

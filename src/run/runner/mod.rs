@@ -82,7 +82,6 @@ pub(crate) struct Job {
 pub(crate) struct Done {
     pub job: Job,
     pub verdict: RunVerdict,
-
     pub took: Duration,
     /// From the start of the load to the end of the final reads.
     pub tested: Duration,

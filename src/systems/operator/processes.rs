@@ -42,7 +42,6 @@ impl Stage {
         Vec::from_iter(processes.into_iter().map(|process| Control {
             stage: self.clone(),
             process,
-
             starts: Arc::clone(&starts),
             nodes: nodes.to_vec(),
         }))

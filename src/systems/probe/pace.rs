@@ -128,7 +128,6 @@ impl Probe<'_> {
                 .max(1);
             let last = pace.load.replace(Throughput {
                 writes_per_s,
-
                 cpu: cpu_time().saturating_sub(cpu_before) / (ok + failed).max(1),
             });
             let is_steady = ok > 0

@@ -42,7 +42,6 @@ pub(crate) struct Write {
     /// Its function.
     f: Option<F>,
     replaces: bool,
-
     pub began: Nanos,
     pub acknowledged: Option<Nanos>,
     has_failed: bool,
@@ -216,7 +215,6 @@ impl Writes {
                 parts,
                 index: op.index,
                 f: Some(op.f.clone()),
-
                 replaces: matches!(op.f.as_str(), "write" | "cas" | "delete"),
                 began: op.time,
                 acknowledged: None,
