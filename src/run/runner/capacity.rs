@@ -46,7 +46,8 @@ pub(crate) struct Capacity {
     overloaded: usize,
     /// The number of labs at the last overload. More labs than fit get less done.
     too_many: usize,
-    has_spare: bool,
+    /// The number of labs that left CPU time and memory to spare in the last sample, or zero.
+    idle_labs: usize,
 }
 
 impl Capacity {
@@ -71,7 +72,7 @@ impl Capacity {
             busy: Vec::new(),
             overloaded: 0,
             too_many: usize::MAX,
-            has_spare: false,
+            idle_labs: 0,
         }
     }
 
@@ -87,14 +88,10 @@ impl Capacity {
     }
 
     /// Whether another lab may start. Those that are `waiting` do not count while the machine has CPU time and memory to spare.
+    /// They give way one at a time, since only a later sample shows what the new lab takes.
     pub(super) fn has_room(&self, running: usize, waiting: usize) -> bool {
-        running
-            < self.limit
-                + if self.has_spare {
-                    waiting.min(self.limit)
-                } else {
-                    0
-                }
+        let has_spare = running <= self.idle_labs;
+        running < self.limit + waiting.min(self.limit) * usize::from(has_spare)
     }
 
     pub(super) fn limit(&self) -> usize {
@@ -126,7 +123,8 @@ impl Capacity {
         self.each_mb = self
             .each_mb
             .max(self.free_before_mb.saturating_sub(sample.free_mb) / labs);
-        self.has_spare = is_idle && sample.free_mb > RESERVE_MB + self.each_mb * 2;
+        let has_spare = is_idle && are_loaded && sample.free_mb > RESERVE_MB + self.each_mb * 2;
+        self.idle_labs = if has_spare { running } else { 0 };
         self.overloaded = if sample.is_overloaded() {
             self.overloaded + 1
         } else {
@@ -239,18 +237,19 @@ mod tests {
     }
 
     #[test]
-    fn a_waiting_lab_gives_way_only_if_the_machine_is_idle() {
-        let gives_way = |busy_percent| {
+    fn waiting_labs_give_way_one_at_a_time_and_only_if_the_machine_is_idle() {
+        let labs = |(busy_percent, are_loaded)| {
             let mut capacity = Capacity::new(None, false, 2, 8000);
+            capacity.resume(8);
             let sample = Sample {
                 busy_percent,
                 own_percent: Some(10),
                 free_mb: 8000,
             };
-            capacity.learn(sample, 1, false);
-            capacity.has_room(1, 1)
+            capacity.learn(sample, 8, are_loaded);
+            (8..20).find(|labs| !capacity.has_room(*labs, 8)).unwrap()
         };
-        assert_eq!([10, 100].map(gives_way), [true, false]);
+        assert_eq!([(10, true), (10, false), (100, true)].map(labs), [9, 8, 8]);
     }
 
     #[test]
