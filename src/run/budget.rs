@@ -106,10 +106,11 @@ impl Budget {
         plan
     }
 
-    /// How long a node of this trial takes to fall behind and to catch up. Beside other labs, that is several times the measured time.
-    pub(super) fn lag(&self, plan: &Scenario) -> Duration {
-        let behind = plan.rounds().and_then(|rounds| rounds.behind);
-        (self.measured(plan)).map_or(Duration::ZERO, |pace| pace.time_for(behind) * 5)
+    /// If a node of this trial must fall far behind, returns how long that takes at the measured rate, and the trial's share of the time.
+    pub(super) fn lag(&self, plan: &Scenario) -> Option<(Duration, Duration)> {
+        let (pace, behind) = (self.measured(plan)?, plan.rounds()?.behind?);
+        let share = self.time?.max(DEFAULT_TIME) / 3 + pace.start * STARTS.0;
+        Some((pace.time_for(Some(behind)), share))
     }
 
     /// What the first contact tells of its pace.
@@ -121,6 +122,7 @@ impl Budget {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::{campaign::Campaign, planner::Planner};
     use crate::systems::probe::pace::Throughput;
     use crate::trial::Label;
     use crate::trial::catalog::built_in;
@@ -164,6 +166,24 @@ mod tests {
         let places = ["io-errors", "far-behind", "clock-jumps", "crash-recovery"]
             .map(|name| names.iter().position(|one| one == name).unwrap());
         assert!(places.is_sorted(), "{names:?}");
+    }
+
+    #[test]
+    fn a_lag_gets_only_its_share_of_the_time_while_other_trials_wait() {
+        let second = |writes_per_s, count| {
+            let (mut plans, place) = (trials(), tempfile::tempdir().unwrap());
+            let names = &["crash-points", "far-behind", "clock-jumps"][..count];
+            plans.retain(|plan| names.contains(&&*plan.name));
+            let budget = budget(0, writes_per_s, Some(600));
+            let campaign = Campaign::of(&plans, place.path(), &budget);
+            let mut planner = Planner::resumed(&campaign).unwrap();
+            let [_, job] = [(); 2].map(|()| planner.next(&[], Duration::ZERO).unwrap());
+            job.map(|job| format!("{} {:?}", job.plan.name, job.deadline.unwrap().load))
+        };
+        assert_eq!(second(2000, 3).unwrap(), "far-behind 200s");
+        assert_eq!(second(20, 3).unwrap(), "clock-jumps 576s");
+        assert_eq!(second(20, 2).unwrap(), "far-behind 576s");
+        assert_eq!(second(10, 2), None);
     }
 
     #[test]

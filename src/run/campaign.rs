@@ -124,7 +124,19 @@ pub(crate) struct Campaign<'a> {
     pub budget: &'a Budget,
 }
 
-impl Campaign<'_> {
+impl<'a> Campaign<'a> {
+    #[cfg(test)]
+    pub(crate) fn of(plans: &'a [Scenario], directory: &'a Path, budget: &'a Budget) -> Self {
+        Self {
+            plans,
+            directory,
+            is_single: false,
+            is_shared: false,
+            reuses_cluster: false,
+            budget,
+        }
+    }
+
     /// Records a campaign that has not begun, and why.
     pub(crate) fn record_not_begun(&self, why: Option<&str>) -> Result<(), StoreError> {
         let plan = &self.plans[0];

@@ -152,7 +152,8 @@ impl<'a> Planner<'a> {
     }
 
     /// The load ends early enough for a usual audit, its logs and its check. One long audit must not shorten all later trials.
-    fn deadline(&self, plan: &Scenario) -> Option<Deadline> {
+    /// A long lag takes the place of two labs, so it gets only its share of the time while other trials wait.
+    fn deadline(&self, plan: &Scenario, now: Duration) -> Option<Deadline> {
         let budget = self.campaign.budget;
         let time = budget
             .time?
@@ -161,21 +162,26 @@ impl<'a> Planner<'a> {
         let medians = kinds.filter_map(|all| all.get(all.len() / 2).copied());
         let audit = medians.max().unwrap_or_default();
         let reserve = (self.overhead + audit * 3 / 2).max(Duration::from_secs(5));
+        let load = time - reserve.clamp(time / 25, time / 4);
+        let mut waiting = self.open.iter().map(|at| &self.plans[*at]);
+        let is_other = |other: &Scenario| other.name != plan.name && !order::adds_rounds(other);
+        let lag = budget.lag(plan).filter(|_| waiting.any(is_other));
         Some(Deadline {
-            load: time - reserve.clamp(time / 25, time / 4),
+            load: lag.map_or(load, |(_, share)| load.min(now + share)),
             audit: time,
         })
     }
 
     fn left(&self, plan: &Scenario, now: Duration) -> Option<Duration> {
-        Some(self.deadline(plan)?.load.saturating_sub(now))
+        Some(self.deadline(plan, now)?.load.saturating_sub(now))
     }
 
     /// Whether a run of this plan may still end in time. The first one begins whatever the budget.
     fn fits(&self, at: usize, now: Duration) -> bool {
         let plan = &self.plans[at];
+        let (lag, _) = self.campaign.budget.lag(plan).unwrap_or_default();
         let needed = match plan.ends_after_faults() {
-            true => self.shortest_run.unwrap_or_default() + self.campaign.budget.lag(plan),
+            true => self.shortest_run.unwrap_or_default() + lag,
             false => plan.load.time,
         };
         self.left(plan, now).is_none_or(|left| needed < left)
@@ -377,11 +383,12 @@ impl<'a> Planner<'a> {
             false => self.slow.tenancy(plan, cluster),
         };
         let is_exempt = urgent.is_some() && self.is_exempt(begun.at);
+        let deadline = self.deadline(plan, now);
         let job = Job {
             plan: self.fitted(&begun, self.left(plan, now).filter(|_| !is_exempt)),
             directory: directory.clone(),
             tenancy,
-            deadline: is_exempt.then_some(Deadline::NEVER).or(self.deadline(plan)),
+            deadline: is_exempt.then_some(Deadline::NEVER).or(deadline),
         };
         self.begun.insert(directory, begun);
         Ok(Some(job))
@@ -586,14 +593,8 @@ mod tests {
         };
         let is_left_out = |first: RunVerdict| {
             let (place, now) = (tempfile::tempdir().unwrap(), Duration::ZERO);
-            let campaign = Campaign {
-                plans: &plans,
-                directory: place.path(),
-                is_single: false,
-                is_shared: false,
-                reuses_cluster: false,
-                budget: &Budget::default(),
-            };
+            let budget = Budget::default();
+            let campaign = Campaign::of(&plans, place.path(), &budget);
             let mut planner = Planner::resumed(&campaign).unwrap();
             let mut second = run(Status::Undecided, "undecided");
             let figures = serde_json::json!({"outcome": {"attempts": [first]}});

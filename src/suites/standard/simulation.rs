@@ -116,14 +116,7 @@ fn run_some(
         shares: 8,
         ..Budget::default()
     };
-    let campaign = Campaign {
-        plans: &set.trials,
-        directory: place.path(),
-        is_single: false,
-        is_shared: false,
-        reuses_cluster: false,
-        budget: &budget,
-    };
+    let campaign = Campaign::of(&set.trials, place.path(), &budget);
     let (mut labs, mut planned, mut story) = (
         VirtualLabs::new(profile, width),
         Vec::new(),
@@ -200,10 +193,10 @@ fn holds(profile: Profile) {
             verdict.checklist.unchecked()
         );
         let hit = crate::report::crashes::coverage(&verdict.runs).unwrap().hit;
-        assert!(
-            hit.contains("rename snapshot") && hit.contains("truncate wal in a start"),
-            "{hit:?}, {story}"
-        );
+        assert!(hit.contains("rename snapshot"), "{hit:?}, {story}");
+        // The repeats of an overloaded server may leave no time for `crash-recovery`.
+        let has_start = hit.contains("truncate wal in a start");
+        assert!(has_start || profile.capacity.is_some(), "{hit:?}, {story}");
         assert!(labs.now() <= DEFAULT_TIME * 11 / 10, "{story}");
         assert_breadth_comes_first(&labs, &verdict);
 
@@ -401,16 +394,6 @@ fn an_evicted_member_that_needs_all_peers() {
             ..plain()
         },
     );
-}
-
-#[test]
-fn a_lag_begins_only_if_it_can_end_in_time() {
-    for (time, begins) in [(45, false), (200, true)] {
-        let names = ["all-killed", "far-behind"];
-        let ran = run_named(plain(), 1, Some(SECOND * time), &names);
-        let is_lag = |plan: &Scenario| plan.short_name() == "far-behind";
-        assert_eq!(ran.labs.begun.iter().any(is_lag), begins, "{}", ran.story);
-    }
 }
 
 /// Each cluster plays the same single round.
