@@ -200,11 +200,7 @@ pub(crate) fn run(args: &RunArgs, console: &Console) -> Result<u8, Refused> {
             format!("{} run {run}{flags}", console.program)
         })?;
         return match args.from_disks {
-            true => boot::run(&run, args, console).inspect(|code| {
-                if *code == 1 {
-                    crate::report::causes::note_later(&run, "--from-disks: it showed again");
-                }
-            }),
+            true => boot::run(&run, args, console),
             false => against::run((&run, trial), args, console),
         };
     }

@@ -113,6 +113,9 @@ pub(super) fn run(directory: &Path, args: &RunArgs, console: &Console) -> Result
             Some(what) => format!("The disks show it again: {what}. A fixed build may fail on them too, so test a fix with --against."),
             None => "The disks alone do not show the finding.".to_owned(),
         });
+        if shown.is_some() {
+            crate::report::causes::note_later(directory, "--from-disks: it showed again");
+        }
         if std::io::stdin().is_terminal() {
             let node = &lab.hosts()[exits.first().copied().unwrap_or(0)].name;
             say(&format!("This is a shell on {node}, with its data in /var/lib. The lab ends with it."));

@@ -357,10 +357,8 @@ pub(crate) fn reproduce(story: &Story<'_>) -> Markup {
             ),
         },
     ];
-    if reproduce
-        .iter()
-        .any(|command| command.ends_with("--from-disks"))
-    {
+    let bugs = story.recorded.verdict.failing_bugs();
+    if bugs.iter().any(|bug| bug.causes.disks_show_it) {
         commands.push((
             "This shows it again from the kept disks:",
             "schism run . --from-disks".to_owned(),

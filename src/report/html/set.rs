@@ -29,12 +29,12 @@ fn bug(page: &mut Markup, set: &Set<'_>, number: usize, found: &Found) {
         .measured
         .clone()
         .filter(|_| found.bug.causes.needs.is_none());
-    let trial = found.trial();
+    let (trial, flag) = found.repeat();
     let trial = trial.strip_prefix(&set.directory).unwrap_or(&trial);
     page.add(
         r#"<section class="found" id="found{}"><h2>{}. {}{}</h2><p class="plain">{} {}</p>{}{}
         <p class="note">It occurred in {}. The example is {}, and its fingerprint is <code>{}</code>.
-        To see it again, run <code>schism run {}</code> in the directory of these runs.</p></section>"#,
+        To see it again, run <code>schism run {}{}</code> in the directory of these runs.</p></section>"#,
         &[
             &number,
             &(number + 1),
@@ -48,6 +48,7 @@ fn bug(page: &mut Markup, set: &Set<'_>, number: usize, found: &Found) {
             &found.example(),
             &found.bug.fingerprint,
             &&*trial.to_string_lossy(),
+            &flag,
         ],
     );
 }

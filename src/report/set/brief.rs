@@ -74,13 +74,14 @@ impl Found {
 
     /// Returns the command that shows it again, and how well that works.
     fn reproduction(&self, program: &str) -> [String; 2] {
-        let causes = &self.bug.causes;
+        let (causes, (file, flag)) = (&self.bug.causes, self.repeat());
         let how = match causes.variants.first().filter(|_| causes.trial.is_some()) {
             Some(own) => format!(
                 "Reproduce it ({} failed; a run takes {} s):",
                 some_of(own.shown as usize, own.runs as usize, "run"),
                 causes.seconds
             ),
+            None if causes.disks_show_it => "Reproduce it from the kept disks:".to_owned(),
             None if causes.missed > 0 => {
                 format!("It was {}. Its trial is:", not_reproduced(causes.missed))
             }
@@ -88,7 +89,7 @@ impl Found {
         };
         [
             format!("   {how}"),
-            format!("     {program} run {}", path(&self.trial())),
+            format!("     {program} run {}{flag}", path(&file)),
         ]
     }
 

@@ -22,7 +22,6 @@ use super::{assumed, conditions, crashes, isolation, remedy, situations};
 use crate::nemesis::rounds::Round;
 use crate::store::{CONTROL, PLAN};
 use crate::trial::Scenario;
-
 use crate::trial::checklist::Checklist;
 use crate::trial::situation::{Reach, Situations};
 
@@ -115,21 +114,18 @@ impl Found {
             .collect()
     }
 
-    /// Returns the file of the trial that shows it again.
-    pub(crate) fn trial(&self) -> PathBuf {
+    /// Returns the path and the flag with which `schism run` is most likely to show it again.
+    pub(crate) fn repeat(&self) -> (PathBuf, &'static str) {
+        let causes = &self.bug.causes;
+        if causes.disks_show_it && causes.trial.is_none() {
+            return (self.place.clone(), " --from-disks");
+        }
         // The first of those may be that of another bug.
         let others = super::causes::REPEATS[1..].iter().copied();
-        let mut files = self
-            .bug
-            .causes
-            .trial
-            .as_deref()
-            .into_iter()
-            .chain(others)
-            .map(|name| self.place.join(name));
-        files
-            .find(|file| file.exists())
-            .unwrap_or_else(|| self.place.join(PLAN))
+        let names = causes.trial.as_deref().into_iter().chain(others);
+        let mut files = names.map(|name| self.place.join(name));
+        let best = files.find(|file| file.exists());
+        (best.unwrap_or_else(|| self.place.join(PLAN)), "")
     }
 
     /// Returns how many words at the start of their fatal lines are equal.

@@ -21,14 +21,11 @@ impl Found {
         text += "\n";
         text.extend(self.advice().iter().map(|(what, step)| line(what, step)));
         let mut text = fold(&(text + &line("fingerprint", &self.bug.fingerprint)), width);
-        let trial = crate::hosts::remote::quote(&self.trial().to_string_lossy());
-        text += &line("reproduce", &format!("{program} run {trial}"));
-        text.extend(
-            verdict
-                .reproduce
-                .get(2)
-                .map(|command| line("from disks", command)),
-        );
+        let (file, flag) = self.repeat();
+        let file = crate::hosts::remote::quote(&file.to_string_lossy());
+        text += &line("reproduce", &format!("{program} run {file}{flag}"));
+        let boot = verdict.reproduce.get(2).filter(|_| flag.is_empty());
+        text.extend(boot.map(|command| line("from disks", command)));
         text
     }
 }

@@ -141,6 +141,17 @@ fn a_write_that_a_former_leader_loses_belongs_to_its_last_fault() {
     );
 }
 
+#[test]
+fn the_kept_disks_are_offered_if_only_they_showed_the_bug_again() {
+    let place = unpacked(include_bytes!("former-leader.tar.gz"));
+    let mut verdict = place.json("former-leader/verdict.json");
+    verdict["figures"]["causes"] = serde_json::json!({"disks-show-it": true, "missed": 2});
+    place.file("former-leader/verdict.json", &verdict.to_string());
+    let mut ci = place.command("ci former-leader");
+    let text = output(1, ci.env_remove("SCHISM_VERBOSE"));
+    has(&text, &["kept disks:", "former-leader --from-disks"]);
+}
+
 /// The polls of this run saw only one of its three new leaders.
 #[test]
 fn a_loss_across_interrupted_elections_is_told_by_their_chain() {
