@@ -60,7 +60,7 @@ fn a_restore_into_a_cluster_that_kept_its_data_is_not_tested() {
         STORE,
         &changes,
         "--only backups",
-        2,
+        3,
         &["NOT TESTED", "correct the step wipe"],
     );
 }
