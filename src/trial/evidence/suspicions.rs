@@ -72,8 +72,8 @@ fn no_failover(facts: &Facts<'_>) -> Option<String> {
 
 fn no_second_failover(facts: &Facts<'_>) -> Option<String> {
     facts.situations.as_ref()?.no_second_failover.then(|| {
-        "no second failover followed the first; if none need, write \
-         promises.except-after.fails-over = \"failover\""
+        "after one failover, no node took over from the next leader; if the system \
+         need not fail over twice, write promises.except-after.fails-over = \"failover\""
             .to_owned()
     })
 }
