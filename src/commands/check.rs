@@ -29,9 +29,9 @@ use crate::trial::expect::Wanted;
 /// Flags of `schism check`.
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// Histories: JSON Lines, EDN or JSON of Jepsen, its text logs, key-value lines of Porcupine,
-    /// or our binary form, compressed with zstd or not; runs and campaigns: their directories, or
-    /// their names below --runs; directories of Jepsen's tests; - for standard input.
+    /// A history file in any supported format, compressed or not, or - for standard input. It can
+    /// also be the directory of a Jepsen test, or a run or campaign, given by its directory or its
+    /// name below --runs.
     #[arg(required = true)]
     pub what: Vec<PathBuf>,
     /// Check the files as one history, as when each client has written its own. They need one clock.
@@ -43,13 +43,13 @@ pub(crate) struct CheckArgs {
     /// Check what a file has as if it were the whole history, even if the file is cut off or a read has no start.
     #[arg(long)]
     pub partial: bool,
-    /// Only these claims. Left out: all of them for what schism recorded, for other histories
-    /// linearizable, or what fits them better, as bank does where reads return balances. Some have
-    /// settings: bank:total=100, locks:permits=3,ttl=10s; `schism list claims` has all.
+    /// Check only these claims. By default, a run gets all its claims, and another history gets
+    /// linearizable, or a claim that fits its operations better. Some have settings:
+    /// bank:total=100, locks:permits=3,ttl=10s; `schism list claims` has all.
     #[arg(long = "claim", value_name = "CLAIM")]
     pub claims: Vec<Claim>,
-    /// What the objects are, such as fifo-queue or semaphore:3; left out where the operations
-    /// leave no doubt. `schism list models` has all.
+    /// The model of the objects, such as fifo-queue or semaphore:3. You need it only if the
+    /// operations are ambiguous. `schism list models` has all.
     #[arg(long, value_parser = model_named)]
     pub model: Option<Known>,
     /// Check linearizability against your own model: a shell command that maps a state and an operation to the next states.
@@ -72,12 +72,12 @@ pub(crate) struct CheckArgs {
     /// proves this, and implies --model cas-register.
     #[arg(long, default_value = "nothing")]
     pub failed_cas: FailedCas,
-    /// What may be assumed of registers in transactions, whose writes have no visible order: that each
-    /// session finds no older version of a key than before, that all transactions do in real time, or
-    /// that they were committed in the order in which they end in the history. Can be repeated.
+    /// What schism may assume about the order of a register's versions in transactions: that no
+    /// session sees it go back, that it follows real time, or that it is the order in which the
+    /// transactions end in the history. Can be repeated.
     #[arg(long, value_name = "ASSUMPTION", value_parser = assumption())]
     pub assume: Vec<Assumption>,
-    /// When a search gives up, such as 10m: what is not decided by then is undecided.
+    /// The time limit of the search, such as 10m. Claims without an answer by then are undecided.
     #[arg(long, default_value = "60s", value_parser = humantime_serde::re::humantime::parse_duration)]
     pub time: Duration,
     /// How much memory a search may use, such as 500MB or 4GiB.
@@ -92,9 +92,9 @@ pub(crate) struct CheckArgs {
     /// Write an HTML report.
     #[arg(long, value_name = "FILE")]
     pub page: Option<PathBuf>,
-    /// A claim that must hold, or an anomaly that must be found, in every history; with it nothing
-    /// else decides the exit code. The claims that decide it are checked besides those of --claim;
-    /// of a run all its claims are checked.
+    /// A claim that must hold, or an anomaly that must be found, in every history. Nothing else
+    /// then decides the exit code. schism checks the claims that this needs in addition to those of
+    /// --claim, and all claims of a run.
     #[arg(long, value_name = "CLAIM|ANOMALY")]
     pub expect: Vec<Wanted>,
     /// What is printed on standard output.

@@ -43,7 +43,7 @@ pub(crate) struct CiArgs {
     /// A file of known findings: they do not fail a build until they expire.
     #[arg(long)]
     pub known: Option<PathBuf>,
-    /// A claim that must hold, or an anomaly that must be found; with it nothing else decides.
+    /// A claim that must hold, or an anomaly that must be found. Nothing else then decides the exit code.
     #[arg(long, value_name = "CLAIM|ANOMALY")]
     pub expect: Vec<Wanted>,
     /// How an undecided claim is reported.

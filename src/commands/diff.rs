@@ -15,15 +15,15 @@ use crate::store;
 /// Flags of `schism diff`.
 #[derive(Debug, Args)]
 pub(crate) struct DiffArgs {
-    /// The run or campaign before: its directory, or its name below --runs.
+    /// The earlier run or campaign: its directory, or its name below --runs.
     pub before: PathBuf,
-    /// The run or campaign now.
+    /// The later run or campaign.
     #[arg(default_value = "latest")]
     pub now: PathBuf,
-    /// All figures that changed, and not only the ten that changed most.
+    /// Show all figures that changed, instead of the ten that changed most.
     #[arg(long)]
     pub all: bool,
-    /// Write it as a page, too; of two runs only.
+    /// Also write the comparison as an HTML file. This works only for two single runs.
     #[arg(long = "page", value_name = "FILE")]
     pub html: Option<PathBuf>,
     /// Where runs are recorded.

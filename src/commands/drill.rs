@@ -61,10 +61,10 @@ pub(crate) struct DrillArgs {
     /// How long the failover may take.
     #[arg(long, default_value = "10m", value_parser = parse_duration)]
     timeout: Duration,
-    /// How long it waits for one primary that serves, after the load.
+    /// How long schism waits after the load until exactly one primary serves.
     #[arg(long, default_value = "1m", value_parser = parse_duration)]
     recovery: Duration,
-    /// With shards, it chooses whose primary is to fail.
+    /// In a sharded cluster, the seed chooses the shard whose primary is to fail.
     #[arg(long, default_value_t = 1, env = "SCHISM_SEED")]
     seed: u64,
     /// Operations a second.
@@ -82,7 +82,7 @@ pub(crate) struct DrillArgs {
     /// Print what would happen, and end. It logs in, but writes nothing.
     #[arg(long)]
     pub(crate) plan: bool,
-    /// Do it without asking.
+    /// Do not ask for confirmation.
     #[arg(long)]
     pub(crate) yes: bool,
     #[command(flatten)]

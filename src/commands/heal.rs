@@ -17,7 +17,7 @@ use crate::trial::Scenario;
 /// Flags of `schism heal`.
 #[derive(Debug, Args)]
 pub(crate) struct HealArgs {
-    /// Trial files, Compose files or directories of runs: their hosts are healed.
+    /// The trial files, Compose files or runs whose hosts are to be healed.
     #[arg(value_name = "TRIAL|RUN", conflicts_with = "inventory")]
     pub trials: Vec<PathBuf>,
     /// The hosts. If nothing is named: those of the running lab, and the Compose projects of runs that were killed.

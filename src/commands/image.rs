@@ -65,9 +65,9 @@ pub(crate) struct ImageArgs {
 /// What is to be done with images.
 #[derive(Debug, Subcommand)]
 enum ImageAction {
-    /// List the images that are there.
+    /// List the cached images.
     List,
-    /// Build the images that trial files or systems need, where they are not there.
+    /// Build the missing images that trial files or systems need.
     Build {
         /// Trial files, system files, or names of shipped trials and systems.
         #[arg(required = true)]
@@ -77,7 +77,7 @@ enum ImageAction {
     },
     /// Remove images that were not used for a while, and what was downloaded.
     Prune {
-        /// Those that were not used for so long; 0s removes all.
+        /// Remove the images that were not used for this long; 0s removes all.
         #[arg(long, default_value = "30days", value_parser = humantime_serde::re::humantime::parse_duration)]
         unused: Duration,
     },

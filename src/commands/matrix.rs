@@ -33,10 +33,10 @@ use crate::trial::evidence::Source;
 /// Flags of `schism matrix`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct MatrixArgs {
-    /// The seeds of every cell.
+    /// The seeds for each cell of the table, which is one mode under one fault.
     #[arg(long, default_value = "1..10", value_parser = seed_range)]
     seeds: SeedRange,
-    /// Only the cells of a mode, of a fault, or one: raft, leader-killed, raft-leader-killed.
+    /// Run only a mode, a fault or one cell, such as raft, leader-killed or raft-leader-killed.
     #[arg(long)]
     only: Option<String>,
     /// Where runs are recorded.
@@ -46,8 +46,8 @@ pub(crate) struct MatrixArgs {
     /// that are in it already, with the same trial and the same seeds, are not run again.
     #[arg(long, value_name = "DIR")]
     pub(crate) into: Option<PathBuf>,
-    /// On hosts of labs instead of in memory, with the first of the seeds only, and without the
-    /// faults that only simulated nodes can have, or that need disks of their own.
+    /// Run in labs instead of in simulation. This uses only the first seed, and skips the faults
+    /// that need a simulation or real disks.
     #[arg(long)]
     pub(crate) lab: bool,
     /// With --lab: the number of labs side by side; as many as cores if left out.

@@ -16,7 +16,7 @@ use crate::trial::Scenario;
 pub(crate) struct PlanArgs {
     #[command(flatten)]
     trials: TrialArgs,
-    /// Print each as a trial file that stands alone, to be read or changed.
+    /// Print each trial as a self-contained file, which you can edit and run.
     #[arg(long)]
     toml: bool,
 }

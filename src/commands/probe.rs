@@ -22,8 +22,8 @@ use crate::trial::Scenario;
 pub(crate) struct ProbeArgs {
     /// A system file, a shipped database, or a connection URL.
     system: PathBuf,
-    /// Let the client connect to the nodes themselves, for nodes that check their own names. Then it
-    /// is not tested which node the client asks.
+    /// Connect without a relay, for servers that check their own address. schism then cannot test
+    /// which node the client asks.
     #[arg(long)]
     direct: bool,
     /// Try only the steps, and each operation once.

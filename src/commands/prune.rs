@@ -23,7 +23,7 @@ pub(crate) struct PruneArgs {
     /// Always keep this many of the newest runs.
     #[arg(long, default_value_t = 20)]
     pub keep: usize,
-    /// Of the others, those older than this are removed, unless `clean` or `drill --finish` needs them.
+    /// Remove the other runs if they are older than this, unless `clean` or `drill --finish` needs them.
     #[arg(long, default_value = "30d", value_parser = humantime_serde::re::humantime::parse_duration)]
     pub older_than: Duration,
     /// Runs and campaigns with violations are kept as well.

@@ -23,7 +23,7 @@ pub(crate) struct QuorumArgs {
     /// The number of replicas of a key; quorums range from 1 to this number.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=9))]
     n: u8,
-    /// The seeds of every pair.
+    /// The seeds for each pair of read and write quorums.
     #[arg(long, default_value = "1..10", value_parser = seed_range)]
     seeds: SeedRange,
     /// Where runs are recorded.

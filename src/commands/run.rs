@@ -45,8 +45,8 @@ pub(crate) struct Output {
     /// What is printed on standard output.
     #[arg(long, default_value = "human", env = "SCHISM_FORMAT")]
     format: Format,
-    /// A claim that must hold, or an anomaly that must be found, in every run; with it nothing
-    /// else decides the exit code.
+    /// A claim that must hold, or an anomaly that must be found, in every run. Nothing else then
+    /// decides the exit code.
     #[arg(long, value_name = "CLAIM|ANOMALY")]
     expect: Vec<Wanted>,
 }
@@ -60,9 +60,8 @@ pub(crate) struct Common {
     /// program itself.
     #[arg(long, env = "SCHISM_NODE_BINARY")]
     node_binary: Option<PathBuf>,
-    /// End each load with the first operation on a register that certainly contradicts
-    /// linearizability, while the cluster still runs. The rest of the run follows as usual; claims
-    /// about operations that were not reached are not violated.
+    /// End the load as soon as an operation on a register proves a violation of linearizability.
+    /// The rest of the run follows as usual. The shorter load may miss violations of other claims.
     #[arg(long)]
     stop_on_first: bool,
     /// Only a part of the runs, such as 2/3 for the second of three machines; `schism merge` puts
@@ -83,7 +82,7 @@ pub(crate) struct RunArgs {
     /// The seed, instead of the trial's own.
     #[arg(long, env = "SCHISM_SEED", conflicts_with = "seeds")]
     seed: Option<u64>,
-    /// Every trial with each of these seeds, as 1..20.
+    /// Run every trial with each of these seeds, such as 1..20.
     #[arg(long, value_parser = seed_range)]
     seeds: Option<SeedRange>,
     /// Count over the seeds how often each claim of each trial was violated.
@@ -124,7 +123,7 @@ pub(crate) struct RunArgs {
     keep_disks: bool,
     #[command(flatten)]
     jobs: JobsArgs,
-    /// Do it without asking.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -136,7 +135,7 @@ pub(crate) struct RunArgs {
 /// Flags of `schism demo`.
 #[derive(Debug, Args)]
 pub(crate) struct DemoArgs {
-    /// The seed of every cell.
+    /// The seed of every scenario.
     #[arg(
         long,
         default_value_t = 1,
@@ -144,10 +143,10 @@ pub(crate) struct DemoArgs {
         conflicts_with = "seeds"
     )]
     seed: u64,
-    /// Every cell with each of these seeds, as 1..20.
+    /// Run every scenario with each of these seeds, such as 1..20.
     #[arg(long, value_parser = seed_range)]
     seeds: Option<SeedRange>,
-    /// Only one cell, such as sync-leader-killed, or those of a mode or a fault: async, no-fault.
+    /// Run only one scenario, such as sync-leader-killed, or those of a mode or a fault, such as async or no-fault.
     #[arg(long)]
     only: Option<String>,
     #[command(flatten)]

@@ -18,7 +18,7 @@ pub(crate) struct RunsArgs {
     /// The maximum number of runs.
     #[arg(long, default_value_t = 30)]
     pub limit: usize,
-    /// Only those whose name or verdict has this in it.
+    /// List only the runs whose name or verdict contains this text.
     #[arg(long, default_value = "")]
     pub only: String,
 }

@@ -30,8 +30,8 @@ pub(crate) struct SelftestArgs {
     /// Only the bugs and modes whose name begins with this.
     #[arg(long)]
     only: Option<String>,
-    /// On hosts of the lab instead of in memory: each bug that hosts can show, once with it and
-    /// once without, with the first of the seeds.
+    /// Run in a lab instead of in simulation, with the first seed. Each bug that can occur there
+    /// gets one run with it and one without.
     #[arg(long)]
     pub(crate) lab: bool,
     /// With --lab: the node program that is deployed; the one beside this program if left out.

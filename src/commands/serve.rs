@@ -28,7 +28,7 @@ pub(crate) struct ServeArgs {
     /// Where runs are recorded.
     #[arg(long, default_value = "runs", env = "SCHISM_RUNS")]
     pub runs: PathBuf,
-    /// The address; with another than loopback, other machines can read the runs.
+    /// The address to listen on. Unless it is a loopback address, other machines can read the runs.
     #[arg(long, default_value = "127.0.0.1:7700")]
     pub listen: SocketAddr,
 }

@@ -38,16 +38,16 @@ pub(crate) struct ShrinkArgs {
     /// A trial file, a mode under a fault as raft-leader-killed, or a run: its directory, or its
     /// name below --runs.
     what: PathBuf,
-    /// What must still be violated; if left out, the first claim that is.
+    /// The claim that must still be violated. Default: the first violated claim.
     #[arg(long)]
     claim: Option<Claim>,
-    /// Where to look for a run that violates it.
+    /// The seeds among which schism looks for a violation.
     #[arg(long, default_value = "1..100", value_parser = seed_range)]
     seeds: SeedRange,
     /// The maximum number of smaller trials to try.
     #[arg(long, default_value_t = 400)]
     tries: usize,
-    /// On hosts: no run starts after so long.
+    /// The time after which no further run starts on hosts.
     #[arg(long, default_value = "5m", value_parser = humantime_serde::re::humantime::parse_duration)]
     time: Duration,
     /// Do not ask for confirmation before testing an attached system or a received run.

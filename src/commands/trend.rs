@@ -12,7 +12,7 @@ use crate::report::trend::{HEAD, in_digits, rows, trends};
 /// Flags of `schism trend`.
 #[derive(Debug, Args)]
 pub(crate) struct TrendArgs {
-    /// Only trials whose name has this in it.
+    /// Show only the trials whose name contains this text.
     #[arg(default_value = "")]
     pub only: String,
     /// Where runs are recorded.

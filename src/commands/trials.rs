@@ -26,8 +26,8 @@ pub(crate) struct TrialArgs {
     /// Only this standard trial, such as deposed-leader. Can be repeated.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// Leave out these trials, or those with these faults or workloads: all-killed, power-loss, set. It also waives these entries of the
-    /// checklist.
+    /// Leave out these trials, or those with these faults or workloads: all-killed, power-loss,
+    /// set. The run can then pass without testing them.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     skip: Vec<String>,
     #[command(flatten)]

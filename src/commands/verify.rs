@@ -14,8 +14,8 @@ use crate::report::terminal::line;
 /// Flags of `schism verify`.
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
-    /// The history that it is about, in any format that check reads, or the directory of a run; -
-    /// for standard input. Several files are joined.
+    /// The certificate's history, in any format that check reads, or the directory of a run; - for
+    /// standard input. Several files are joined.
     #[arg(required = true)]
     pub history: Vec<PathBuf>,
     /// What check --certificate wrote.

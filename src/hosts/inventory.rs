@@ -64,7 +64,7 @@ pub struct Host {
     /// Where its sshd listens. If it is left out, `Port` in `~/.ssh/config` comes first.
     #[serde(default = "default_port")]
     pub port: u16,
-    /// Whom to log in as. If it is left out, the user of your `ssh` and root are tried.
+    /// The login user. By default, schism tries the user of your `ssh`, and root.
     #[serde(default = "default_user")]
     pub user: String,
     /// The private key's file; relative to the inventory's, and `~/` is the home directory. Without it
@@ -96,7 +96,7 @@ pub struct Host {
     /// Variables for the steps of a system of your own.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub vars: BTreeMap<String, String>,
-    /// Where a lab takes the order to cut its power.
+    /// Set by a lab: where it takes the order to cut this host's power.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keeper: Option<PathBuf>,
     /// The container: that of Docker, or the one in the pod.

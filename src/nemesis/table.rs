@@ -32,12 +32,12 @@ pub(crate) struct FaultTable {
     shard: Option<NonZeroUsize>,
     /// With `kind = "kill"`, `"stop"` and `"pause"`: the name of a process, or `all`. Default: the role's first.
     process: Option<String>,
-    /// When, since the load began. Required without `when`.
+    /// The time of the fault, since the load began. Required without `when`.
     at: Option<Span>,
-    /// With kill and pause: not at once, but when the node next comes to this step of its
-    /// protocol; of several targets the first that comes there.
+    /// With kill and pause: the fault waits until a node reaches this step of its protocol. Of
+    /// several targets, it hits the first to get there.
     step: Option<String>,
-    /// For how long; with a step, also how long it may take until a node comes there. Required, except for an action.
+    /// The duration of the fault. With `step`, it also limits the wait for that step. Required, except for an action.
     #[serde(rename = "for")]
     lasts: Option<Span>,
     /// Repeats the fault at this interval, from start to start.
@@ -46,7 +46,7 @@ pub(crate) struct FaultTable {
     /// overlap another of its kind is skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     irregular: bool,
-    /// It does not come again after this time, since the load began.
+    /// The fault does not repeat after this time, since the load began.
     until: Option<Span>,
     /// Faults of one group take turns: one is chosen at random, and the next after its `every`.
     group: Option<String>,
@@ -54,7 +54,7 @@ pub(crate) struct FaultTable {
     weight: Option<u32>,
     /// The operator promotes a follower this long after the fault began.
     promote_after: Option<Span>,
-    /// With `kind = "kill"` and `"stop"`: options of the system that are others from then on, on the nodes that are hit. With the
+    /// With `kind = "kill"` and `"stop"`: the options with which the nodes start again, and which they keep. With the
     /// target `in-turn` and another version this is a rolling upgrade. With `"operations"`: those of the new version.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, serde_json::Value>")]

@@ -57,23 +57,23 @@ pub(crate) struct TrialFile {
     pub leaderless: LeaderlessMode,
     /// A system of your own. A trial names its file instead: `system = "orders.toml"`.
     pub own: Option<SystemFile>,
-    /// What is chosen of the options that a system's file offers.
+    /// The values of the system file's options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, Word>,
     /// Which operations, by how many clients, for how long.
     #[serde(default)]
     pub load: Load,
-    /// What goes wrong and when.
+    /// The faults and their schedule.
     #[serde(default, rename = "fault", skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<FaultTable>")]
     pub faults: Vec<Fault>,
-    /// What must come out; a run with expectations succeeds when all of them are met.
+    /// The expected verdicts. A run with expectations passes if all of them are met.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub expect: BTreeMap<Claim, Expected>,
     /// The situations that the run must reach. If it misses one, it is repeated with more time, and then undecided.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reach: Vec<Situation>,
-    /// The hosts of the embedded lab; without meaning where hosts are given.
+    /// The hosts of the lab. It is ignored if the trial has hosts of its own.
     #[serde(default)]
     pub lab: Lab,
     /// The regions of the lab, with fixed round trips between them.

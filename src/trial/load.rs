@@ -23,15 +23,15 @@ pub struct Load {
     /// `lease`, `append` and `counter`. They share half of the rate.
     #[serde(skip_serializing_if = "is_default")]
     pub beside: Vec<String>,
-    /// How many clients at once.
+    /// The number of concurrent clients.
     pub clients: u32,
-    /// For how long, before the final reads.
+    /// The duration of the load, without the final reads.
     #[serde(with = "humantime_serde")]
     #[schemars(with = "String")]
     pub time: Duration,
-    /// Open loop: operations a second over all clients, begun whether or not earlier ones have
-    /// ended, as long as a client is free. Without it each client asks again as soon as it is
-    /// answered.
+    /// The operations a second of all clients together, in an open loop: one begins on schedule if
+    /// any client is free. By default, each client sends its next request as soon as it has a
+    /// response.
     pub rate: Option<u32>,
     /// How long one operation may take.
     #[serde(with = "humantime_serde")]
@@ -55,8 +55,8 @@ pub struct Load {
     /// How long the nodes get, after the faults are healed, to settle and take a write. By
     /// default 10 s for the reference nodes, and 60 s for other systems.
     pub(crate) recovery: Option<Span>,
-    /// End the load with the first operation on a register that certainly contradicts
-    /// linearizability; healing, the final reads and the judgement follow as usual.
+    /// End the load as soon as an operation on a register proves a violation of linearizability.
+    /// The final reads and the checks follow as usual.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stop_on_first: bool,
     /// End the load 2 s after the last fault is healed and writes are acknowledged again. `time` is then the

@@ -37,7 +37,7 @@ enum Action {
         #[command(flatten)]
         name: NameArgs,
     },
-    /// Run a command on the control side of a lab made for it alone, or of the running one.
+    /// Run a command on the control node of a temporary lab, or of the running one.
     Exec {
         #[command(flatten)]
         lab: SpecArgs,
@@ -72,7 +72,7 @@ struct SpecArgs {
 
 #[derive(Debug, clap::Args)]
 struct NameArgs {
-    /// Which lab, where there is more than one.
+    /// The name of the lab, if there are several.
     #[arg(long, default_value = background::DEFAULT)]
     name: String,
 }

@@ -9,7 +9,7 @@ use super::sources::elections::Chain;
 use super::{Aftermath, Fault, Ingredient, Length, Load, Missed, Moment, NodeRole, Procedure};
 use crate::settings::is_default;
 
-/// One round. Each key is a dimension.
+/// One round, which combines a load, a fault and a procedure.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Round {
@@ -22,7 +22,7 @@ pub(crate) struct Round {
     /// The node that gets the fault. Default: `follower`.
     #[serde(skip_serializing_if = "is_default")]
     pub victim: NodeRole,
-    /// What it misses before that. Default: `nothing`.
+    /// What the victim misses before the fault. Default: `nothing`.
     #[serde(skip_serializing_if = "is_default")]
     pub missed: Missed,
     /// `"replace"`, `"backup"`, `"promotion"`, `"resize"`, `"upgrade"` or `{ action = "NAME" }`.
@@ -38,13 +38,13 @@ pub(crate) struct Round {
     /// The fault. Default: `none`.
     #[serde(skip_serializing_if = "is_default")]
     pub fault: Fault,
-    /// When it comes. Default: `steady`.
+    /// When the fault comes. Default: `steady`.
     #[serde(skip_serializing_if = "is_default")]
     pub moment: Moment,
     /// How long it lasts. Default: `brief`.
     #[serde(skip_serializing_if = "is_default")]
     pub length: Length,
-    /// What follows. Default: `nothing`.
+    /// What happens after the fault. Default: `nothing`.
     #[serde(skip_serializing_if = "is_default")]
     pub aftermath: Aftermath,
     /// Whether the victim is the only link between two quorums. Its trap then also waits longer for a crash point.

@@ -67,11 +67,11 @@ described! {
     }
 }
 
-/// A request and its answers.
+/// An HTTP request, and the rules for its responses.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub(crate) struct HttpOperation {
-    /// What follows `base`.
+    /// The part of the URL after `base`.
     pub path: String,
     /// The method.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,18 +95,18 @@ pub(crate) struct HttpOperation {
     /// Of `dequeue`: a JSON pointer to what `ack` needs, or the name of a header.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receipt: Option<String>,
-    /// The key is absent.
+    /// The response which says that the key is absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub absent: Option<Rule>,
-    /// It happened; left out, a status from 200 to 299.
+    /// The response which says that the operation succeeded. Default: a status from 200 to 299.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ok: Option<Rule>,
-    /// It did not happen, and never will.
+    /// The response which says that the operation had no effect, and never will.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fail: Option<Rule>,
 }
 
-/// What an answer must be like. All that is given must fit.
+/// A condition on a response, which must match all given keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub(crate) struct Rule {
@@ -140,7 +140,7 @@ pub(crate) struct ErrorRule {
     /// A substring that the value at `at` must contain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contains: Option<String>,
-    /// What follows from it.
+    /// The outcome of an operation with this error.
     pub means: Means,
 }
 

@@ -59,7 +59,7 @@ described! {
         /// Adds a row with `left` or with `right`, one of them null, if there is none of its key.
         #[serde(skip_serializing_if = "Option::is_none")]
         insert: Option<String>,
-        /// Moves an amount from one account to another, where that holds enough.
+        /// Moves an amount between two accounts, if the first has enough.
         #[serde(skip_serializing_if = "Option::is_none")]
         transfer: Option<String>,
         /// All accounts, and what each holds.
@@ -71,7 +71,7 @@ described! {
         /// For the step `@client`: creates the tables. `{tables}` is a prefix that no other run has.
         #[serde(skip_serializing_if = "Option::is_none")]
         prepare: Option<String>,
-        /// For the step `@client`: drops them.
+        /// For the step `@client`: drops the tables of `prepare`.
         #[serde(skip_serializing_if = "Option::is_none")]
         finish: Option<String>,
         /// Transactions of several steps.

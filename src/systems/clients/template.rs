@@ -22,7 +22,7 @@ macro_rules! described {
             /// The value of a key.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub read: Option<$operation>,
-            /// What a node itself holds; left out, the same as `read`.
+            /// Reads the node's own copy of a key. Default: the same as `read`.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub final_read: Option<$operation>,
             /// Sets a key.
@@ -49,22 +49,22 @@ macro_rules! described {
             /// Adds to a counter.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub increment: Option<$operation>,
-            /// Takes from a counter.
+            /// Subtracts from a counter.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub decrement: Option<$operation>,
             /// Puts an element in a queue.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub enqueue: Option<$operation>,
-            /// Takes an element out.
+            /// Removes an element from a queue, and returns it.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub dequeue: Option<$operation>,
             /// A new id.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub generate: Option<$operation>,
-            /// Takes a lock that is free; its token, or its token and its lifetime in milliseconds.
+            /// Acquires a free lock. It returns the token, or the token and its lifetime in milliseconds.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub acquire: Option<$operation>,
-            /// Gives the lock back that has `token`.
+            /// Releases the lock that has `token`.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub release: Option<$operation>,
             /// Writes `value` to a resource, unless it has seen a higher `token`.
@@ -123,13 +123,13 @@ pub(crate) use described;
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 #[schemars(bound = "T: JsonSchema + Default + Serialize")]
 pub(crate) struct Transaction<T> {
-    /// How it begins.
+    /// The statement that begins a transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub begin: Option<T>,
     /// The value of a key, an integer or a list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read: Option<T>,
-    /// All of `{keys}` that are there, each with its value.
+    /// Returns those of `{keys}` that exist, each with its value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scan: Option<T>,
     /// Sets a key.

@@ -46,14 +46,14 @@ use crate::suggest;
 pub(crate) const READ_THE_LEADER: &str =
     "give the client a final-read that is local, or set client.final-reads = \"leader\"";
 
-/// A system of the user's own: how to steer its nodes, and how its clients work.
+/// A system file says how schism manages the nodes of a system, and how its clients work.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 #[schemars(rename = "SystemFile", title = "System file", extend("anyOf" = [{"required": ["name", "client", "port"]}, {"required": ["name", "client", "role"]}, {"required": ["name", "client", "localhost"]}, {"required": ["name", "load"]}, {"required": ["hosts"]}, {"required": ["extends"]}]))]
 pub(crate) struct SystemFile {
-    /// What reports call it.
+    /// The system's name in reports.
     pub name: String,
-    /// What it builds on: a shipped database, another system file or a Compose file. Beside further roles, that is the role `db`.
+    /// The shipped database, system file or Compose file that this file extends. If this file adds roles, that is the role `db`.
     #[serde(alias = "like")]
     pub extends: Option<String>,
     /// The port on which its nodes accept clients. Required, here or in the role that holds the data.
@@ -69,27 +69,27 @@ pub(crate) struct SystemFile {
     /// sums such as `{index-1}`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peers: Option<String>,
-    /// What stands between two peers. Default: a comma.
+    /// The separator in `$PEERS` and `$OTHERS`. Default: a comma.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peers_separator: Option<String>,
     /// How many nodes a lab gets, unless the trial sets `lab.nodes`.
     pub nodes: Option<u8>,
-    /// Variables that must be set where schism runs: for the client, and for steps there. They are
-    /// neither sent nor recorded.
+    /// The environment variables that the client and the steps on the control node need. schism
+    /// neither sends them to hosts nor records them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub env: Vec<String>,
     /// Whether a finding keeps the nodes' disks although the system has secrets, which they may hold.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keep_disks: bool,
-    /// Whether schism starts and wipes it. Otherwise it is attached: it was there before, and
-    /// nothing happens to it that is not allowed by name.
+    /// Whether schism starts and wipes the system. Otherwise the system is attached, and gets only
+    /// the faults in `allow`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub deploy: bool,
-    /// What may be done to an attached system.
+    /// The faults and procedures that schism may apply to an attached system.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub allow: Vec<Permission>,
-    /// What a trial can choose under `[options]`. Steps have them as variables, the client gets
-    /// them, and `{name}` stands for them in the names of packages and in `image.program`.
+    /// The settings that a trial or `--options` can choose. Steps get them as variables, and the client
+    /// in its greeting. `{name}` stands for one in the names of packages and in `image.program`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, Choice>,
     /// Whether every node takes writes, so that no node leads.
@@ -104,8 +104,8 @@ pub(crate) struct SystemFile {
     )]
     #[schemars(with = "facts::Image")]
     pub image: Recipe,
-    /// Files for the hosts: from here, relative to this file, to where. Only if it is deployed. With `process.run`
-    /// a relative target is in the node's directory.
+    /// The files to copy to the hosts of a deployed system. Each key is a source, relative to this file,
+    /// and its value is the target. With `process.run`, a relative target is in the node's directory.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub upload: BTreeMap<PathBuf, String>,
     /// Files of the nodes that a run keeps.
@@ -151,7 +151,7 @@ pub(crate) struct SystemFile {
     /// Set by schism: the name of this file, if it has secrets. A stored trial reads them there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets_from: Option<PathBuf>,
-    /// Its hosts. They become those of the trial.
+    /// The hosts on which the system runs.
     #[serde(
         rename = "host",
         deserialize_with = "crate::hosts::inventory::read_hosts",
@@ -190,17 +190,17 @@ pub(crate) struct SystemFile {
     pub explore: Exploring,
 }
 
-/// A promise of the makers.
+/// A guarantee from the system's documentation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Quote {
-    /// The options for which they say it.
+    /// The options under which the guarantee applies.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub when: BTreeMap<String, Word>,
-    /// Their words.
+    /// A quotation from that source, which reports show.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub quote: String,
-    /// The claims that follow. Those of all promises that fit must hold, unless `promises.claims` names others.
+    /// The claims that the guarantee implies. Those of every promise that applies must hold, unless `promises.claims` names others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims: Vec<String>,
     /// Faults to add to `promises.survives` with these options.
@@ -218,7 +218,7 @@ pub(crate) struct Quote {
     /// The default of `operations.rolling-upgrades` in upgrades from that version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rolling_upgrades: Option<bool>,
-    /// Where they stand.
+    /// The document or URL that states the guarantee.
     pub source: String,
 }
 
@@ -298,11 +298,11 @@ fn is_empty(path: &Path) -> bool {
     path.as_os_str().is_empty()
 }
 
-/// How clients ask the system: by a program, or by requests that are described here.
+/// How clients talk to the system: through a program, or with requests that this table describes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub(crate) struct Client {
-    /// A shipped database whose client it is, with its schema. The other keys change that client.
+    /// The shipped database whose client and schema to use. The other keys change that client.
     pub like: Option<String>,
     /// The role that holds the data. Default: the only one with a step `leads`.
     pub role: Option<String>,
@@ -333,7 +333,7 @@ pub(crate) struct Client {
     pub sql: Option<Sql>,
     /// Commands for a server that speaks the protocol of Redis.
     pub redis: Option<Redis>,
-    /// Whether another node than the one that is asked may serve a read. Histories then name no node.
+    /// Whether a node may forward a read to another one. The history then does not say which node served it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub forwards: bool,
     /// Whether a queue delivers a message again until the client acknowledges it, which it does at its next operation.

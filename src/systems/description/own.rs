@@ -33,10 +33,10 @@ pub(crate) struct Generator {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Invariant {
-    /// A shell command that asks `$ADDRESS:$PORT`. Exit status 0: it holds; 1: it does not, and the output says why; any
-    /// other: it could not be asked.
+    /// A shell command that queries `$ADDRESS:$PORT`. It exits with 0 if the rule holds, and with 1
+    /// and an explanation if not. Any other status means that it could not check.
     pub run: String,
-    /// What the command must print. Every exit status but 0 then means that it could not be asked.
+    /// What the command must print. Any exit status but 0 then means that it could not check.
     pub prints: Option<String>,
     /// When it must hold. Default: `always`.
     #[serde(default, skip_serializing_if = "is_default")]

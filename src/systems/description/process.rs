@@ -38,9 +38,9 @@ pub(crate) struct Process {
     pub is_service: bool,
     /// The user that runs `run`; a lab creates it. Default: the login user, or that of `image`.
     pub user: Option<String>,
-    /// It is the main process of this service of systemd.
+    /// The systemd service whose main process it is.
     pub unit: Option<String>,
-    /// It runs this program. Its children may run it, too.
+    /// The program by which schism recognizes the process. Its children may run that program too.
     pub program: Option<String>,
     /// The file whose first line is its process id.
     pub pid_file: Option<String>,

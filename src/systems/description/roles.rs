@@ -29,7 +29,7 @@ pub(crate) struct Role {
     pub name: String,
     /// How many nodes it gets in a lab. Default: 1, or 3 for the role that holds the data.
     pub nodes: Option<u8>,
-    /// The hosts that carry it, by their names, or as the name of a role whose hosts it shares.
+    /// The names of the role's hosts, or the name of another role whose hosts it shares.
     #[serde(skip_serializing_if = "is_default")]
     pub on: Words,
     /// The port on which it listens. Without one, it is ready as soon as it runs.

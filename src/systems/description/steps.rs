@@ -21,7 +21,7 @@ pub(crate) struct Steps {
     pub install: Option<Step>,
     /// Starts a node.
     pub start: Option<Step>,
-    /// Exit status 0: the node answers.
+    /// Exits with 0 if the node is ready for requests.
     pub ready: Option<Step>,
     /// Makes a cluster of the nodes. Runs once, on the first of them, when all are ready and before one must lead.
     pub form: Option<Step>,
@@ -29,21 +29,21 @@ pub(crate) struct Steps {
     pub shard: Option<Step>,
     /// Prints the name of the shard that holds `$KEY`; or, if its text has `$KEYS`, a line for each of these. A Redis client finds that out by itself.
     pub shard_of: Option<Step>,
-    /// Exit status 0: the node leads; 1: it does not; else nobody can tell. With `@write` or `@add`, the node leads that
-    /// accepts such an operation.
+    /// Exits with 0 if the node is the leader, and with 1 if it is not. Any other status means
+    /// unknown. With `@write` or `@add`, the leader is the node that accepts such an operation.
     pub leads: Option<Step>,
     /// Runs once, at the leader, before the load.
     pub prepare: Option<Step>,
     /// Runs once, at the leader, after the load.
     pub finish: Option<Step>,
-    /// Makes a node lead. It can choose another one that can be reached, and print its name.
+    /// Promotes a node to leader. The step may promote another reachable node instead, and must then print its name.
     pub promote: Option<Step>,
     /// Makes a node follow the one that leads, after the faults.
     pub rejoin: Option<Step>,
-    /// Takes a node out of its group. `$LEADER_ADDRESS` is that of another one, the leader if it can be.
+    /// Removes a node from its group. `$LEADER_ADDRESS` is another node, which is the leader if possible.
     pub leave: Option<Step>,
-    /// Lets the group know that a node without any data joins, before it is started. If `leave` and `join` are `@restart`, the
-    /// others learn of a change by a rolling restart with the new list of peers.
+    /// Adds an empty node to the group, before that node starts. If `leave` and `join` are
+    /// `@restart`, the others learn of a change by a rolling restart with the new list of peers.
     pub join: Option<Step>,
     /// Makes a full member of a node that has joined and started, such as a learner.
     pub joined: Option<Step>,
@@ -61,13 +61,13 @@ pub(crate) struct Steps {
     pub import: Option<Step>,
     /// Prints what helps to understand a node that did not recover, such as its stack traces.
     pub diagnose: Option<Step>,
-    /// Exit status 0: the node has all that the leader has. Asked after the faults, and before the load of a cluster
-    /// that schism deploys; `$PHASE` is `end` or `start`.
+    /// Exits with 0 if the node has caught up with the leader. It runs after the faults, and before
+    /// the load of a deployed cluster; `$PHASE` is `end` or `start`.
     pub settled: Option<Step>,
-    /// Prints all that the node holds, or a digest of it: nodes that are equal print the same. If it
-    /// begins with a number, that is the place in the log after which the node holds it.
+    /// Prints the node's data, or a digest of it, so that equal replicas print the same. A number
+    /// at its start is the log position of that state.
     pub state: Option<Step>,
-    /// Prints the time that the node has, in milliseconds since 1970.
+    /// Prints the server's wall clock, in milliseconds since 1970.
     pub time: Option<Step>,
     /// The first line that it prints is the version.
     pub version: Option<Step>,

@@ -47,7 +47,7 @@ pub(crate) struct Guarantees {
     pub needs_majority: bool,
 }
 
-/// What its operators do, besides the procedures in `[steps]`.
+/// The maintenance and the upgrades that schism tests, in addition to the procedures in `[steps]`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
 pub(crate) struct Operating {
@@ -74,7 +74,7 @@ pub(crate) struct Operating {
     pub proofs: BTreeMap<String, String>,
 }
 
-/// How long it may take.
+/// How long the system may take to fail over and to recover.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default, rename_all = "kebab-case")]
 pub(crate) struct Timing {
