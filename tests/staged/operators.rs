@@ -10,7 +10,7 @@ use schism::consent::Consent;
 use schism::hosts::footprint::Run;
 use schism::hosts::lab::{Lab, LabSpec};
 use schism::hosts::remote::on_all;
-use schism::hosts::{Db, Leaders, Node, Processes, inventory};
+use schism::hosts::{Db, Equal, Leaders, Node, Processes, inventory};
 use schism::systems::System;
 use schism::systems::client::{Client, Connect, Outcome};
 use schism::trial::Scenario;
@@ -81,8 +81,7 @@ impl Stage {
     }
 
     fn processes(&self) -> &dyn Processes {
-        let processes = self.db().processes();
-        processes.expect("its processes can be killed and paused")
+        self.db().processes().expect("its processes take signals")
     }
 
     fn leaders(&self) -> &dyn Leaders {
@@ -135,9 +134,15 @@ impl Stage {
 
     /// All nodes are equal, and that one holds the value itself.
     async fn assert_follows(&self, at: usize, value: i64) {
-        let equal = self.db().await_equal(&self.nodes, LIMIT).await;
-        let equal = equal.expect("the nodes can be asked what they hold");
-        assert!(equal.reached, "{:?}", equal.states);
+        let steps = self.db().roles().expect("it has steps").procedures();
+        steps.rejoin(&self.nodes).await.expect("all nodes rejoin");
+        let begun = Instant::now();
+        while let equal = Equal::from(&steps.health(&self.nodes, "end").await.expect("steps run"))
+            && !equal.reached
+        {
+            assert!(begun.elapsed() < LIMIT, "{:?}", equal.states);
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
         let mut client = self.system.clients.open(0, 1_000_000);
         let node = Arc::clone(&self.nodes[at].name);
         let order = on_register("final-read", Value::Nil, Some(node));
@@ -161,14 +166,11 @@ async fn walk(stage: &Stage) {
     let (db, nodes) = (stage.db(), &stage.nodes);
     let fine = |done: Result<String, _>| done.unwrap_or_else(|error| panic!("failed to {error}"));
     let run = Run::new("operators");
-    let occupied = run.occupy(nodes, db).await;
-    occupied.unwrap_or_else(|error| panic!("failed to {error}"));
-    let begun = db.begin().await;
-    begun.unwrap_or_else(|error| panic!("failed to {error}"));
+    run.occupy(nodes, db).await.expect("the hosts are free");
+    db.begin().await.expect("the run begins");
     let set_up = on_all(nodes, async |node| db.setup(node, nodes).await).await;
-    set_up.unwrap_or_else(|error| panic!("failed to {error}"));
-    let ready = db.await_ready(nodes, LIMIT).await;
-    ready.unwrap_or_else(|error| panic!("failed to {error}"));
+    set_up.expect("each node is set up");
+    db.await_ready(nodes, LIMIT).await.expect("it gets ready");
     assert!(db.version().is_some(), "it was asked for its version");
 
     let leader = stage.leader().await.expect("a node leads");
@@ -219,8 +221,7 @@ async fn walk(stage: &Stage) {
             .expect("it is kept");
         assert!(!log.is_empty(), "the log of {} is empty", node.name);
     }
-    let left = run.leave(nodes).await;
-    left.unwrap_or_else(|error| panic!("failed to {error}"));
+    run.leave(nodes).await.expect("the hosts are cleaned");
     for node in nodes {
         assert_eq!(on(node, "ls -d /var/lib/schism-* || true").await, "");
     }
