@@ -185,8 +185,8 @@ pub(crate) fn run(
     summary += &markdown::checklist(&checklist);
     for (state, entries) in checklist.lines() {
         match state {
-            State::Open if unchecked.is_some() => failing.push((state.name().to_owned(), entries)),
-            State::Open | State::Waived => warnings.push((state.name().to_owned(), entries)),
+            State::Open if unchecked.is_some() => failing.push((state.to_string(), entries)),
+            State::Open | State::Waived => warnings.push((state.to_string(), entries)),
             State::Skipped | State::Checked => {}
         }
     }

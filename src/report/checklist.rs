@@ -49,28 +49,6 @@ impl Aims {
     }
 }
 
-impl State {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Waived => "waived",
-            Self::Skipped => "skipped",
-            Self::Checked => "checked",
-        }
-    }
-}
-
-impl Topic {
-    fn name(self) -> &'static str {
-        match self {
-            Self::Claim => "claim",
-            Self::Fault => "fault",
-            Self::Procedure => "procedure",
-            Self::Node => "node",
-        }
-    }
-}
-
 impl Checklist {
     /// As it was stored; empty if the directory has none. One that cannot be read is open.
     pub(crate) fn read(directory: &Path) -> Self {
@@ -178,7 +156,7 @@ impl Checklist {
             let system = has_systems.then(|| format!(" of {}", group[0].system));
             format!(
                 "{}{} {names}{}",
-                group[0].item.kind.name(),
+                group[0].item.kind,
                 if group.len() > 1 { "s" } else { "" },
                 system.unwrap_or_default()
             )
@@ -229,7 +207,7 @@ impl Checklist {
         String::from_iter(
             self.lines()
                 .iter()
-                .map(|(state, text)| super::lines::line(state.name(), text)),
+                .map(|(state, text)| super::lines::line(&state.to_string(), text)),
         )
     }
 }

@@ -137,7 +137,7 @@ pub(crate) fn checklist(list: &Checklist) -> String {
     let rows = Vec::from_iter(
         list.lines()
             .into_iter()
-            .map(|(state, entries)| vec![state.name().to_owned(), entries]),
+            .map(|(state, entries)| vec![state.to_string(), entries]),
     );
     match rows.is_empty() {
         true => String::new(),

@@ -115,6 +115,8 @@ pub struct Environment {
 /// The result of a run as a whole.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[derive(strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Status {
     /// Every claim held.
     Held,
@@ -147,14 +149,7 @@ impl Status {
 
     /// The word of `verdict.json`.
     pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Held => "held",
-            Self::Violated => "violated",
-            Self::Undecided => "undecided",
-            Self::NotValid => "not-valid",
-            Self::NothingToCheck => "nothing-to-check",
-            Self::Unknown => "unknown",
-        }
+        self.into()
     }
 }
 

@@ -57,6 +57,8 @@ pub(crate) struct Item {
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub(crate) enum Topic {
     Claim,
     Fault,
@@ -69,6 +71,8 @@ pub(crate) enum Topic {
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub(crate) enum State {
     /// Nothing has checked it.
     Open,

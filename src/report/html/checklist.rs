@@ -9,6 +9,6 @@ pub(super) fn checklist_table(list: &Checklist) -> Option<Markup> {
     let lines = Some(list.lines()).filter(|lines| !lines.is_empty())?;
     let rows = lines
         .into_iter()
-        .map(|(state, entries)| vec![Cell::Markup(tag(state.name())), text(entries)]);
+        .map(|(state, entries)| vec![Cell::Markup(tag(&state.to_string())), text(entries)]);
     Some(table("Checklist", "State|Entries", rows))
 }

@@ -7,7 +7,8 @@ use crate::report::distinct;
 use crate::report::words::{many, micros, spaced};
 
 /// How bad a result is, which gives a cell its colour.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub(crate) enum Colour {
     /// Every claim held.
     #[default]
@@ -18,17 +19,6 @@ pub(crate) enum Colour {
     Refuted,
     /// Acknowledged writes were lost.
     Lost,
-}
-
-impl Colour {
-    fn class(self) -> &'static str {
-        match self {
-            Self::Held => "held",
-            Self::Open => "open",
-            Self::Refuted => "refuted",
-            Self::Lost => "lost",
-        }
-    }
 }
 
 /// The result of a mode under a fault.
@@ -191,7 +181,7 @@ pub(crate) fn table(squares: &[Square]) -> Markup {
             let colour = here.first().map(|square| square.colour);
             page.add(
                 r#"<td class="{}">"#,
-                &[&colour.map_or("none", Colour::class)],
+                &[&colour.map_or("none", Colour::into)],
             );
             for square in here.iter().take(SHOWN) {
                 for result in &square.results {

@@ -199,31 +199,33 @@ mod tests {
 
     use super::*;
 
+    fn audited(writes: Vec<Invocation>) -> (Arc<ReadBack>, Box<dyn Generator>, ChaCha8Rng) {
+        let audit = Arc::new(ReadBack::default());
+        let writes = Box::new(workloads::generator::list(writes));
+        let load = sometimes(writes, 1, Arc::clone(&audit));
+        (audit, load, ChaCha8Rng::seed_from_u64(1))
+    }
+
+    fn context(rng: &mut ChaCha8Rng) -> Context<'_> {
+        Context {
+            now: 0,
+            free: &[Process::Client(0)],
+            total: 1,
+            rng,
+        }
+    }
+
     fn op(kind: Kind, f: F, key: Option<Value>) -> Op {
         Invocation::new(f, key, Value::Int(1)).event(0, Process::Client(0), kind)
     }
 
     #[test]
     fn keys_written_just_before_a_crash_stay_unwritten_after_three_crashes_of_four() {
-        let (audit, rng) = (
-            Arc::new(ReadBack::default()),
-            &mut ChaCha8Rng::seed_from_u64(1),
-        );
         let writes = (0..40)
             .chain(0..41)
             .map(|key| Invocation::new(F::new("write"), Some(Value::Int(key)), Value::Int(1)));
-        let mut load = sometimes(
-            Box::new(workloads::generator::list(Vec::from_iter(writes))),
-            1,
-            Arc::clone(&audit),
-        );
-        let process = Process::Client(0);
-        let ctx = &mut Context {
-            now: 0,
-            free: &[process],
-            total: 1,
-            rng,
-        };
+        let (audit, mut load, mut rng) = audited(writes.collect());
+        let ctx = &mut context(&mut rng);
         let mut written = Vec::new();
         while let Next::Invoke(_, Invocation { f, key, .. }) = load.next(ctx) {
             let op = op(Kind::Ok, f, key);
@@ -241,22 +243,8 @@ mod tests {
 
     #[test]
     fn a_thorough_audit_reads_writes_that_timed_out_and_the_next_reads_those_that_it_found() {
-        let (audit, rng) = (
-            Arc::new(ReadBack::default()),
-            &mut ChaCha8Rng::seed_from_u64(1),
-        );
-        let mut load = sometimes(
-            Box::new(workloads::generator::list([])),
-            1,
-            Arc::clone(&audit),
-        );
-        let process = Process::Client(0);
-        let ctx = &mut Context {
-            now: 0,
-            free: &[process],
-            total: 1,
-            rng,
-        };
+        let (audit, mut load, mut rng) = audited(Vec::new());
+        let ctx = &mut context(&mut rng);
         for key in 0..100 {
             load.update(ctx, &op(Kind::Info, F::new("write"), Some(Value::Int(key))));
         }
