@@ -29,9 +29,9 @@ use crate::trial::expect::Wanted;
 /// Flags of `schism check`.
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// A history file in any supported format, compressed or not, or - for standard input. It can
-    /// also be the directory of a Jepsen test, or a run or campaign, given by its directory or its
-    /// name below --runs.
+    /// A history file, compressed or not, or - for standard input. The formats include JSON Lines,
+    /// CSV, and those of Jepsen and Porcupine. It can also be the directory of a Jepsen test, or a
+    /// run or campaign, given by its directory or its name below --runs.
     #[arg(required = true)]
     pub what: Vec<PathBuf>,
     /// Check the files as one history, as when each client has written its own. They need one clock.

@@ -23,6 +23,9 @@ pub(crate) fn headline(verdict: &RunVerdict) -> String {
     result(verdict) + &caveats(verdict)
 }
 
+/// Lines that say what to do, each with its label.
+pub(crate) type Advice = Vec<(&'static str, String)>;
+
 /// Sentences that no headline may leave out, each after a blank.
 pub(crate) fn caveats(verdict: &RunVerdict) -> String {
     let mut text = String::new();
@@ -45,6 +48,8 @@ pub(crate) fn caveats(verdict: &RunVerdict) -> String {
     }
     if let Some(caveat) = verdict
         .situations()
+        // The reason for an undecided result says this already.
+        .filter(|all| !all.no_second_failover || verdict.word() != Word::Undecided)
         .and_then(|all| all.caveat())
         .filter(|_| !misses_failover(verdict))
     {
@@ -89,10 +94,7 @@ pub(super) fn misses_failover(verdict: &RunVerdict) -> bool {
 }
 
 /// What to change, each with its label.
-pub(crate) fn next_steps(
-    verdict: &RunVerdict,
-    account: Option<&Account>,
-) -> Vec<(&'static str, String)> {
+pub(crate) fn next_steps(verdict: &RunVerdict, account: Option<&Account>) -> Advice {
     match verdict.section::<super::drill::Figures>() {
         Some(_) => Vec::new(),
         None => [
@@ -106,7 +108,7 @@ pub(crate) fn next_steps(
 }
 
 /// What repeats and the tracer have shown of a cause, each with its label.
-fn measurements(verdict: &RunVerdict, account: Option<&Account>) -> Vec<(&'static str, String)> {
+fn measurements(verdict: &RunVerdict, account: Option<&Account>) -> Advice {
     let rates = verdict.causes().rates();
     let measured = rates.map(|rates| ("measured", format!("{}: {rates}", verdict.name)));
     let unsynced =

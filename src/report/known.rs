@@ -25,7 +25,7 @@ pub(crate) struct KnownIssue {
     pub fingerprint: String,
     /// Who looks after it.
     pub owner: String,
-    /// The last day on which it counts as known, as 2026-12-31.
+    /// The last day on which it counts as known, as YYYY-MM-DD.
     #[serde(deserialize_with = "day")]
     pub expires: String,
     /// Why, or where it is discussed.
@@ -49,10 +49,8 @@ impl KnownFile {
         let file: Self = settings::read(text).map_err(|wrong| wrong.to_string())?;
         for known in &file.known {
             if !is_day(&known.expires) {
-                return Err(format!(
-                    "{:?} is no day; write expires = \"2026-12-31\"",
-                    known.expires
-                ));
+                let day = &known.expires;
+                return Err(format!("{day:?} is no day; write expires = \"YYYY-MM-DD\""));
             }
             if known.owner.trim().is_empty() {
                 return Err(format!("{} has no owner", known.fingerprint));

@@ -227,7 +227,7 @@ impl Situations {
     /// The sentence that no headline may leave out.
     pub(crate) fn caveat(&self) -> Option<String> {
         let Some(seconds) = self.no_failover_ms.map(|ms| ms.div_ceil(1000)) else {
-            let second = "A second failover soon after the first did not happen.";
+            let second = "After one failover, no node took over from the next leader.";
             return self
                 .clinging
                 .clone()

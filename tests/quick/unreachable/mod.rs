@@ -25,10 +25,10 @@ fn check(run: &str, code: i32, more_claims: &str, keys: &str) -> String {
 fn only_a_file_allows_a_system_to_refuse_a_second_failover() {
     let line = "except-after.fails-over = \"failover\"";
     has(&check("no-second-failover", 2, "", ""), &[line]);
-    has(
-        &check("no-second-failover", 0, "", line),
-        &["A second failover"],
-    );
+    for (code, keys) in [(2, ""), (0, line)] {
+        let text = check("no-second-failover", code, "", keys);
+        assert_eq!(text.matches("from the next leader").count(), 1, "{text}");
+    }
     has(
         &check("no-second-failover", 2, "linearizable = 'held'", ""),
         &["never came"],
@@ -49,7 +49,7 @@ fn a_refused_quorum_through_a_victim_is_no_missing_failover() {
 fn time_without_a_quorum_is_no_missing_failover() {
     let text = check("no-quorum-left", 0, "", "");
     assert!(
-        text.contains("HELD") && !text.contains("second failover"),
+        text.contains("HELD") && !text.contains("next leader"),
         "{text}"
     );
 }
