@@ -2,6 +2,7 @@
 
 use checkers::history::Nanos;
 
+use super::cause::Kind;
 use super::faults::{Faults, ended, restarts};
 use super::operations::Operation;
 use super::shape::Shape;
@@ -19,6 +20,8 @@ enum Class {
     /// A node serves reads again after a restart, or after a partition in which it did not lead.
     Return,
     CutOff,
+    /// A write did not reach the replicas that took over, or the other side of a partition.
+    Unreplicated,
 }
 
 impl Class {
@@ -37,6 +40,7 @@ impl Class {
             Self::Restart => "after a restart",
             Self::Return => "after a restart or a reconnection",
             Self::CutOff => "after a partition or a pause",
+            Self::Unreplicated => "after a failover or a partition",
         }
     }
 }
@@ -53,9 +57,10 @@ impl Faults<'_> {
                     .and_then(Class::of)
             }
             (Shape::Uncommitted { write, .. }, _) if write.has_failed() => None,
-            (Shape::Lost { write, miss, .. }, _) => match self.cause(shape) {
-                Some(cause) if cause.needs_no_restart => Some(Class::CutOff),
-                _ => self.before_loss(write, miss),
+            (Shape::Lost { write, miss, .. }, _) => match self.before_loss(write, miss) {
+                Some(Class::CutOff) => Some(Class::Unreplicated),
+                _ if self.is_failover(shape) => Some(Class::Unreplicated),
+                other => other,
             },
             (
                 Shape::Stale { newer: first, read }
@@ -91,11 +96,24 @@ impl Faults<'_> {
         class.or_else(earlier).map(Class::words)
     }
 
-    /// Any node may have had a write that is lost.
+    /// Whether another node took over without the write. It does not matter which fault removed the old leader.
+    pub(super) fn is_failover(&self, shape: &Shape) -> bool {
+        let kind = self.cause(shape).map(|cause| cause.kind);
+        matches!(kind, Some(Kind::Promotion | Kind::SplitBrain))
+    }
+
+    /// Any node may have had a write that is lost, unless its writer was partitioned from all others.
     fn before_loss(&self, write: &Operation, miss: &Operation) -> Option<Class> {
+        let writer = write.node.as_slice();
+        let is_alone = self.touching(&[], write.began, write.began).any(|one| {
+            let is_whole = one.fault == "partition" && one.detail.is_empty();
+            is_whole && one.nodes == writer && one.covers(write.ended)
+        });
+        let spares_writer = |one: &Window| writer.iter().any(|node| !one.nodes.contains(node));
         let classes =
             self.touching(&[], write.began, miss.ended)
                 .filter_map(|window| match &*window.fault {
+                    _ if is_alone && restarts(window) && spares_writer(window) => None,
                     "power-loss" => Some(Class::PowerLoss),
                     // A clock can only give a write the wrong date.
                     "clock" if !window.meets(write.began, write.ended) => None,

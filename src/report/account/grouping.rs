@@ -116,10 +116,9 @@ pub(in crate::report) fn bugs(
     let loses_only_deletes = lost.len() > 1 && lost.values().all(|is_delete| *is_delete);
     let (mut bugs, mut places) = (Vec::<Bug>::new(), Vec::<usize>::new());
     for (at, incident) in incidents.iter().enumerate() {
-        // A failover that loses a write without any restart does so whatever kind of write it is.
-        let is_failover = |shape| faults.cause(shape).is_some_and(|one| one.needs_no_restart);
+        // A failover that loses a write does so whatever kind of write it is.
         let symptom = match &incident.shape {
-            lost @ Shape::Lost { .. } if loses_only_deletes && !is_failover(lost) => {
+            lost @ Shape::Lost { .. } if loses_only_deletes && !faults.is_failover(lost) => {
                 Some(LOST_DELETE)
             }
             Shape::Lost { .. } => Some("lost write"),

@@ -74,6 +74,7 @@ pub(crate) struct Step {
     pub is_proof: bool,
     pub response: Option<String>,
     is_election: bool,
+    is_operation: bool,
 }
 
 impl Step {
@@ -84,6 +85,7 @@ impl Step {
             is_proof: false,
             response: None,
             is_election: false,
+            is_operation: false,
         }
     }
 

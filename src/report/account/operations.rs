@@ -175,6 +175,7 @@ impl Operation {
         };
         Step {
             is_election: false,
+            is_operation: true,
             at: if matches!(self.outcome, Kind::Ok | Kind::Fail) {
                 self.ended
             } else {

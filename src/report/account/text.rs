@@ -1,6 +1,6 @@
 //! An account for a terminal.
 
-use super::Account;
+use super::{Account, Step};
 use crate::report::escape::one_line;
 use crate::report::lines::{clip, fold};
 use crate::report::recorded::Recorded;
@@ -34,7 +34,8 @@ impl Account {
     pub(crate) fn events(&self, run: &Recorded, width: usize, most: usize) -> Vec<String> {
         let (count, times) = (self.steps.len(), self.times());
         let mut kept = Vec::from_iter((0..count).rev());
-        kept.sort_by_key(|at| (!self.steps[*at].is_proof, self.steps[*at].is_election));
+        let rank = |step: &Step| (!step.is_proof, step.is_operation, step.is_election);
+        kept.sort_by_key(|at| rank(&self.steps[*at]));
         let line =
             |time: &str, text: &str, most| clip(&format!("   {time:>9}  "), text, width, most);
         let all = Vec::from_iter((0..count).map(|at| line(&times[at], &self.steps[at].text, 2)));

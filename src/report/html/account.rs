@@ -3,23 +3,20 @@
 use super::Story;
 use super::markup::{Long, Markup, Prose};
 use crate::report::account::{Account, varied};
-use crate::report::describe::next_steps;
+use crate::report::describe::{Advice, next_steps};
 use crate::report::recorded::Recorded;
 
 const LOG_LINES: usize = 80;
 
 pub(super) fn lead(story: &Story<'_>) -> Markup {
-    story
-        .account
-        .as_ref()
-        .map(|account| whole(account, story.recorded, true))
-        .unwrap_or_default()
+    let shown = |account| whole(account, story.recorded, None);
+    story.account.as_ref().map(shown).unwrap_or_default()
 }
 
-/// An account that `stands_alone` has its title, and links to its proof. Otherwise the section around it has both.
-pub(super) fn whole(account: &Account, run: &Recorded, stands_alone: bool) -> Markup {
+/// The section of a bug passes its `advice`, and has a title and the proof. Otherwise the account has its own, and links to the proof.
+pub(super) fn whole(account: &Account, run: &Recorded, advice: Option<Advice>) -> Markup {
     let [mut shown, mut title, mut link] = std::array::from_fn(|_| Markup::default());
-    if stands_alone {
+    if advice.is_none() {
         title.add("<b>{}.</b> ", &[&account.title()]);
         link.add(
             r##"<a href="#{}">The proof, {}</a>"##,
@@ -56,7 +53,7 @@ pub(super) fn whole(account: &Account, run: &Recorded, stands_alone: bool) -> Ma
         .map(|words| ("in the logs", words))
         .into_iter()
         .chain(varied(run).map(|options| ("options", options)))
-        .chain(next_steps(&run.verdict, Some(account)))
+        .chain(advice.unwrap_or_else(|| next_steps(&run.verdict, Some(account))))
         .chain(
             crate::report::causes::later(&run.directory)
                 .into_iter()

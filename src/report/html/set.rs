@@ -20,15 +20,11 @@ fn standing(found: &Found) -> &'static str {
 /// Adds the section of one bug, with its story, its proof and its trial.
 fn bug(page: &mut Markup, set: &Set<'_>, number: usize, found: &Found) {
     let run = &found.run;
-    let story = found
-        .account
-        .as_ref()
-        .map(|one| account::whole(one, run, false));
+    let mut advice = set.advice(number);
+    let is_measured = |(_, text): &mut (_, String)| found.measured.as_ref() == Some(text);
+    let measured = String::from_iter(advice.extract_if(.., is_measured).map(|(_, text)| text));
+    let story = (found.account.as_ref()).map(|one| account::whole(one, run, Some(advice)));
     let proof = found.finding().map(|finding| findings::proof(run, finding));
-    let measured = found
-        .measured
-        .clone()
-        .filter(|_| found.bug.causes.needs.is_none());
     let (trial, flag) = found.repeat();
     let trial = trial.strip_prefix(&set.directory).unwrap_or(&trial);
     page.add(
@@ -41,7 +37,7 @@ fn bug(page: &mut Markup, set: &Set<'_>, number: usize, found: &Found) {
             &capital(&found.name),
             &standing(found),
             &Some(found.result()).filter(|words| *words != capital(&found.name) + ".").unwrap_or_default(),
-            &measured.unwrap_or_default(),
+            &measured,
             &story.unwrap_or_default(),
             &proof.unwrap_or_default(),
             &found.trials.join(", "),

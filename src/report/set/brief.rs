@@ -93,7 +93,7 @@ impl Found {
         ]
     }
 
-    fn block(&self, number: usize, style: &Style<'_>) -> Vec<String> {
+    fn block(&self, at: usize, set: &Set<'_>, style: &Style<'_>) -> Vec<String> {
         let width = style.width.min(WIDEST);
         let sentence = |text: &str, most| clip("   ", text, width, most);
         let gist = self.account.as_ref().map_or_else(
@@ -106,8 +106,8 @@ impl Found {
                 account.gist.clone() + &String::from_iter(logged)
             },
         );
-        let mut head = [self.title(number, style), sentence(&gist, 4)].concat();
-        let mut advice = self.advice();
+        let mut head = [self.title(at + 1, style), sentence(&gist, 4)].concat();
+        let mut advice = set.advice(at);
         let cause = advice.iter().position(|(label, _)| *label == "cause");
         head.extend(cause.into_iter().flat_map(|at| sentence(&advice[at].1, 2)));
         advice.retain(|(label, _)| !["cause", "measured", "model"].contains(label));
@@ -365,8 +365,8 @@ impl Set<'_> {
         }
         // A bug that passes is the point of a single trial, but only a remark on a whole system.
         if self.code != 0 || self.rows.len() == 1 && !self.found.is_empty() {
-            let blocks = self.told().into_iter().take(BUGS).zip(1..);
-            lines.extend(blocks.flat_map(|(found, number)| found.block(number, style)));
+            let blocks = self.told().into_iter().take(BUGS).enumerate();
+            lines.extend(blocks.flat_map(|(at, found)| found.block(at, self, style)));
         } else {
             let all = self.coverage(&runs, doubts);
             let mut spare = (PASS - 3).saturating_sub(lines.len() + all.len());

@@ -10,7 +10,7 @@ use checkers::Verdict;
 use super::account::Account;
 use super::bugs::Bug;
 use super::campaign::directory_in;
-use super::describe::{self, harms};
+use super::describe::{self, Advice, harms};
 use super::luck::Luck;
 use super::metric::Metric;
 use super::recorded::Recorded;
@@ -100,7 +100,7 @@ impl Found {
     }
 
     /// Returns what to do about it, each line with its label.
-    pub(crate) fn advice(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn advice(&self) -> Advice {
         let measured = self
             .measured
             .iter()
@@ -442,16 +442,28 @@ impl<'a> Set<'a> {
         )
     }
 
+    /// Returns the advice for the bug at this position. It refers to an earlier bug instead of repeating the advice for that one.
+    pub(crate) fn advice(&self, at: usize) -> Advice {
+        let earlier = Vec::from_iter(self.found[..at].iter().map(Found::advice));
+        let shortened = |(label, text): (&'static str, String)| {
+            // A line without a label continues the one before it.
+            let is_same = |one: &(&str, String)| one.1 == text && [one.0, ""].contains(&label);
+            match earlier.iter().position(|all| all.iter().any(is_same)) {
+                Some(_) if label.is_empty() => None,
+                Some(bug) if label != "cause" => Some((label, format!("See bug {}.", bug + 1))),
+                _ => Some((label, text)),
+            }
+        };
+        let own = self.found[at].advice();
+        own.into_iter().filter_map(shortened).collect()
+    }
+
     /// In how many trials it got its word.
     pub(crate) fn share(&self) -> String {
-        match (
-            self.rows
-                .iter()
-                .filter(|row| Word::of_all([row.word]) == self.word)
-                .count(),
-            self.rows.len(),
-        ) {
-            (some @ 1.., all) if all < self.planned => {
+        let has_word = |row: &&Row<'_>| Word::of_all([row.word]) == self.word;
+        match (self.rows.iter().filter(has_word).count(), self.rows.len()) {
+            // A pass says how much it has left out. A failure must not suggest that the other trials passed.
+            (some @ 1.., all) if all < self.planned && self.word.passes() => {
                 format!("in {some} of {}", many(self.planned, "trial"))
             }
             (0, all) => format!("after {}", many(all, "trial")),
@@ -460,13 +472,13 @@ impl<'a> Set<'a> {
     }
 
     pub(crate) fn headline(&self) -> String {
-        let broken = self
-            .found
-            .iter()
-            .filter(|found| [self.word, Word::Violated].contains(&found.word));
-        let kinds = Vec::from_iter(
-            broken.map(|found| format!("{} in {}", found.name, many(found.trials.len(), "trial"))),
-        );
+        let named =
+            |found: &Found| format!("{} in {}", found.name, many(found.trials.len(), "trial"));
+        let is_broken = |found: &&Found| [self.word, Word::Violated].contains(&found.word);
+        let (broken, others): (Vec<_>, Vec<_>) = self.found.iter().partition(is_broken);
+        let kinds = Vec::from_iter(broken.into_iter().map(named));
+        let open = others.iter().filter(|one| one.word == Word::Undecided);
+        let open = String::from_iter(open.map(|one| format!(" Undecided: {}.", named(one))));
         let lucky = Luck::of(self.rows[0].run).map(|luck| luck.headline());
         let result = match self.word {
             _ if kinds.len() > 1 => format!("{} bugs: {}.", kinds.len(), kinds.join(", ")),
@@ -497,7 +509,7 @@ impl<'a> Set<'a> {
                     count => format!(" {count} trials were {what}."),
                 }
             });
-        result + &counts.concat()
+        result + &open + &counts.concat()
     }
 
     /// What must be read with the headline.
@@ -589,7 +601,7 @@ impl<'a> Set<'a> {
     }
 
     /// Returns what to do about a pass that only luck has given. Each bug has its own advice.
-    pub(crate) fn remedies(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn remedies(&self) -> Advice {
         let mut runs = self
             .rows
             .iter()

@@ -104,6 +104,10 @@ fn a_summary_tells_each_bug_in_fifteen_lines() {
             .all(|line| line.chars().count() <= 80 || is_command(line)),
         "{text}"
     );
+    assert_eq!(text.matches("promises.survives = []").count(), 1, "{text}");
+    has(&text, &["See bug 2."]);
+    let page = place.read("runs/latest/report.html");
+    has(&page, &["See bug 2.", "Undecided: lost write"]);
     let summary = place.read("runs/latest/summary.md");
     has(&summary, &[lines[starts[2]]]);
 }
@@ -137,8 +141,19 @@ fn a_write_that_a_former_leader_loses_belongs_to_its_last_fault() {
     let mut ci = place.command("ci");
     has(
         &output(1, ci.arg("former-leader").env_remove("SCHISM_VERBOSE")),
-        &[": 1 bug ", "1. Lost write after a partition or a pause"],
+        &[": 1 bug ", "1. Lost write after a failover or a partition"],
     );
+}
+
+#[test]
+fn a_failover_that_loses_writes_is_one_bug_whichever_fault_removed_the_leader() {
+    let place = Place::new("failovers");
+    for trial in ["async-leader-killed", "async-leader-cut-off"] {
+        place.run(0, &format!("sim {trial} --seeds 1..3 --keep kept"));
+        let verdict = place.json(&format!("kept/{trial}/verdict.json"));
+        let bug = &verdict["figures"]["bugs"]["all"][0];
+        assert_eq!(bug["circumstance"], "after a failover or a partition");
+    }
 }
 
 #[test]

@@ -130,19 +130,27 @@ impl<'a> Group<'a> {
         Some(Cause::new(Kind::SplitBrain, sentence).shown_by(steps))
     }
 
-    /// The leader failed after the write, and its only successor had been running all the time.
+    /// The leader failed or was replaced after the write, and its only successor had been running all the time.
     fn failover(&self, old: &str, write: Act<'_>, missed: Nanos) -> Option<Cause> {
         let own = self.lead_of(old, write.ended)?;
         let [next] = self.successors(own, write.ended, missed)[..] else {
             return None;
         };
-        let deposing = self.windows.iter().rfind(|window| {
-            hits(window, old) && takes_away(window) && window.meets(write.began, next.from)
-        })?;
-        let has_run = self
-            .restarts(Some(&next.node), write.began, missed)
-            .is_empty();
-        (has_run && next.from > write.ended && began(deposing) <= missed).then(|| {
+        let restarts = self.restarts(Some(&next.node), write.began, missed);
+        (restarts.is_empty() && next.from > write.ended).then_some(())?;
+        let mut faults = self.windows.clone();
+        faults.retain(|window| window.meets(write.began, next.from));
+        if faults.is_empty() {
+            let sentence = format!(
+                "The replica {} took over without that write, although {old} was still running.",
+                next.node
+            );
+            return Some(self.elected(sentence, faults, write, [own, next]));
+        }
+        let deposing = faults
+            .into_iter()
+            .rfind(|one| hits(one, old) && takes_away(one))?;
+        (began(deposing) <= missed).then(|| {
             let when = match began(deposing).saturating_sub(write.ended) / 1000 {
                 0 => "at that moment".to_owned(),
                 us => format!("{} later", micros(us.try_into().unwrap_or(i64::MAX))),
@@ -151,7 +159,7 @@ impl<'a> Group<'a> {
                 "The leader {} {when}, and the replica {} was promoted without that write.",
                 self.told(&Window {
                     nodes: vec![old.to_owned()],
-                    ..(*deposing).clone()
+                    ..deposing.clone()
                 }),
                 next.node
             );
@@ -195,8 +203,7 @@ impl<'a> Group<'a> {
         };
         faults.extend(restart);
         faults.sort_by_key(|window| window.from_ms);
-        let mut cause = Cause::new(kind, sentences).shown_by(self.steps(&faults, next));
-        cause.needs_no_restart = !faults.into_iter().any(super::restarts);
+        let cause = Cause::new(kind, sentences).shown_by(self.steps(&faults, next));
         cause.blaming(restart).at(next.from)
     }
 

@@ -124,8 +124,6 @@ pub(super) struct Cause {
     pub steps: Option<Vec<Step>>,
     /// The restart that may have lost the write.
     pub restart: Option<Window>,
-    /// Whether partitions and pauses alone explain it, whatever other faults came meanwhile.
-    pub needs_no_restart: bool,
     /// When an election or a restart had lost the write.
     lost_by: Option<Nanos>,
 }
@@ -137,7 +135,6 @@ impl Cause {
             sentences,
             steps: None,
             restart: None,
-            needs_no_restart: false,
             lost_by: None,
         }
     }

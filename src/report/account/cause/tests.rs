@@ -108,7 +108,8 @@ fn a_failover_is_blamed_only_if_one_successor_ran_all_the_time() {
         loss("a", &[kill], &[("a", 0, 3), ("b", 5, 6), ("c", 7, 20)]),
         None
     );
-    assert_eq!(loss("a", &[], &leaders), None);
+    assert_eq!(loss("a", &[], &leaders).unwrap().0, Kind::Promotion);
+    assert_eq!(loss("a", &[("kill", "c", 3, 4)], &leaders), None);
     let returns = [("a", 0, 3), ("b", 5, 20), ("a", 10, 10)];
     assert_eq!(
         loss("a", &[("kill", "a", 3, 10)], &returns).unwrap().1,
