@@ -150,9 +150,11 @@ fn a_failover_that_loses_writes_is_one_bug_whichever_fault_removed_the_leader() 
     let place = Place::new("failovers");
     for trial in ["async-leader-killed", "async-leader-cut-off"] {
         place.run(0, &format!("sim {trial} --seeds 1..3 --keep kept"));
-        let verdict = place.json(&format!("kept/{trial}/verdict.json"));
-        let bug = &verdict["figures"]["bugs"]["all"][0];
-        assert_eq!(bug["circumstance"], "after a failover or a partition");
+        let (run, plan) = (format!("kept/{trial}"), format!("kept/{trial}/plan.toml"));
+        place.file(&plan, &place.read(&plan).replace("violated", "held"));
+        let verdict = place.run(1, &format!("check {run} --format json"));
+        place.file(&format!("{run}/verdict.json"), &verdict);
+        assert_eq!(fingerprints(&place, &run), ["0ea8c3042ae4"]);
     }
 }
 
