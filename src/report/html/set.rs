@@ -4,6 +4,7 @@ use super::markup::{Cell, Long, Markup, Prose, table, text};
 use super::overview::{class, tag};
 use super::pages::{path, situations_table};
 use super::{REPORT, account, findings, fold, foot, head};
+use crate::report::assumed;
 use crate::report::campaign::directory_in;
 use crate::report::set::{Found, Set};
 use crate::report::words::capital;
@@ -75,7 +76,7 @@ pub(crate) fn page(set: &Set<'_>) -> String {
     for sentence in set.caveats() {
         page.add(r#"<p class="lede">{}</p>"#, &[&Prose(&sentence)]);
     }
-    if let Some((sentence, key)) = set.assumption() {
+    if let Some((sentence, key)) = assumed::notice(set.runs) {
         page.add(
             r#"<p class="note">{} <code>{}</code></p>"#,
             &[&capital(&sentence), &key],

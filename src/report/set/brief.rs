@@ -17,7 +17,7 @@ use crate::report::verdict::word::Word;
 use crate::report::verdict::{FaultRecord, RunVerdict};
 use crate::report::windows::is_fault;
 use crate::report::words::{capital, many, some_of};
-use crate::report::{conditions, describe, isolation, terminal};
+use crate::report::{assumed, conditions, describe, isolation, terminal};
 use crate::systems::clients::left;
 use crate::trial::checklist::{State, Topic};
 use crate::trial::situation::Situations;
@@ -112,6 +112,11 @@ impl Found {
         head.extend(cause.into_iter().flat_map(|at| sentence(&advice[at].1, 2)));
         advice.retain(|(label, _)| !["cause", "measured", "model"].contains(label));
         advice.sort_by_key(|(label, _)| *label == "unsynced");
+        // A short first line, such as a reference to an earlier bug, leaves room for the one that continues it.
+        if matches!(&advice[..], [(_, first), ("", _), ..] if first.len() < width / 2) {
+            let (_, next) = advice.remove(1);
+            advice[0].1 += &format!(" {next}");
+        }
         // A line of a system file is of no use unless it is whole.
         let is_whole = |label: &str| label.starts_with("if ");
         let advice = advice
@@ -243,7 +248,7 @@ impl Set<'_> {
         let mut notes = doubts.to_vec();
         notes.extend(self.situations.as_ref().and_then(Situations::caveat));
         notes.extend(
-            self.assumption()
+            assumed::notice(self.runs)
                 .map(|_| "The system file states no claims, so these were assumed.".to_owned()),
         );
         notes.extend(BTreeSet::from_iter(

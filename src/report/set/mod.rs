@@ -18,7 +18,7 @@ use super::rounds::Played;
 use super::verdict::word::Word;
 use super::verdict::{Finding, RunVerdict};
 use super::words::{capital, many, some_of};
-use super::{assumed, conditions, crashes, isolation, remedy, situations};
+use super::{conditions, crashes, isolation, remedy, situations};
 use crate::nemesis::rounds::Round;
 use crate::store::{CONTROL, PLAN};
 use crate::trial::Scenario;
@@ -593,11 +593,6 @@ impl<'a> Set<'a> {
             );
         }
         all
-    }
-
-    /// That the claims were assumed, and the line that changes them.
-    pub(crate) fn assumption(&self) -> Option<(String, String)> {
-        assumed::notice(self.runs)
     }
 
     /// Returns what to do about a pass that only luck has given. Each bug has its own advice.
