@@ -246,13 +246,8 @@ impl RunList {
     ) -> Option<String> {
         let runs = self.runs().map(|(part, name)| (part, directory.join(name)));
         let missing = runs.filter(|(_, run)| !is_there(run));
-        let (mut parts, mut count) = (Vec::new(), 0);
-        for (part, _) in missing {
-            count += 1;
-            if !parts.contains(&part) {
-                parts.push(part);
-            }
-        }
+        let mut count = 0;
+        let mut parts = super::distinct(missing.inspect(|_| count += 1).map(|(part, _)| part));
         if count == 0 {
             return None;
         }

@@ -70,26 +70,15 @@ fn a_missing_fsync_is_found_wherever_the_store_runs() {
             )),
         );
         place.file("hosts", &system(&format!("equals = true\nupload.'store.py' = 'store.py'\nprocess.run = 'python3 store.py {bug}'")));
+        let check = |command: &mut Command| has(&output(code, command), &[part]);
         for file in ["image.toml", "compose.toml"] {
-            has(
-                &output(
-                    code,
-                    schism(&place, &format!("run {file} {flags}")).env("BUG", bug),
-                ),
-                &[part],
-            );
+            check(schism(&place, &format!("run {file} {flags}")).env("BUG", bug));
         }
         let script = format!(
             "{{ echo \"inventory = '$SCHISM_LAB_INVENTORY'\"; cat hosts; }} >hosts.toml; \"$0\" run hosts.toml {flags}"
         );
-        has(
-            &output(
-                code,
-                schism(&place, "lab exec --nodes 1 -- sh -c")
-                    .args([&script, env!("CARGO_BIN_EXE_schism")]),
-            ),
-            &[part],
-        );
+        let mut shell = schism(&place, "lab exec --nodes 1 -- sh -c");
+        check(shell.args([&script, env!("CARGO_BIN_EXE_schism")]));
     }
     assert_eq!(
         std::fs::read(place.0.join("mine/wal")).unwrap(),

@@ -45,7 +45,7 @@ pub fn simulate(
     let mut free: Vec<Process> = (0..clients).map(Process::Client).collect();
     let mut next_client = clients;
     let total = free.len();
-    let mut now = 0;
+    let (mut now, mut told) = (0, 0);
     let mut ops: Vec<Op> = Vec::new();
     let mut open: BTreeMap<(Nanos, usize), (Invocation, Answer)> = BTreeMap::new();
     while ops.len() < MOST_ENTRIES {
@@ -55,21 +55,17 @@ pub fn simulate(
             total,
             rng: &mut rng,
         };
+        // Each pass records at most one entry, of which the generator learns in the next.
+        if let Some(op) = ops.get(told) {
+            generator.update(&ctx, op);
+            told += 1;
+        }
         let wake = match generator.next(&mut ctx) {
             Next::Invoke(process, invocation) => {
                 let place = free.iter().position(|other| *other == process);
                 free.swap_remove(place.expect("a generator names only a free process"));
                 let answer = system(process, &invocation, &mut rng);
                 let op = entry(&ops, now, process, Kind::Invoke, &invocation);
-                generator.update(
-                    &Context {
-                        now,
-                        free: &free,
-                        total,
-                        rng: &mut rng,
-                    },
-                    &op,
-                );
                 open.insert((now + answer.latency, ops.len()), (invocation, answer));
                 ops.push(op);
                 continue;
@@ -95,15 +91,6 @@ pub fn simulate(
                 }
                 _ => process,
             });
-            generator.update(
-                &Context {
-                    now,
-                    free: &free,
-                    total,
-                    rng: &mut rng,
-                },
-                &op,
-            );
             ops.push(op);
         }
     }

@@ -80,6 +80,9 @@ impl Records {
         inferred.is_unordered = !is_sorted || turns == clients.len();
         let mut ends: BTreeMap<(Nanos, usize), (Row, u32)> = BTreeMap::new();
         let mut tape = Tape::default();
+        let mut emit = |row: &Row, kind: Kind, time: Nanos, process: u32| {
+            self.emit(row, kind, time, process, (&mut tape, &mut conditions), sink);
+        };
         for place in 0.. {
             let Some(row) = rows.pop() else { break };
             if place % (1 << 16) == 0 {
@@ -93,14 +96,7 @@ impl Records {
             // At equal times the operations of one client keep their order.
             while let Some(end) = ends.first_entry().filter(|end| end.key().0 <= start) {
                 let ((time, _), (row, process)) = end.remove_entry();
-                self.emit(
-                    &row,
-                    row.kind,
-                    time,
-                    process,
-                    (&mut tape, &mut conditions),
-                    sink,
-                );
+                emit(&row, row.kind, time, process);
             }
             let (process, before) = clients.get_mut(&row.client).expect("all are numbered");
             match before.replace(row) {
@@ -110,14 +106,7 @@ impl Records {
                 Some(before) if before.end > row.start => return Err(self.overlap(&before, &row)),
                 _ => {}
             }
-            self.emit(
-                &row,
-                Kind::Invoke,
-                start,
-                *process,
-                (&mut tape, &mut conditions),
-                sink,
-            );
+            emit(&row, Kind::Invoke, start, *process);
             match row.end.since(first, unit) {
                 Some(end) => _ = ends.insert((end, place), (row, *process)),
                 None if row.kind == Kind::Info => {}
@@ -125,14 +114,7 @@ impl Records {
             }
         }
         for ((time, _), (row, process)) in ends {
-            self.emit(
-                &row,
-                row.kind,
-                time,
-                process,
-                (&mut tape, &mut conditions),
-                sink,
-            );
+            emit(&row, row.kind, time, process);
         }
         Ok(inferred)
     }
