@@ -61,7 +61,7 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "OPERATION", conflicts_with = "certificate")]
     pub ignore: Vec<String>,
     /// What registers held before the first call, such as 0, nil if they were absent, or unknown for whatever
-    /// their first reads show. Left out: inferred, and absent in what schism recorded.
+    /// their first reads show. By default, schism infers it; in its own runs they are absent.
     #[arg(long, value_name = "VALUE", value_parser = |text: &str| Ok::<_, String>(literal(text)))]
     pub initial: Option<Value>,
     /// What a read that returned nil found: no value, or a value that was not recorded.
@@ -83,7 +83,7 @@ pub(crate) struct CheckArgs {
     /// How much memory a search may use, such as 500MB or 4GiB.
     #[arg(long, default_value = "2GiB")]
     pub memory: bytesize::ByteSize,
-    /// Search every object to the end. Left out: the first contradiction ends the search.
+    /// Search every object to the end. By default, the first contradiction ends the search.
     #[arg(long)]
     pub all: bool,
     /// Write the proof of the verdict here, for schism verify: a legal order, or a contradiction.

@@ -24,19 +24,19 @@ pub(crate) struct InitArgs {
     /// Where the files are written.
     #[arg(default_value = ".")]
     directory: PathBuf,
-    /// How clients ask the system: a program in some language, or requests that the file
+    /// The kind of client: a program in one of these languages, or requests that the system file
     /// describes. Default: python.
     #[arg(long)]
     client: Option<ClientKind>,
-    /// For a cluster that runs already, and stays as it is. Without it schism runs the server, in a lab on
-    /// this machine.
+    /// Write files for a cluster that is already running. By default, schism starts the servers in a lab
+    /// on this machine.
     #[arg(long, conflicts_with = "deploy")]
     attach: bool,
     /// Have schism run the server. This is the default.
     #[arg(long)]
     deploy: bool,
-    /// Write the files of a shipped database instead, such as postgresql, with one of its trials. With a
-    /// connection URL they attach to that cluster. With a Compose file they have the roles of its services.
+    /// Write the files of a shipped database instead, such as postgresql, with one of its trials. With a connection URL, the
+    /// files attach to that cluster. With a Compose file, they name the roles of its services.
     #[arg(long, value_name = "DATABASE|URL|FILE", conflicts_with_all = ["deploy", "attach"])]
     from: Option<String>,
     /// With a URL: the hosts of the cluster, so that trials can inject faults.

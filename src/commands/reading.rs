@@ -14,19 +14,19 @@ use crate::suggest;
 pub(crate) struct FieldArgs {
     /// What a word means: the operation that a function or a step is (upsert=write), the outcome that a
     /// status, result or error stands for (STORED=ok, 409=fail, 503=info), or that a result or error is the
-    /// absent value (0=nil, not-found=nil, =nil for empty text, --as=-1=nil). Can be repeated. Left out: inferred.
+    /// absent value (0=nil, not-found=nil, =nil for empty text, --as=-1=nil). Can be repeated. By default, schism infers it.
     #[arg(long = "as", value_name = "WORD=MEANING", value_parser = meaning)]
     pub meanings: Vec<(String, String)>,
     /// The fields that hold the key, in each record or in its value, such as id, bucket,key or request.key;
-    /// first for the first element of the value, none for one object. Left out: inferred.
+    /// first for the first element of the value, none for one object. By default, schism infers it.
     #[arg(long, value_name = "FIELD")]
     pub key: Option<String>,
     /// What a column or a field of a record is, such as worker=client or reply.data=result: client, f, key,
     /// value, result, start, end, duration, duration-ms (or -s, -us, -ns), time, type, node, error, success or none.
-    /// won=success:cas says it for one function. Can be repeated. Left out: inferred.
+    /// won=success:cas says it for one function. Can be repeated. By default, schism infers it.
     #[arg(long = "field", value_name = "NAME=FIELD", value_parser = field)]
     pub fields: Vec<(String, String)>,
-    /// The unit of times that are numbers. Left out: inferred.
+    /// The unit of times that are numbers. By default, schism infers it.
     #[arg(long, value_name = "UNIT", value_parser = unit())]
     pub time_unit: Option<Unit>,
 }
@@ -35,7 +35,7 @@ pub(crate) struct FieldArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ReadingArgs {
     /// A result which says that an operation did nothing, such as false or busy, or none if there
-    /// is no such result. Can be repeated. Left out: inferred.
+    /// is no such result. Can be repeated. By default, schism infers it.
     #[arg(long = "refusal", value_name = "RESULT", allow_negative_numbers = true)]
     pub refusals: Vec<String>,
     #[command(flatten)]

@@ -64,8 +64,8 @@ pub(crate) struct Common {
     /// The rest of the run follows as usual. The shorter load may miss violations of other claims.
     #[arg(long)]
     stop_on_first: bool,
-    /// Only a part of the runs, such as 2/3 for the second of three machines; `schism merge` puts
-    /// the parts together.
+    /// Run only a part of the runs, such as 2/3 for the second of three machines; `schism merge`
+    /// puts the parts together.
     #[arg(long = "part", value_name = "I/N", value_parser = partition)]
     partition: Option<Part>,
     /// The directory of the campaign, instead of a new one. Resumes an interrupted campaign: runs
@@ -88,7 +88,7 @@ pub(crate) struct RunArgs {
     /// Count over the seeds how often each claim of each trial was violated.
     #[arg(long)]
     tally: bool,
-    /// Print what would happen to systems that are attached, or the roles of containers, and end.
+    /// Only print what schism would do to an attached system, or the roles of a Compose file's containers.
     #[arg(long)]
     plan: bool,
     /// Let consecutive runs of one deployed system use the same cluster, while it stays healthy.
@@ -115,7 +115,7 @@ pub(crate) struct RunArgs {
     /// fixes it, 1 if not, 125 if the runs are inconclusive, and 128 if the command is wrong.
     #[arg(long, value_name = "NAME=VALUE", value_parser = super::options::option, conflicts_with_all = ["from_disks", "plan"])]
     against: Vec<(String, crate::systems::description::Word)>,
-    /// Given a run with a finding: start a lab on the disks that its crash left. A terminal gets a shell there.
+    /// Given a run with a finding: start a lab on the disks that its crash left, and open a shell there if this is a terminal.
     #[arg(long, conflicts_with_all = ["options", "plan"])]
     from_disks: bool,
     /// Keep the disks of a finding although the system has secrets, which they may hold.

@@ -36,7 +36,7 @@ pub(crate) struct SimArgs {
     /// first that violates a claim, or the first.
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
-    /// Only a part of the runs, such as 2/3 for the second of three machines.
+    /// Run only a part of the runs, such as 2/3 for the second of three machines.
     #[arg(long = "part", value_name = "I/N", value_parser = partition, requires = "into")]
     partition: Option<Part>,
     /// Write the counts into this directory, where schism merge adds up those of all parts. A part

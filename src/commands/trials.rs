@@ -23,7 +23,7 @@ pub(crate) struct TrialArgs {
     /// mode gets the standard trials.
     #[arg(required = true)]
     pub(super) trials: Vec<PathBuf>,
-    /// Only this standard trial, such as deposed-leader. Can be repeated.
+    /// Run only this standard trial, such as deposed-leader. Can be repeated.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
     /// Leave out these trials, or those with these faults or workloads: all-killed, power-loss,

@@ -11,7 +11,7 @@ use super::docker::engine::Inspected;
 use super::inventory::{Host, Via};
 use crate::consent::Consent;
 
-/// Several hosts, by the name of what runs them: services of a Compose file, or pods.
+/// The Compose services or Kubernetes pods on which a system runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 #[schemars(extend("patternProperties" = {"^net_image$": {"type": "string"}}))]
@@ -30,7 +30,7 @@ pub(crate) struct Workload {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<serde_json::Value>")]
     pub in_lab: Vec<Service>,
-    /// Set by schism: what its runs do otherwise than `docker compose up`.
+    /// Set by schism: how its runs differ from `docker compose up`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<serde_json::Value>")]
     pub differences: Vec<Difference>,

@@ -51,7 +51,7 @@ struct Inventory {
 #[serde(deny_unknown_fields)]
 #[schemars(extend("patternProperties" = {"^(known-hosts|host-key|service-port|net-image)$": {}}))]
 pub struct Host {
-    /// What reports call it; a jump host needs none.
+    /// The host's name in reports. A jump host needs none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
     /// How commands reach it.
@@ -71,10 +71,10 @@ pub struct Host {
     /// and `agent`, your own `ssh` logs in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<PathBuf>,
-    /// Whether a running ssh-agent has the key instead.
+    /// Whether to log in with a key of the running ssh-agent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub agent: bool,
-    /// The host to go through.
+    /// The SSH jump host.
     #[serde(
         default,
         skip_serializing_if = "Option::is_none",
@@ -85,11 +85,11 @@ pub struct Host {
     #[serde(default)]
     #[serde(alias = "known-hosts")]
     pub known_hosts: KnownHosts,
-    /// Its host key if pinned: `ssh-ed25519 AAAA…`.
+    /// The host's public key, for `known_hosts = "pinned"`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(alias = "host-key")]
     pub host_key: Option<String>,
-    /// Where a system of your own takes clients on this host, if that differs from the others.
+    /// The port for clients on this host, if it differs from the system's `port`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(alias = "service-port")]
     pub service_port: Option<u16>,

@@ -80,7 +80,7 @@ pub(crate) struct FaultTable {
     again_percent: Option<u8>,
     /// With `up-to-ms`: the percentage of packets that skip the delay, and so are reordered.
     overtake_percent: Option<u8>,
-    /// With `kind = "throttle"`: all that a node sends to the others, in kilobits a second.
+    /// With `kind = "throttle"`: the bandwidth from a node to all others together, in kilobits a second.
     kbit_per_s: Option<u32>,
     /// With `kind = "damage"`: names of files on each host that is hit, with wildcards.
     files: Option<String>,
@@ -129,13 +129,13 @@ pub(crate) struct FaultTable {
     /// With `kind = "crashes"`: the only crash point, as a finding names it, or several with a vertical bar between them. Default: each in turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     point: Option<String>,
-    /// With `kind = "crashes"`, `"operations"` and `"rounds"`: crash points that come after others of the same priority.
+    /// With `kind = "crashes"`, `"operations"` and `"rounds"`: crash points that were hit already, so others come first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     tried: Vec<String>,
     /// With `kind = "crashes"`: how long rounds go on. Default: 30s. With `"operations"`: how long a procedure is repeated. Default: 20s.
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<Span>,
-    /// With `kind = "crashes"`: how long rounds go on while they hit new points. Default: `time`.
+    /// With `kind = "crashes"`: how long the crashes may go on, as long as they hit new points. Default: `time`.
     #[serde(skip_serializing_if = "Option::is_none")]
     longest: Option<Span>,
     /// With `kind = "crashes"` and `"operations"`: how long a quorum gets to acknowledge writes, once the victim is ready. Default: 12s.
@@ -156,7 +156,7 @@ pub(crate) struct FaultTable {
         "actions", "replace", "resize", "promotion", "rolling-upgrade", "full-upgrade", "partial-rollback", "rollback", "backup", "damage", "restart"
     ]}))]
     procedures: Vec<Procedure>,
-    /// With `kind = "operations"`: the faults that their steps meet. Default: all.
+    /// With `kind = "operations"`: the faults under which the procedures run. Default: all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     under: Vec<Condition>,
     /// With `kind = "operations"`: the options of the old version, with which the cluster starts.
@@ -175,7 +175,7 @@ pub(crate) struct FaultTable {
     /// With `kind = "hold"`: this many bytes pass before the rest is held.
     #[serde(skip_serializing_if = "Option::is_none")]
     pass_bytes: Option<u32>,
-    /// What triggers and `except` call this fault.
+    /// The name by which triggers and `except` refer to this fault.
     name: Option<String>,
     /// The trigger: `"new-leader"`, `"starting"`, `{ log = "REGEX" }`, `{ start-of = "NAME" }`,
     /// `{ end-of = "NAME" }`, `{ writes-during = "NAME" }` or `{ writes-after = "NAME" }`. It is armed from `at` on.

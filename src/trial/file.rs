@@ -33,7 +33,7 @@ pub(crate) struct TrialFile {
     /// Every random choice of the run comes from this number.
     #[serde(default = "default_seed")]
     pub seed: u64,
-    /// What the rows of a campaign's table are called.
+    /// The trial's labels in the table of a campaign.
     pub label: Option<Label>,
     /// A file with hosts of your own, relative to the trial file.
     pub inventory: Option<PathBuf>,
@@ -60,7 +60,7 @@ pub(crate) struct TrialFile {
     /// The values of the system file's options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub options: BTreeMap<String, Word>,
-    /// Which operations, by how many clients, for how long.
+    /// The workload, its clients and its duration.
     #[serde(default)]
     pub load: Load,
     /// The faults and their schedule.
@@ -111,7 +111,7 @@ impl TrialFile {
 pub(crate) struct Lab {
     /// How many hosts. Default: `nodes` of the system file, or 5.
     pub nodes: Option<u8>,
-    /// What its hosts have besides the machine's own software; left out, what the system needs.
+    /// The software of its hosts, besides that of your machine. Default: what the system needs.
     pub image: Option<Recipe>,
     /// Whether a power loss cuts real ext4 disks, which also hold `/tmp`. It needs root.
     #[serde(default, skip_serializing_if = "is_default")]

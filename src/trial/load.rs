@@ -13,7 +13,7 @@ use crate::systems::workload::Objects;
 /// The default of `recovery`.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(10);
 
-/// Which operations, by how many clients, for how long.
+/// The workload, its clients and its duration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Load {
@@ -42,7 +42,7 @@ pub struct Load {
     /// The percentage of operations that are reads. Default: 50, or 10 on sets, which are read
     /// whole. Below 10, half of the operations on sets are reads until one returns an element.
     pub read_percent: Option<u8>,
-    /// The share of compare-and-set among the writes to registers, in percent.
+    /// The percentage of the writes to registers that are compare-and-sets.
     #[serde(skip_serializing_if = "is_default")]
     pub cas_percent: u8,
     /// The share of decrements among the changes of counters, in percent.

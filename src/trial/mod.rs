@@ -42,13 +42,13 @@ use serde::{Deserialize, Serialize};
 pub use self::scenario::Scenario;
 pub use crate::systems::SystemName;
 
-/// What a row of a campaign's table is called.
+/// The trial's labels in the table of a campaign.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Label {
     /// The replication mode.
     pub mode: String,
-    /// What goes wrong.
+    /// The name of the fault.
     pub fault: String,
 }
 

@@ -65,7 +65,7 @@ pub(crate) enum Purpose {
     Trial,
     /// It measures what a failover costs.
     Drill,
-    /// A search drew it.
+    /// A search generated it.
     Episode,
     /// It is one of the standard trials, whose times adapt to the system.
     Standard,

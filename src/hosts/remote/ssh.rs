@@ -35,7 +35,7 @@ pub struct Endpoint {
     pub auth: Auth,
     /// Whether it is the right host.
     pub trust: Trust,
-    /// The host to go through.
+    /// The SSH jump host.
     pub jump: Option<Box<Endpoint>>,
 }
 

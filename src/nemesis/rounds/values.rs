@@ -53,7 +53,7 @@ values! {
         Snapshot,
         /// A leader election.
         Election,
-        /// As many writes, and an election.
+        /// Six hundred writes and an election.
         Everything,
         /// Thousands of writes, since many servers keep that much of their log behind a snapshot.
         Thousands,
@@ -63,7 +63,7 @@ values! {
 values! {
     /// When the fault comes.
     Moment {
-        /// While the cluster is whole.
+        /// While all nodes are healthy.
         #[serde(alias = "load")]
         Steady,
         /// While the victim starts after a kill.
@@ -71,7 +71,7 @@ values! {
         Start,
         /// As the victim returns from its partition.
         CatchUp,
-        /// As another follower returns, which was partitioned in its place. The aftermath takes that follower.
+        /// As another follower returns, which was partitioned in its place. The aftermath applies to that follower.
         PeerCatchUp,
         /// While the leader is partitioned.
         Election,
@@ -98,11 +98,11 @@ values! {
         Stop,
         /// SIGKILL.
         Kill,
-        /// The same at a crash point.
+        /// The same, but at a crash point.
         KillAtCall,
-        /// It also loses what it has not synced.
+        /// A kill that also loses unsynced data.
         PowerLoss,
-        /// The same at a crash point.
+        /// The same, but at a crash point.
         PowerLossAtCall,
         /// A file call fails.
         DiskError,
@@ -110,11 +110,11 @@ values! {
         StalledDisk,
         /// SIGSTOP.
         Pause,
-        /// From all other nodes.
+        /// The node is cut off from all others.
         Partition,
         /// It sends, and receives nothing.
         LostReplies,
-        /// What it is sent arrives when the fault ends.
+        /// Messages to the node are held until the fault ends.
         Hold,
         /// Packets are delayed and reordered.
         Slow,

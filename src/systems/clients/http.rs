@@ -85,14 +85,14 @@ pub(crate) struct HttpOperation {
     /// A JSON pointer to the result in the response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// Of `read`: a JSON pointer to the key's version in the response, or the name of a header. A `cas` that has
+    /// In `read`: a JSON pointer to the key's version in the response, or the name of a header. A `cas` that has
     /// `{read.version}` reads the key first, and is sent only if that holds `old`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// If the result is a list of records: JSON pointers to the one or two parts of each that count.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub each: Vec<String>,
-    /// Of `dequeue`: a JSON pointer to what `ack` needs, or the name of a header.
+    /// In `dequeue`: a JSON pointer to what `ack` needs, or the name of a header.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receipt: Option<String>,
     /// The response which says that the key is absent.

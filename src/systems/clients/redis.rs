@@ -61,8 +61,8 @@ described! {
         /// Commands for each new connection, such as `["AUTH", "{env.PASSWORD}"]`. One whose last word is empty is left out.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         hello: Vec<Vec<String>>,
-        /// Follows each change, such as `["WAIT", "1", "200"]`. If it answers less than its first
-        /// argument, too few replicas have the change, and its outcome is unknown.
+        /// A command that follows each change. If its result is below its first argument, too few
+        /// replicas have the change, and the outcome is unknown.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         wait: Vec<String>,
         /// Transactions of several steps, which are sent between `MULTI` and `EXEC`.

@@ -53,7 +53,7 @@ described! {
     Sql of String {
         /// Where and as whom to log in, as `psql` takes it, with `sslmode`, `sslrootcert`, `sslcert` and `sslkey`.
         connect: String,
-        /// A statement that takes longer, such as `"200ms"`, is cancelled, and the client waits on.
+        /// The time after which the client cancels a statement. It then still waits for the outcome.
         #[serde(skip_serializing_if = "Option::is_none")]
         cancel_after: Option<String>,
         /// Adds a row with `left` or with `right`, one of them null, if there is none of its key.

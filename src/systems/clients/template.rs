@@ -28,10 +28,10 @@ macro_rules! described {
             /// Sets a key.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub write: Option<$operation>,
-            /// Sets a key that holds `old`.
+            /// Sets a key if it holds `old`.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub cas: Option<$operation>,
-            /// Sets a key that is absent.
+            /// Sets a key if it is absent.
             #[serde(skip_serializing_if = "Option::is_none")]
             pub create: Option<$operation>,
             /// Removes a key.

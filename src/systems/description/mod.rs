@@ -137,9 +137,9 @@ pub(crate) struct SystemFile {
     pub roles: Vec<Role>,
     /// How its clients work.
     pub client: Client,
-    /// Its own load generator. With one, it needs no client.
+    /// A load generator. A system that has one needs no client.
     pub load: Option<own::Generator>,
-    /// Its own rules, by name. Every run checks them, as the claim `invariants`.
+    /// The system's invariants, by name. Every run checks them as the claim `invariants`.
     #[serde(rename = "invariant", skip_serializing_if = "BTreeMap::is_empty")]
     pub invariants: BTreeMap<String, own::Invariant>,
     /// Set by schism: the directory of this file, where clients and local steps start.
@@ -158,7 +158,7 @@ pub(crate) struct SystemFile {
         skip_serializing_if = "Vec::is_empty"
     )]
     pub hosts: Vec<Host>,
-    /// Its hosts, by the name of what runs them. With `compose` and `deploy`, each run starts a project of its own.
+    /// The Compose services or pods on which the system runs. With `compose` and `deploy`, each run starts a project of its own.
     #[serde(rename = "hosts")]
     pub group: Option<Workload>,
     /// A file with its hosts, relative to this one.

@@ -26,11 +26,11 @@ pub(crate) struct Process {
     /// A container image whose entry point runs the server, in a lab: an OCI layout or a saved archive, with `:NAME` if it has several, or an
     /// image of Docker or Podman. `{option}` stands for an option.
     pub image: Option<String>,
-    /// What replaces the image's command, as words of a shell.
+    /// With `image`: the container's command, which is split into words as in a shell.
     pub command: Option<String>,
-    /// What replaces its entry point.
+    /// With `image`: the container's entry point.
     pub entrypoint: Option<Vec<String>>,
-    /// Its further variables. Their values can use those of steps.
+    /// With `image`: further environment variables, whose values can use the variables of steps.
     #[serde(skip_serializing_if = "is_default")]
     pub env: std::collections::BTreeMap<String, String>,
     /// Whether it is the node's service in a Compose file.
