@@ -1,6 +1,7 @@
 //! `schism ci`: a run for a build server: JUnit, a summary, annotations, outputs, and an exit code
 //! that takes known findings into account.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -10,6 +11,7 @@ use std::time::SystemTime;
 use clap::Args;
 
 use super::{Console, Refused, run_directory, runs_in};
+use crate::report::account::Account;
 use crate::report::campaign::{missing_runs, worse};
 use crate::report::escape::{lines, output};
 use crate::report::html::verdict_of_ci;
@@ -18,7 +20,7 @@ use crate::report::known::KnownFile;
 use crate::report::markdown::{self, Context};
 use crate::report::recorded::Recorded;
 use crate::report::set::Set;
-use crate::report::set::brief::{BUGS, Style};
+use crate::report::set::brief::Style;
 use crate::report::table::{Charset, plain};
 use crate::report::verdict::decision::Terms;
 use crate::report::verdict::word::Word;
@@ -190,8 +192,10 @@ pub(crate) fn run(
             State::Skipped | State::Checked => {}
         }
     }
-    let is_brief = |set: &Set<'_>| rows.len() > 1 || worst == 1 && !set.found.is_empty();
-    if let Some(set) = Set::of(&directory, &rows, worst).filter(is_brief) {
+    if !console.is_verbose {
+        text = terminal::fold(&text, console.width);
+    }
+    if let Some(set) = Set::of(&directory, &rows, worst) {
         let style = Style {
             program: &console.program,
             width: console.width,
@@ -200,14 +204,16 @@ pub(crate) fn run(
         };
         let (title, body) = of_set(&set, missing.as_deref(), &context, &style);
         // One run has room for its proofs.
-        if rows.len() > 1 {
-            summary = markdown::set(&title, &body) + &markdown::checklist(&checklist);
-        }
+        let details = match rows.len() {
+            1 => format!("<details><summary>Claims and proofs</summary>\n\n{summary}</details>\n"),
+            _ => markdown::checklist(&checklist),
+        };
+        summary = markdown::set(&title, &body) + &details;
         if !console.is_verbose {
             text = format!("{title}\n{body}");
         }
         // The same bug fails many trials.
-        let mut titles = std::collections::BTreeSet::new();
+        let mut titles = BTreeSet::new();
         failing.retain(|(title, _)| rows.len() == 1 || titles.insert(title.clone()));
     } else if rows.len() > 1 {
         let table = terminal::campaign(&rows, 120, Charset::Unicode);
@@ -261,30 +267,19 @@ pub(crate) fn run(
     Ok((plain(text.trim_end(), charset), worst))
 }
 
-/// Returns the first line of the summary of standard trials, and the rest. It names every bug, since a list of known ones needs them.
+/// Returns the first line of the summary of a run or of standard trials, and the rest. It names every bug, since a list of known ones needs them.
 fn of_set(
     set: &Set<'_>,
     missing: Option<&str>,
     context: &Context,
     style: &Style<'_>,
 ) -> (String, String) {
-    let told = set.told().len().min(BUGS);
-    let others = set
-        .found
-        .iter()
-        .zip(1..)
-        .skip(if set.word.passes() { 0 } else { told });
+    let others = set.found.iter().zip(1..).skip(set.in_blocks().len());
     let mut lines = set.body(&[], style);
-    lines.extend(others.clone().next().map(|_| String::new()));
+    lines.extend(others.clone().next().map(|_| "\nFurther findings:".into()));
     lines.extend(others.flat_map(|(found, number)| found.title(number, style)));
-    let mut gone = context.previous.clone().unwrap_or_default();
-    gone.retain(|print| {
-        set.found
-            .iter()
-            .all(|found| found.bug.fingerprint != *print)
-    });
-    gone.sort();
-    gone.dedup();
+    let mut gone = BTreeSet::from_iter(context.previous.iter().flatten());
+    gone.retain(|print| set.found.iter().all(|one| one.bug.fingerprint != **print));
     lines.extend(
         gone.iter()
             .map(|print| format!("  The bug {print} of the previous run did not occur.")),
@@ -376,13 +371,13 @@ fn reasons(run: &Recorded, context: &Context) -> Vec<(String, String)> {
                 return true;
             };
             let (print, state) = (&bug.fingerprint, context.state(&bug.fingerprint));
-            let last = first
-                .argument
-                .last()
-                .map_or("", |last| last.trim_end_matches('.'));
+            let story = Account::of(run, first).sentences();
             reasons.push((
                 format!("{}: {}", test.name, bug.name()),
-                format!("{last}, fingerprint {print}{state}"),
+                format!(
+                    "{}, fingerprint {print}{state}",
+                    story.trim_end_matches('.')
+                ),
             ));
             false
         });

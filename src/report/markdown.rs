@@ -1,7 +1,6 @@
 //! A verdict in Markdown, for the summaries of build servers.
 
 use super::describe::{CLAIMS, claim_rows, headline};
-use super::distinct;
 use super::known::KnownFile;
 use super::verdict::{Finding, RunVerdict};
 use crate::trial::checklist::Checklist;
@@ -82,9 +81,6 @@ pub(crate) fn run(
             context.state(fingerprint),
             fenced("text", &describe(finding))
         );
-        if !finding.cycle.is_empty() {
-            text += &fenced("mermaid", &mermaid(finding));
-        }
         text += &format!("Fingerprint `{fingerprint}`\n\n</details>\n\n");
         if text.len() > LIMIT {
             break;
@@ -124,7 +120,7 @@ pub(crate) fn campaign(
     format!("## {title}\n\n{}", fenced("text", table))
 }
 
-/// The summary of standard trials, as the terminal shows it.
+/// The summary of a run or of standard trials, as the terminal shows it.
 pub(crate) fn set(title: &str, body: &str) -> String {
     format!(
         "## {}\n\n{}",
@@ -169,22 +165,6 @@ pub(crate) fn table(
     text
 }
 
-/// A cycle of dependencies as a diagram.
-fn mermaid(finding: &Finding) -> String {
-    let edges = finding.cycle.iter().take(50);
-    let names = distinct(edges.clone().flat_map(|edge| [edge.from, edge.to]));
-    let mut text = String::from("graph LR\n");
-    for edge in edges {
-        let place = |entry: usize| names.iter().take_while(|other| **other != entry).count();
-        let (from, to) = (place(edge.from) + 1, place(edge.to) + 1);
-        let letters = |c: &char| c.is_ascii_alphanumeric() || *c == '-';
-        let kind: String = edge.kind.chars().filter(letters).take(20).collect();
-        let kind = if kind.is_empty() { "before" } else { &kind };
-        text += &format!("  T{from} -->|{kind}| T{to}\n");
-    }
-    text
-}
-
 /// Code between fences that are longer than any in it.
 fn fenced(language: &str, code: &str) -> String {
     let ticks = code.split(|c| c != '`').map(str::len).max().unwrap_or(0);
@@ -216,18 +196,12 @@ pub(crate) fn line(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use checkers::{Dependency, Verdict};
+    use checkers::Verdict;
 
     use super::*;
     use crate::report::verdict::{ClaimVerdict, Status};
 
     fn verdict() -> RunVerdict {
-        let edge = |from, to, kind: &str| Dependency {
-            from,
-            to,
-            kind: kind.into(),
-            why: String::new(),
-        };
         RunVerdict {
             name: "cell|<b>".into(),
             status: Status::Violated,
@@ -239,7 +213,6 @@ mod tests {
                 id: "F1".into(),
                 claim: "causal".into(),
                 anomaly: "G-single".into(),
-                cycle: vec![edge(4, 8, "rw"), edge(8, 4, "ww\"]")],
                 ..Finding::default()
             }],
             reproduce: vec!["schism check runs/x".into()],

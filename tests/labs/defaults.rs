@@ -265,6 +265,7 @@ fn more_time_is_no_advice_after_the_first_failure_has_ended_a_run() {
     let script = "\"$0\" run system.toml --only all-killed,power-loss --fail-fast -j1";
     let said = output(1, &mut place.shell(script));
     has(&said, &["Not run     1 of 2 trials\n"]);
+    has(&place.run(0, "show latest"), &["in the only trial"]);
 }
 
 #[test]

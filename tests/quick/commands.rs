@@ -348,8 +348,13 @@ fn a_build_server_gets_a_report() {
     assert_eq!(summary, place.read("run/summary.md"));
     assert!(summary.starts_with("## ✗ VIOLATED"), "{summary}");
     // The text is that of the terminal.
-    let id = summary.split_once("<summary>").unwrap().1.split(' ').next();
-    let shown = place.run(0, &format!("show run {}", id.unwrap()));
+    let id = summary
+        .split_once("<summary>F")
+        .unwrap()
+        .1
+        .split(' ')
+        .next();
+    let shown = place.run(0, &format!("show run F{}", id.unwrap()));
     has(&summary, &[shown.lines().next().expect("a line")]);
     let outputs = place.read("output");
     assert!(

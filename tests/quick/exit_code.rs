@@ -55,6 +55,9 @@ fn all_outputs_of_ci_agree_under_every_flag() {
         format!("[[known]]\nfingerprint = '{print}'\nowner = 'storage'\nexpires = '2999-01-01'\n")
     });
     place.file("known.toml", &known.collect::<String>());
+    let mut ci = place.command("ci k/lossy --known known.toml");
+    let brief = output(0, ci.env_remove("SCHISM_VERBOSE"));
+    assert_eq!(brief.matches("1. Lost write").count(), 1, "{brief}");
     for (column, run) in ["k/held", "k/lossy", "k/blind", "k"]
         .into_iter()
         .enumerate()

@@ -12,7 +12,7 @@ use schism::trial::Scenario;
 use serde_json::{Value as Json, json};
 
 use crate::support::place::{Place, leave};
-use crate::support::program::ended;
+use crate::support::program::{ended, unwrapped};
 
 /// Two faults and a promotion, all of which a correct system survives.
 const TRIAL: &str = r#"
@@ -46,7 +46,12 @@ fn schism(place: &Path, args: &str) -> (i32, String) {
 fn assert_no_pass(place: &Path, name: &str, args: &str, reason: &str) {
     let (code, text) = schism(place, args);
     assert!((1..=64).contains(&code), "{name}: exit {code}\n{text}");
-    assert!(text.contains(reason), "{name}: no {reason:?} in\n{text}");
+    let text = unwrapped(&text);
+    // A reason may begin a sentence.
+    assert!(
+        text.contains(&reason[1..]),
+        "{name}: no {reason:?} in\n{text}"
+    );
     // Of a campaign some runs may be held.
     assert!(
         !args.starts_with("check") || !text.contains("✓ HELD"),

@@ -2,7 +2,7 @@
 
 use checkers::history::Nanos;
 
-use super::cause::Kind;
+use super::cause::{Group, Kind};
 use super::faults::{Faults, ended, restarts};
 use super::operations::Operation;
 use super::shape::Shape;
@@ -49,6 +49,7 @@ impl Faults<'_> {
     /// Returns what the accused node had just been through, in the words of a bug's name. There are only a few such classes, since
     /// one bug shows after a kill as after a clean stop, and after a pause as after a partition.
     pub(super) fn been_through(&self, shape: &Shape, finding: &Finding) -> Option<&'static str> {
+        let is_spared = |own: Group<'_>| own.windows.is_empty();
         let class = match (shape, super::crashed(finding)) {
             (_, Some(node)) => {
                 let noticed = finding.noticed(self.calls).unwrap_or(Nanos::MAX);
@@ -58,6 +59,8 @@ impl Faults<'_> {
             }
             (Shape::Uncommitted { write, .. }, _) if write.has_failed() => None,
             (Shape::Lost { write, miss, .. }, _) => match self.before_loss(write, miss) {
+                // Faults that hit only other roles, such as workers, cannot have affected replication.
+                class @ Some(_) if self.group(write).is_some_and(is_spared) => class,
                 Some(Class::CutOff) => Some(Class::Unreplicated),
                 _ if self.is_failover(shape) => Some(Class::Unreplicated),
                 other => other,
@@ -119,13 +122,13 @@ impl Faults<'_> {
                     "clock" if !window.meets(write.began, write.ended) => None,
                     _ => Class::of(window),
                 });
+        let earlier = || self.touching(&[], 0, write.began);
+        // A clock that stays wrong is recorded as an instant, but it is still in force.
+        let clock = earlier().find(|one| one.fault == "clock" && one.is_instant);
         // A leader that has come back may go on acknowledging writes, until it learns of its successor.
-        let of_writer = || {
-            let last = self.touching(&[], 0, write.began).last()?;
-            let writer = write.node.as_ref()?;
-            Class::of(last).filter(|_| last.nodes.contains(writer))
-        };
-        classes.min().or_else(of_writer)
+        let hits_writer = |one: &&Window| writer.iter().any(|node| one.nodes.contains(node));
+        let before = clock.or_else(|| earlier().last().filter(hits_writer));
+        classes.min().or_else(|| Class::of(before?))
     }
 
     fn before_read(&self, missed: &Operation, read: &Operation) -> Option<Class> {

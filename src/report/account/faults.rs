@@ -132,7 +132,7 @@ impl<'r> Faults<'r> {
     }
 
     /// The replication group that an operation went to. Other roles and shards cannot have its write.
-    fn group(&self, op: &Operation) -> Option<Group<'_>> {
+    pub(super) fn group(&self, op: &Operation) -> Option<Group<'_>> {
         let nodes = match self.layout.is_plain() {
             true => self.nodes.clone(),
             false => {

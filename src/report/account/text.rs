@@ -29,6 +29,12 @@ fn two_lines(text: &str, width: usize) -> String {
 }
 
 impl Account {
+    /// Returns its gist, and the fatal line if it is about a crash.
+    pub(crate) fn sentences(&self) -> String {
+        let logged = self.last_words.iter();
+        logged.fold(self.gist.clone(), |all, line| all + " It logged: " + line)
+    }
+
     /// Returns its events in at most this many lines. The proof and the latest faults come first, and a log line takes what is left.
     /// An event is left out rather than cut, since its end often says most.
     pub(crate) fn events(&self, run: &Recorded, width: usize, most: usize) -> Vec<String> {

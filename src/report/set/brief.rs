@@ -8,6 +8,7 @@ use checkers::{Verdict, lattice};
 use super::{Found, Set, WIDEST, place};
 use crate::hosts::remote::quote;
 use crate::nemesis::rounds::selects_rounds;
+use crate::report::account::Account;
 use crate::report::campaign::read_run;
 use crate::report::causes::not_reproduced;
 use crate::report::html::REPORT;
@@ -25,7 +26,7 @@ use crate::trial::situation::Situations;
 /// A pass has at most this many lines, and so has each of the first `BUGS` bugs.
 const PASS: usize = 12;
 const BUG: usize = 15;
-pub(crate) const BUGS: usize = 3;
+const BUGS: usize = 3;
 
 /// What a summary needs besides the results.
 pub(crate) struct Style<'a> {
@@ -77,7 +78,7 @@ impl Found {
         let (causes, (file, flag)) = (&self.bug.causes, self.repeat());
         let how = match causes.variants.first().filter(|_| causes.trial.is_some()) {
             Some(own) => format!(
-                "Reproduce it ({} failed; a run takes {} s):",
+                "Reproduce it (it recurred in {}; a run takes {} s):",
                 some_of(own.shown as usize, own.runs as usize, "run"),
                 causes.seconds
             ),
@@ -96,27 +97,13 @@ impl Found {
     fn block(&self, at: usize, set: &Set<'_>, style: &Style<'_>) -> Vec<String> {
         let width = style.width.min(WIDEST);
         let sentence = |text: &str, most| clip("   ", text, width, most);
-        let gist = self.account.as_ref().map_or_else(
-            || self.result(),
-            |account| {
-                let logged = account
-                    .last_words
-                    .iter()
-                    .map(|line| format!(" It logged: {line}"));
-                account.gist.clone() + &String::from_iter(logged)
-            },
-        );
+        let gist = (self.account.as_ref()).map_or_else(|| self.result(), Account::sentences);
         let mut head = [self.title(at + 1, style), sentence(&gist, 4)].concat();
         let mut advice = set.advice(at);
         let cause = advice.iter().position(|(label, _)| *label == "cause");
         head.extend(cause.into_iter().flat_map(|at| sentence(&advice[at].1, 2)));
         advice.retain(|(label, _)| !["cause", "measured", "model"].contains(label));
         advice.sort_by_key(|(label, _)| *label == "unsynced");
-        // A short first line, such as a reference to an earlier bug, leaves room for the one that continues it.
-        if matches!(&advice[..], [(_, first), ("", _), ..] if first.len() < width / 2) {
-            let (_, next) = advice.remove(1);
-            advice[0].1 += &format!(" {next}");
-        }
         // A line of a system file is of no use unless it is whole.
         let is_whole = |label: &str| label.starts_with("if ");
         let advice = advice
@@ -160,6 +147,12 @@ impl Set<'_> {
         }
     }
 
+    /// Returns the bugs that the summary tells. One that passes is the point of a single trial, but only a remark on a whole system.
+    pub(crate) fn in_blocks(&self) -> Vec<&Found> {
+        let is_told = self.code != 0 || self.rows.len() == 1;
+        Vec::from_iter(self.told().into_iter().take(BUGS).filter(|_| is_told))
+    }
+
     /// Returns the whole verdicts, since the rows of a campaign lack their faults.
     fn whole_runs(&self) -> Vec<RunVerdict> {
         let whole = |row: &RunVerdict| {
@@ -185,10 +178,11 @@ impl Set<'_> {
             _ if let Some(found) = self.told().first() => found.result(),
             _ if self.rows.len() > 1 || first.word.passes() => self.headline(),
             _ => {
-                let why =
-                    Some(first.remark()).filter(|why| !why.is_empty() && !first.word.is_untested());
-                describe::result(first.run)
-                    + &String::from_iter(why.map(|why| format!(" {}.", capital(&why))))
+                let result = describe::result(first.run);
+                let is_new = |why: &String| !result.to_lowercase().contains(&why.to_lowercase());
+                let reasons = [first.remark(), first.run.decision().causes()].into_iter();
+                let why = reasons.filter(|_| !first.word.is_untested()).find(is_new);
+                result + &String::from_iter(why.map(|why| format!(" {}.", capital(&why))))
             }
         };
         let of_found = self
@@ -247,10 +241,9 @@ impl Set<'_> {
         });
         let mut notes = doubts.to_vec();
         notes.extend(self.situations.as_ref().and_then(Situations::caveat));
-        notes.extend(
-            assumed::notice(self.runs)
-                .map(|_| "The system file states no claims, so these were assumed.".to_owned()),
-        );
+        notes.extend(assumed::notice(self.runs).map(|_| {
+            "The system file lists no claims, so the default ones were checked.".to_owned()
+        }));
         notes.extend(BTreeSet::from_iter(
             runs.iter().flat_map(|run| run.exposure().workarounds),
         ));
@@ -345,12 +338,10 @@ impl Set<'_> {
             (_, 1) if self.planned <= 1 => format!(", {}", self.rows[0].name),
             _ => format!(", {}", self.share()),
         };
-        format!(
-            "{}  {}{extent}   exit {}",
-            self.word.as_str(),
-            self.product(),
-            self.code
-        )
+        // A run without a readable verdict names no product.
+        let subject = self.product() + &extent;
+        let (word, subject) = (self.word.as_str(), subject.trim_start_matches(", "));
+        format!("{word}  {subject}   exit {}", self.code)
     }
 
     /// Returns the summary, without its first line and its last two. `doubts` are those of the first contact.
@@ -368,11 +359,9 @@ impl Set<'_> {
                 if self.code == 0 { 3 } else { BUG },
             );
         }
-        // A bug that passes is the point of a single trial, but only a remark on a whole system.
-        if self.code != 0 || self.rows.len() == 1 && !self.found.is_empty() {
-            let blocks = self.told().into_iter().take(BUGS).enumerate();
-            lines.extend(blocks.flat_map(|(at, found)| found.block(at, self, style)));
-        } else {
+        let blocks = self.in_blocks().into_iter().enumerate();
+        lines.extend(blocks.flat_map(|(at, found)| found.block(at, self, style)));
+        if self.code == 0 && self.in_blocks().is_empty() {
             let all = self.coverage(&runs, doubts);
             let mut spare = (PASS - 3).saturating_sub(lines.len() + all.len());
             let mut blocks = Vec::from_iter(all.iter().rev().map(|one| {

@@ -1,5 +1,6 @@
 //! The result of a system's standard trials: what went wrong, one example, and a row for each trial.
 
+mod advice;
 pub(crate) mod brief;
 mod text;
 
@@ -97,21 +98,6 @@ impl Found {
             }
             _ => capital(&self.name) + ".",
         }
-    }
-
-    /// Returns what to do about it, each line with its label.
-    pub(crate) fn advice(&self) -> Advice {
-        let measured = self
-            .measured
-            .iter()
-            .filter(|_| self.bug.causes.needs.is_none());
-        let measured = measured.map(|words| ("cause", words.clone()));
-        measured
-            .chain(describe::next_steps(
-                &self.run.verdict,
-                self.account.as_ref(),
-            ))
-            .collect()
     }
 
     /// Returns the path and the flag with which `schism run` is most likely to show it again.
@@ -218,6 +204,7 @@ impl Row<'_> {
                 )
             }))
             .or(why)
+            .or_else(|| (decision.code() != 0).then(|| decision.causes()))
             .or_else(observed)
             .or_else(|| tested(run))
             .unwrap_or_default();
@@ -442,29 +429,13 @@ impl<'a> Set<'a> {
         )
     }
 
-    /// Returns the advice for the bug at this position. It refers to an earlier bug instead of repeating the advice for that one.
-    pub(crate) fn advice(&self, at: usize) -> Advice {
-        let earlier = Vec::from_iter(self.found[..at].iter().map(Found::advice));
-        let shortened = |(label, text): (&'static str, String)| {
-            // A line without a label continues the one before it.
-            let is_same = |one: &(&str, String)| one.1 == text && [one.0, ""].contains(&label);
-            match earlier.iter().position(|all| all.iter().any(is_same)) {
-                Some(_) if label.is_empty() => None,
-                Some(bug) if label != "cause" => Some((label, format!("See bug {}.", bug + 1))),
-                _ => Some((label, text)),
-            }
-        };
-        let own = self.found[at].advice();
-        own.into_iter().filter_map(shortened).collect()
-    }
-
     /// In how many trials it got its word.
     pub(crate) fn share(&self) -> String {
         let has_word = |row: &&Row<'_>| Word::of_all([row.word]) == self.word;
         match (self.rows.iter().filter(has_word).count(), self.rows.len()) {
             // A pass says how much it has left out. A failure must not suggest that the other trials passed.
-            (some @ 1.., all) if all < self.planned && self.word.passes() => {
-                format!("in {some} of {}", many(self.planned, "trial"))
+            (1.., all) if all < self.planned && self.word.passes() => {
+                format!("after {all} of {}", many(self.planned, "trial"))
             }
             (0, all) => format!("after {}", many(all, "trial")),
             (some, all) => format!("in {}", some_of(some, all, "trial")),

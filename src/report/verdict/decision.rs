@@ -84,8 +84,13 @@ impl<'v> Decision<'v> {
     pub(crate) fn causes(&self) -> String {
         let causes = (self.tests.iter())
             .filter(|test| test.word == self.word && test.found != Found::Nothing);
-        let causes: Vec<&str> = causes.map(|test| test.why.as_str()).take(3).collect();
-        causes.join("; ")
+        // The reason in parentheses is often the same for several claims.
+        let mut said = std::collections::BTreeSet::new();
+        let causes = causes.map(|test| match test.why.split_once(" (") {
+            Some((what, reason)) if !said.insert(reason) => what,
+            _ => test.why.as_str(),
+        });
+        Vec::from_iter(causes.take(3)).join("; ")
     }
 
     /// The exit code and what caused it, in a sentence.

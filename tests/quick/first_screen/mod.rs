@@ -122,6 +122,7 @@ fn lost_data_comes_before_a_stale_read_and_a_lost_delete_is_a_bug_of_its_own() {
         &[
             ". Lost delete (fingerprint",
             ". Lost write after a restart",
+            "7.5 s  n1 was partitioned",
             "3. Stale read after a restart or a reconnection",
         ],
     );
@@ -158,6 +159,42 @@ fn a_failover_that_loses_writes_is_one_bug_whichever_fault_removed_the_leader() 
     }
 }
 
+/// The clock of n1 stayed 20 minutes back, and n1 had restarted two seconds before it lost a write.
+#[test]
+fn a_clock_that_stays_wrong_explains_a_loss_better_than_an_earlier_restart() {
+    let place = unpacked(include_bytes!("clock-stays.tar.gz"));
+    let verdict = place.run(1, "check clock-stays --format json");
+    assert!(verdict.contains("under a wrong clock") && !verdict.contains("after a restart"));
+}
+
+#[test]
+fn a_loss_after_faults_of_the_workers_alone_is_not_blamed_on_a_failover() {
+    let run = env!("CARGO_MANIFEST_DIR").to_owned() + "/tests/releases/fcd00496/runs/jobs";
+    let text = output(
+        1,
+        Place::new("jobs").command("check --format json").arg(run),
+    );
+    assert!(text.contains("after a partition or a pause") && !text.contains("after a failover"));
+}
+
+#[test]
+fn ci_has_the_same_summary_for_one_undecided_run() {
+    let place = stored_runs();
+    let mut ci = place.command("ci torn-tail");
+    let text = output(2, ci.env_remove("SCHISM_VERBOSE").env("COLUMNS", "80"));
+    has(&text, &["\n1. Lost write after a power loss (undecided"]);
+    let summary = place.read("torn-tail/summary.md");
+    let (top, _) = summary.split_once("<details>").unwrap();
+    has(top, &["\n1. Lost write after a power loss (undecided"]);
+    assert_eq!(top.matches("(this run had the fault").count(), 1, "{top}");
+}
+
+#[test]
+fn many_faults_above_a_proof_are_counted_by_their_kind() {
+    let text = stored_runs().run(0, "show index-saved-apart F1");
+    has(&text, &["  fault  5 partition, 4 kill\n"]);
+}
+
 #[test]
 fn the_kept_disks_are_offered_if_only_they_showed_the_bug_again() {
     let place = unpacked(include_bytes!("former-leader.tar.gz"));
@@ -184,7 +221,7 @@ fn the_cause_and_the_prevention_fit_the_planted_bug() {
     let place = Place::new("causes");
     #[rustfmt::skip]
     let bugs = [
-        ("ack-before-fsync", "it was not durable there", "Make each write durable"),
+        ("ack-before-fsync", "the write was not durable", "Make each write durable"),
         ("ack-before-replicate", "was promoted without it", "only when a quorum has it"),
         ("dropped-hint", "replication dropped it", "merge both sides"),
         ("lease-read-after-expiry", "took itself for the leader", "that it still leads"),

@@ -317,8 +317,12 @@ impl<'a> Group<'a> {
                 self.holders(source, write, node, back)
             })?;
         let back = crashes.iter().map(|crash| ended(crash)).max()?;
-        let only = (holders.len() < self.nodes.len())
-            .then(|| format!("Only {} could get it at first. ", listed(&holders, "and")));
+        let only = (holders.len() < self.nodes.len()).then(|| {
+            format!(
+                "Only {} could receive that write. ",
+                listed(&holders, "and")
+            )
+        });
         let away = Vec::from_iter(
             holders
                 .into_iter()
@@ -328,7 +332,7 @@ impl<'a> Group<'a> {
             (!away.is_empty()).then(|| format!(" and could not reach {}", listed(&away, "or")));
         let last = crashes.iter().copied().max_by_key(|crash| crash.from_ms);
         let sentences = format!(
-            "{}In between {}{}: it was not durable there, or the recovery dropped it.",
+            "{}In between {}{}: the write was not durable, or the recovery dropped it.",
             only.unwrap_or_default(),
             Vec::from_iter(crashes.into_iter().map(|crash| self.told(crash))).join(" and "),
             away.unwrap_or_default()

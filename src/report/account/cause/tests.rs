@@ -72,7 +72,7 @@ fn a_restart_is_blamed_only_if_no_other_copy_was_in_reach() {
             .starts_with("In between all nodes were killed:")
     );
     let through_b =
-        "Only a and b could get it at first. In between b was killed and could not reach a:";
+        "Only a and b could receive that write. In between b was killed and could not reach a:";
     assert!(
         blamed(&[minority, kill, moved])
             .unwrap()
