@@ -216,10 +216,7 @@ impl Account {
             .argument
             .split_last()
             .map_or(("", &[][..]), |(last, rest)| (last, rest));
-        let object = match key {
-            Some(key) if key.parse::<i64>().is_ok() => format!("key {key}"),
-            key => key.unwrap_or("the object").to_owned(),
-        };
+        let object = key.map_or("the object".to_owned(), |key| format!("key {key}"));
         let (name, gist) = told(&shape, &object, &faults).map_or_else(
             || {
                 (

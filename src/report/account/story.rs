@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use checkers::calls::Calls;
 use checkers::history::{Kind, Nanos};
 
-use super::cause::{Cause, POLL};
+use super::cause::{self, Cause, POLL};
 use super::faults::{Faults, JUST_AFTER, MS, began};
 use super::operations::Operation;
 use super::shape::Shape;
@@ -63,6 +63,7 @@ impl Story {
         if let Some(restart) = traced.as_ref().filter(|_| !nodes.is_empty()) {
             nodes.extend(restart.nodes.iter().map(String::as_str));
         }
+        let is_clock = cause.as_ref().map(|cause| cause.kind) == Some(cause::Kind::Clock);
         // A fault that has only just ended still acts on the first operation of a proof that names no cause.
         let since = match (shape, shape.window()) {
             (Shape::Other(reads), _) if finding.claim == Claim::CONVERGENCE => {
@@ -70,9 +71,10 @@ impl Story {
                 last_overwrite(&run.calls, reads.first())
             }
             (Shape::Other(_), Some((first, _))) => first.saturating_sub(JUST_AFTER),
-            // A cluster may still be settling from its last fault.
-            (Shape::Lost { .. }, _) if cause.is_none() => {
-                let last = faults.touching(&[], 0, to).last();
+            // A clock may have been moved long before, and a cluster may still be settling from its last fault.
+            _ if is_clock || cause.is_none() && matches!(shape, Shape::Lost { .. }) => {
+                let earlier = faults.touching(&[], 0, if is_clock { from } else { to });
+                let last = (earlier.filter(|one| !is_clock || one.fault == "clock")).last();
                 last.map_or(from, |window| began(window).min(from))
             }
             _ => from,

@@ -165,6 +165,7 @@ fn a_clock_that_stays_wrong_explains_a_loss_better_than_an_earlier_restart() {
     let place = unpacked(include_bytes!("clock-stays.tar.gz"));
     let verdict = place.run(1, "check clock-stays --format json");
     assert!(verdict.contains("under a wrong clock") && !verdict.contains("after a restart"));
+    has(&place.run(0, "show clock-stays"), &[" s  the clock of n1"]);
 }
 
 #[test]

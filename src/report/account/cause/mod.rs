@@ -241,7 +241,7 @@ impl<'a> Group<'a> {
             .any(|window| window.covers(at) && separates(window, source, node))
     }
 
-    /// A fault of a clock that was in force then. Without a leader its timestamps may outlast it, so it also counts as the last fault.
+    /// A fault of a clock that was in force then. Without a leader its timestamps may outlast it, so it also counts as the last fault, or if nothing undid it.
     fn moved_clock(&self, at: Nanos) -> Option<&'a Window> {
         let earlier = || {
             self.windows
@@ -254,7 +254,7 @@ impl<'a> Group<'a> {
             .filter(|clock| {
                 clock.covers(at)
                     || self.leads.is_empty()
-                        && earlier().all(|window| began(window) <= ended(clock))
+                        && (clock.is_instant || earlier().all(|one| began(one) <= ended(clock)))
             })
     }
 
