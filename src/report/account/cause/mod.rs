@@ -241,7 +241,7 @@ impl<'a> Group<'a> {
             .any(|window| window.covers(at) && separates(window, source, node))
     }
 
-    /// A fault of a clock that was in force then. Without a leader its timestamps may outlast it, so it also counts as the last fault, or if nothing undid it.
+    /// Returns a clock fault that was in force then. Without a leader, an earlier one counts too if it was the last fault or was never undone.
     fn moved_clock(&self, at: Nanos) -> Option<&'a Window> {
         let earlier = || {
             self.windows
