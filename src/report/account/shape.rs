@@ -87,12 +87,10 @@ impl Shape {
         else {
             return self;
         };
-        let reads = Vec::from_iter((write.call + 1..miss.call).filter(|call| {
-            write.f == "add"
-                && calls.key[*call as usize] == calls.key[write.call as usize]
-                && calls.name(*call) == "read-set"
-                && calls.outcome[*call as usize] == Kind::Ok
-        }));
+        if write.f != "add" {
+            return self;
+        }
+        let reads = reads_after(calls, write, miss.call, &["read-set"]);
         let read = |call: &u32| Operation::of(calls, *call, false);
         let may_have_it = |read: Operation| {
             read.began < write.ended
@@ -125,12 +123,9 @@ impl Shape {
         let Self::Lost { write, miss, .. } = self else {
             return Vec::new();
         };
-        let reads = (write.call + 1..miss.call).rev().filter(|call| {
-            calls.key[*call as usize] == calls.key[write.call as usize]
-                && matches!(calls.name(*call), "read" | "read-set")
-                && calls.outcome[*call as usize] == Kind::Ok
-        });
-        let reads = reads
+        let reads = reads_after(calls, write, miss.call, &["read", "read-set"])
+            .into_iter()
+            .rev()
             .take(IN_A_ROW)
             .map(|call| Operation::of(calls, call, false));
         // An absent key does not tell which delete left it so.
@@ -321,19 +316,20 @@ impl Shape {
     }
 }
 
+/// Returns the successful calls with one of these names on the key of `write`, from that write until the call `end`.
+fn reads_after(calls: &Calls, write: &Operation, end: u32, names: &[&str]) -> Vec<u32> {
+    Vec::from_iter((write.call + 1..end).filter(|call| {
+        calls.key[*call as usize] == calls.key[write.call as usize]
+            && names.contains(&calls.name(*call))
+            && calls.outcome[*call as usize] == Kind::Ok
+    }))
+}
+
 /// The proof of a lost message has no read, since every consumer missed it. The last one stands for them.
 fn undelivered(calls: &Calls, proof: &[Operation]) -> Option<Shape> {
     let [write] = proof else { return None };
-    let of_key = (0..)
-        .zip(&calls.key)
-        .filter(|(_, key)| **key == calls.key[write.call as usize]);
-    let (last, _) = of_key
-        .filter(|(call, _)| {
-            *call > write.call
-                && matches!(calls.name(*call), "drain" | "poll")
-                && calls.outcome[*call as usize] == Kind::Ok
-        })
-        .last()?;
+    let end = u32::try_from(calls.len()).ok()?;
+    let last = reads_after(calls, write, end, &["drain", "poll"]).pop()?;
     Some(Shape::Lost {
         write: write.clone(),
         miss: Operation::of(calls, last, true),

@@ -3,7 +3,7 @@
 use checkers::history::Nanos;
 
 use super::super::faults::{JUST_AFTER, began, ended, words};
-use super::{Act, Cause, Group, Kind, Step, absence, hits, separates, takes_away};
+use super::{Act, Cause, Group, Kind, POLL, Step, absence, hits, separates, takes_away};
 use crate::report::leaders::Lead;
 use crate::report::windows::Window;
 use crate::report::words::{listed, micros};
@@ -31,6 +31,12 @@ impl<'a> Group<'a> {
                 read.began > at && !(is_split && (read.node.is_none() || read.node == write.node))
             })
         };
+        // Another leader may have overruled the write, so a restart is then not the only explanation.
+        let has_rival = self.leads.iter().any(|lead| {
+            let is_apart = |node| self.is_apart(&lead.node, node, miss.ended);
+            let has_led = lead.from <= write.ended && miss.ended <= lead.to + POLL;
+            lead.node != source && has_led && !miss.node.is_some_and(is_apart)
+        });
         [
             self.promotion(source, write, miss.ended),
             self.split_brain(source, write),
@@ -42,6 +48,7 @@ impl<'a> Group<'a> {
         ]
         .into_iter()
         .flatten()
+        .filter(|cause| !(has_rival && matches!(cause.kind, Kind::Restart | Kind::LeaderRestart)))
         .find(|cause| !cause.lost_by.is_some_and(outlasted))
     }
 
@@ -312,9 +319,11 @@ impl<'a> Group<'a> {
         let (holders, crashes) = reader
             .and_then(|reader| self.holders(source, write, reader, miss.ended))
             // The read may come long after a quorum has formed through the restarted node.
-            .or_else(|| {
-                let (node, back) = self.only_return(write.ended, miss.ended)?;
-                self.holders(source, write, node, back)
+            .or_else(|| match self.restarts(None, write.ended, miss.ended)[..] {
+                [only] if only.nodes.len() == 1 && ended(only) < miss.ended => {
+                    self.holders(source, write, &only.nodes[0], ended(only))
+                }
+                _ => None,
             })?;
         let back = crashes.iter().map(|crash| ended(crash)).max()?;
         let only = (holders.len() < self.nodes.len()).then(|| {
@@ -365,15 +374,5 @@ impl<'a> Group<'a> {
         (1..=2)
             .contains(&crashes.len())
             .then_some((holders, crashes))
-    }
-
-    /// The node that restarted in that time, and when it was back. None unless there was just one restart.
-    fn only_return(&self, from: Nanos, to: Nanos) -> Option<(&'a str, Nanos)> {
-        match self.restarts(None, from, to)[..] {
-            [only] if only.nodes.len() == 1 && ended(only) < to => {
-                Some((&only.nodes[0], ended(only)))
-            }
-            _ => None,
-        }
     }
 }

@@ -242,6 +242,10 @@ fn each_way_to_lose_a_write_has_its_kind() {
         Some(Kind::LeaderRestart)
     );
     assert_eq!(kind(&[("kill", "b", 3, 4)], &[("a", 0, 20)]), None);
+    // The old leader b never stepped down, so it may have overruled its successor.
+    let (kill, rivals) = (("kill", "a", 3, 4), [("b", 0, 20), ("a", 1, 20)]);
+    assert_eq!(kind(&[kill], &rivals), None);
+    assert_eq!(kind(&[cut, kill], &rivals), None);
     let (absent, moved, leaders) = (
         ("partition", "c", 1, 3),
         ("partition", "a", 3, 10),
