@@ -43,7 +43,7 @@ impl Remedy {
     pub(super) fn of(plan: &Scenario, calls: &Calls, verdict: &RunVerdict) -> Option<Self> {
         let observed = Observed::of(calls)?;
         let durability = observed.seen.durability?;
-        let mut events = events(plan, &observed.settling.unwrap_or_default());
+        let mut events = events(plan, calls, &observed.settling.unwrap_or_default());
         // The user's own command may have cut the power.
         let has_lost_power = plan.has_failover()
             || verdict
@@ -68,7 +68,7 @@ impl Remedy {
 }
 
 /// What may have caused a loss in this run.
-fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
+fn events(plan: &Scenario, calls: &Calls, end: &Settling) -> Vec<Event> {
     let is_crash = |fault: &Fault| {
         fault.effect.rounds().is_some()
             || matches!(
@@ -84,6 +84,7 @@ fn events(plan: &Scenario, end: &Settling) -> Vec<Event> {
         // After several failovers it may lead again.
         false => {
             end.leaders == end.leaders_before
+                && (super::leaders::leads(calls).iter()).all(|one| end.leaders.contains(&one.node))
                 && plan.faults.iter().all(|fault| {
                     fault.target == Some(Target::All)
                         || plan.faults.len() == 1 && fault.every.is_none()
