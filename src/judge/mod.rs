@@ -42,6 +42,7 @@ use crate::report::verdict::{Environment, Recovery, RunVerdict, Status};
 use crate::report::words::many;
 use crate::store::{self, Recording};
 use crate::systems::clients::statements::Statements;
+use crate::systems::notebook::RESPONSES;
 use crate::trial::Scenario;
 use crate::trial::claim::Claim;
 use crate::trial::evidence::{Evidence, Source};
@@ -408,6 +409,11 @@ impl Check {
         };
         let certificate = certificate.map(|text| Ok(stated.add_to(&text?)));
         let mut verdict = RunVerdict::new(plan, &calls, &reports, recovery, evidence);
+        // The saved responses name the nodes that were asked, and a fingerprint can depend on those.
+        let saved = store::read_file(&what.join(RESPONSES)).unwrap_or_default();
+        if let Ok(responses) = serde_json::from_slice(&saved) {
+            verdict.note_bugs(&calls, &responses);
+        }
         for flags in &mut guesses.commands {
             *flags = format!("{} {flags}", check.command);
         }

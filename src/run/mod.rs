@@ -65,7 +65,7 @@ use crate::systems::client::{AnyConnect, Connect};
 use crate::systems::clients::left;
 use crate::systems::clients::statements::Statements;
 use crate::systems::described::Tenure;
-use crate::systems::notebook::Opening;
+use crate::systems::notebook::{Opening, RESPONSES};
 use crate::systems::routing::Directory;
 use crate::trial::Scenario;
 use crate::trial::evidence::Source;
@@ -230,8 +230,9 @@ impl Record {
         }
         if let Ok(calls) = calls {
             draw(plan, &verdict, calls, directory);
-            let responses = responses::write_to(directory, &responses);
-            or_warn(ledger::write_to(calls, directory).and(responses));
+            let file = (!responses.is_empty()).then(|| directory.join(RESPONSES));
+            let saved = file.map_or(Ok(()), |file| store::write_json(&file, &responses));
+            or_warn(ledger::write_to(calls, directory).and(saved));
         }
         Ok(verdict)
     }

@@ -1,7 +1,6 @@
 //! The raw responses to the operations of findings.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use checkers::calls::Calls;
 
@@ -9,7 +8,6 @@ use super::grouping::EXAMINED;
 use super::shape::Shape;
 use crate::report::recorded::Recorded;
 use crate::report::verdict::RunVerdict;
-use crate::store::{self, StoreError};
 use crate::systems::notebook::{Notebook, RESPONSES, Response};
 
 /// The responses, by the index of their invocations. They name the node that was asked where the history does not.
@@ -30,13 +28,6 @@ pub(crate) fn of(verdict: &RunVerdict, calls: &Calls, notebook: &Notebook) -> Re
             notebook.response(&invocation, &completion?)?,
         ))
     }))
-}
-
-pub(crate) fn write_to(directory: &Path, all: &Responses) -> Result<(), StoreError> {
-    match all.is_empty() {
-        true => Ok(()),
-        false => store::write_json(&directory.join(RESPONSES), all),
-    }
 }
 
 pub(crate) fn read(run: &Recorded) -> Responses {

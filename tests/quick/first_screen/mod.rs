@@ -279,6 +279,8 @@ fn a_known_bug_is_excused_under_all_its_claims_and_excuses_no_other_bug() {
     let place = stored_runs();
     let after_restart = fingerprints(&place, "early-read");
     assert_eq!(after_restart.len(), 1);
+    let checked_again = place.run(1, "check early-read --format json");
+    assert!(checked_again.contains(&after_restart[0]));
     know(&place, &after_restart);
     place.run(0, "ci early-read --known known.toml");
     // These are a stale read of another cause, and a loss.
