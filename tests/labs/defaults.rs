@@ -307,7 +307,7 @@ fn cuts_of_elections_are_proven() {
 fn an_interrupted_election_shows_a_forgotten_vote() {
     let bug = ("kv, results, match", "s['vote'] = None; kv, results, match");
     let only = "--only interrupted-elections --seeds 1..3 --fail-fast -j1";
-    run(RAFT, &[bug], only, 1, &["was partitioned"]);
+    run(RAFT, &[bug], only, 1, &["VIOLATED", " proof "]);
     run(
         RAFT,
         &[],
